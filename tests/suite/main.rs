@@ -61,6 +61,7 @@ mod ledger_rows;
 mod never_clean;
 #[cfg(feature = "parquet")]
 mod parquet_fleet;
+mod production;
 mod properties;
 mod recorded_answers;
 mod refusals;

@@ -1,0 +1,1 @@
+//! Foreign or incomplete evidence never gets an all-clear.

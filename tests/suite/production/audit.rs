@@ -1,0 +1,1 @@
+//! The audit names the entries and the cause of each fault.

@@ -1,0 +1,1 @@
+//! `diff` and `--jq` reach every table.

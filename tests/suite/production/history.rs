@@ -1,0 +1,1 @@
+//! `history` and `why` use every entry, and name a sender only on evidence.

@@ -1,0 +1,1 @@
+//! Files, moments and filters as people bring and type them.

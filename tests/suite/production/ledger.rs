@@ -1,0 +1,1 @@
+//! A ledger keeps every act of the copies that it was given.

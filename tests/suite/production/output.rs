@@ -1,0 +1,1 @@
+//! Output arrives, and text stays text.

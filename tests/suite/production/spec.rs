@@ -1,0 +1,1 @@
+//! `spec` gives back the job that ran.

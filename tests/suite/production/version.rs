@@ -1,0 +1,1 @@
+//! The version of Nomad comes from the evidence.
