@@ -149,6 +149,18 @@ impl ReplayFlags {
         self.source(&[path.to_path_buf()], reporter)?.replay(&self.plan(range, purpose, types)?, reporter)
     }
 
+    /// The same for commands that also read the entries before the base.
+    pub fn open_whole_log(
+        &self,
+        path: &Path,
+        range: Range,
+        types: &MessageTypes,
+        reporter: &Reporter,
+    ) -> Result<Option<Replay>, Error> {
+        let plan = self.plan(range, Purpose::History, types)?;
+        self.source(&[path.to_path_buf()], reporter)?.replay_whole_log(&plan, reporter)
+    }
+
     /// Opens the log, or of several servers of a cluster the most up-to-date one.
     fn source(&self, paths: &[PathBuf], reporter: &Reporter) -> Result<ReplaySource, Error> {
         let alterations = self.alterations()?;

@@ -14,6 +14,7 @@ pub mod parcel;
 pub mod place;
 pub mod raft_log;
 mod raftdb;
+mod restores;
 pub mod salvage;
 mod search;
 mod sequence;

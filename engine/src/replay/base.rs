@@ -91,22 +91,38 @@ impl Holdings {
     /// The base for the longest history: the oldest from which the log goes on. After a hole, a replay goes on from the
     /// next snapshot. `None` where no entry and no snapshot can be used.
     pub fn oldest(&self) -> Option<Base> {
-        let sent = self.sent();
+        self.oldest_across(&[])
+    }
+
+    /// The same for a replay that continues through the restores in the log.
+    pub(crate) fn oldest_in(&self, evidence: &Evidence) -> Option<Base> {
+        let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restored_at(hole.last);
+        self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>())
+    }
+
+    fn oldest_across(&self, restores: &[Hole]) -> Option<Base> {
+        // A server deletes the snapshot of a restore like any other. The state is then unknown until the next one.
+        let deleted = restores.iter().map(|hole| hole.last).filter(|index| !self.snapshots.contains(index));
+        let next = deleted.filter_map(|index| self.snapshots.iter().copied().find(|snapshot| *snapshot > index));
+        let sent = self.sent(restores).max(next.max());
         let bases: Vec<Base> = self.bases().into_iter().filter(|base| Some(base.index()) >= sent).collect();
-        let goes_on = bases.iter().find(|base| self.reaches(**base, base.index().next()));
+        let goes_on = bases.iter().find(|base| {
+            let next = base.index().next();
+            self.reaches(**base, next) || restores.iter().any(|hole| hole.first == next)
+        });
         goes_on.or(bases.last()).copied()
     }
 
-    /// The last snapshot that the server got from another one, or from a backup. Entries before it may never have been
-    /// committed (`docs/nomad/storage.md` 7, 2).
-    fn sent(&self) -> Option<Index> {
+    /// The last snapshot that the server got from another one. Entries before it may never have been committed
+    /// (`docs/nomad/storage.md` 7, 2).
+    fn sent(&self, restores: &[Hole]) -> Option<Index> {
         let is_sent = |snapshot: &&Index| {
             let is_behind = self.bounds.is_none_or(|(_, last)| last < **snapshot);
             let mut holes = self.holes.iter();
             if is_behind {
                 return !holes.any(|hole| hole.is_damage && hole.last.next() >= **snapshot);
             }
-            holes.any(|hole| !hole.is_damage && hole.last == **snapshot)
+            holes.any(|hole| !hole.is_damage && hole.last == **snapshot && !restores.contains(hole))
         };
         self.snapshots.iter().rev().find(is_sent).copied()
     }

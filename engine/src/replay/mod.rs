@@ -35,6 +35,7 @@ pub mod range;
 pub mod rules;
 pub mod start;
 mod steps;
+mod unreplayed;
 pub mod whatif;
 
 use base::{Base, Holdings};
@@ -69,6 +70,15 @@ pub enum Purpose {
     History,
     /// The state at the end of the range: from the newest base below it.
     State,
+}
+
+/// How far back a range can reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Extent {
+    /// To the oldest state.
+    States,
+    /// To the oldest entry.
+    Entries,
 }
 
 /// How to replay; by default the whole log.
@@ -115,7 +125,17 @@ impl ReplaySource {
     }
 
     /// Brings a replay to its base. `None` where the range is empty, which the notes explain.
-    pub fn replay(self, plan: &ReplayPlan, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
+    pub fn replay(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
+        self.start(plan, Extent::States, notes)
+    }
+
+    /// The same for subscribers that also read [`Subscriber::unreplayed`] entries. The range can begin and end before
+    /// the base; [`Replay::state`] is then later than the range.
+    pub fn replay_whole_log(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
+        self.start(plan, Extent::Entries, notes)
+    }
+
+    fn start(self, plan: &ReplayPlan, extent: Extent, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
         let ReplaySource { evidence, proven, altered } = self;
         let path = &evidence.window.path;
         let holdings = start::holdings(&evidence, &mut notes)?;
@@ -139,8 +159,9 @@ impl ReplaySource {
             }
         };
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);
-        let oldest = match holdings.oldest() {
+        let oldest = match holdings.oldest_in(&evidence) {
             Some(oldest) => oldest,
+            None if extent == Extent::Entries => Base::Nothing(last),
             None => {
                 let first = evidence.log.bounds().map_or(last, |(first, _)| first);
                 let text =
@@ -153,6 +174,7 @@ impl ReplaySource {
             }
         };
         let least = match (oldest, plan.purpose) {
+            _ if extent == Extent::Entries => holdings.bounds.map_or(last, |(first, _)| first).min(oldest.index()),
             (Base::Nothing(index), _) => index.next(),
             (_, Purpose::State) => holdings.reachable().first().map_or(oldest.index(), |run| run.0),
             _ => oldest.index(),
@@ -165,7 +187,9 @@ impl ReplaySource {
             _ => oldest,
         };
         if let Base::Snapshot(index) = base {
-            notes.note(format!("the replay starts from the snapshot at index {index}"));
+            let earlier =
+                if extent == Extent::Entries && range.0 < index { "; earlier entries show less detail" } else { "" };
+            notes.note(format!("the replay starts from the snapshot at index {index}{earlier}"));
         }
         let (fsm, (index, term)) = start::at(&evidence, base, &chosen.rules, &mut notes)?;
         Ok(Some(Replay {
@@ -179,6 +203,7 @@ impl ReplaySource {
             base,
             range,
             asked: plan.range,
+            extent,
         }))
     }
 }
@@ -194,6 +219,7 @@ pub struct Replay {
     /// The first entry that is asked for, and the last that is replayed.
     pub range: (Index, Index),
     asked: Range,
+    extent: Extent,
     /// How far the replay has come, and what makes its answers unsure.
     pub reached: Reached,
     fsm: Fsm,
@@ -246,9 +272,26 @@ impl Replay {
     pub fn run_to(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         let rules = self.fsm.rules().clone();
         let at = (self.reached.index, self.reached.term);
+        if at.0 == self.base.index() {
+            self.read_up_to_base(to, subscribers)?;
+        }
         let mut later = Later::than(at.0, &self.evidence, &rules);
         let reached = replay(&*self.evidence.log, &mut self.fsm, at, to, &mut later, subscribers)?;
         self.reached.go_on_to(reached);
+        Ok(())
+    }
+
+    fn read_up_to_base(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
+        let unreadable = unreplayed::scan(&*self.evidence.log, Index(1)..=to.min(self.base.index()), subscribers)?;
+        if self.extent == Extent::Entries {
+            let since = self.since().unwrap_or_default();
+            let is_asked_for = |damage: &Damage| damage.last.is_none_or(|last| last >= since);
+            self.reached.passed.extend(unreadable.into_iter().filter(is_asked_for));
+            if matches!(self.base, Base::Nothing(_)) {
+                let detail = "there is no state to start from, so entries show less detail; copy the snapshots as well";
+                self.reached.passed.push(Damage::somewhere(detail.into()));
+            }
+        }
         Ok(())
     }
 

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use crate::evidence::snapshot::{Integrity, Snapshot};
-use crate::evidence::{Evidence, EvidenceError, Scanned};
+use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::restore::Restore;
 use crate::fsm::rules::Rules;
@@ -91,6 +91,7 @@ fn tell(snapshot: &Snapshot, restored: &Restore, rules: &Rules, mut notes: impl 
 
 /// The snapshots above a base, to hold the replay against.
 pub struct Later<'e> {
+    evidence: &'e Evidence,
     rules: &'e Rules,
     snapshots: VecDeque<&'e Snapshot>,
 }
@@ -101,7 +102,7 @@ impl<'e> Later<'e> {
         let mut snapshots: Vec<&Snapshot> =
             evidence.snapshots.iter().filter(|s| s.info().index > base && s.is_usable()).collect();
         snapshots.sort_by_key(|s| s.info().index);
-        Later { rules, snapshots: snapshots.into() }
+        Later { evidence, rules, snapshots: snapshots.into() }
     }
 }
 
@@ -115,5 +116,9 @@ impl Checkpoints for Later<'_> {
         let restored = restore(snapshot, self.rules).ok()?;
         // A server of other rules than those in force wrote what these do not know: no fault of the replay.
         (needed || restored.is_accepted()).then_some((restored.state, snapshot.info().term))
+    }
+
+    fn is_restore(&self, hole: &Damage) -> bool {
+        self.evidence.is_restore(hole)
     }
 }

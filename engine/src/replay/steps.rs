@@ -9,8 +9,8 @@ use crate::fsm::Fsm;
 use crate::fsm::outcome::{FsmStep, Outcome};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, differences};
-use crate::replay::ahead;
 use crate::replay::net::Net;
+use crate::replay::{ahead, unreplayed};
 use crate::types::{Index, Position, Term};
 
 /// One replayed entry, with the state right after it.
@@ -48,6 +48,20 @@ pub trait Subscriber {
     /// The replay goes on from the state of a snapshot, which is what the server had.
     fn rebase(&mut self, _rebased: Rebased<'_>) {}
 
+    /// Somebody restored a backup, which replaces the state. No entry is lost.
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.rebase(restored);
+    }
+
+    /// True to hear of [`Subscriber::unreplayed`] entries, which takes a further pass over them.
+    fn wants_unreplayed(&self) -> bool {
+        false
+    }
+
+    /// An entry without a state to apply it to. Those up to the base come before [`Subscriber::base`], and those after
+    /// a hole before [`Subscriber::rebase`].
+    fn unreplayed(&mut self, _record: &Record<'_>) {}
+
     /// Entries are missing here, and the replay ends or goes on from a later snapshot; or one cannot be decoded.
     fn damage(&mut self, _damage: &Damage) {}
 
@@ -67,6 +81,11 @@ pub trait Checkpoints {
     /// Loads the next one and its term; `None` if it cannot be read, or if the rules refuse it and it is not `needed`.
     fn load(&mut self, _needed: bool) -> Option<(State, Term)> {
         None
+    }
+
+    /// Whether a restore left this hole.
+    fn is_restore(&self, _hole: &Damage) -> bool {
+        false
     }
 }
 
@@ -138,13 +157,26 @@ pub fn replay(
 ) -> Result<Reached, EvidenceError> {
     let mut reached = Reached { index: base.0, term: base.1, ..Reached::default() };
     subscribers.iter_mut().for_each(|s| s.base(fsm.state(), base.0, base.1));
-    loop {
+    while reached.index < last {
         reached.stopped_by = missing_front(log, reached.index, last);
         if reached.stopped_by.is_none() {
             run(log, fsm, last, checkpoints, subscribers, &mut reached)?;
         }
         let Some(mut hole) = reached.stopped_by.take() else { return Ok(reached) };
-        let snapshot = after(&hole, last, checkpoints);
+        let is_restore = checkpoints.is_restore(&hole);
+        let snapshot = match after(&hole, last, checkpoints) {
+            Some((state, index, term)) if is_restore && hole.last == Some(index) => {
+                let before = fsm.go_on_from(state);
+                let restored = Rebased { before: &before, state: fsm.state(), index, term, differences: &[] };
+                subscribers.iter_mut().for_each(|s| s.restore(restored));
+                (reached.index, reached.term) = (index, term);
+                continue;
+            }
+            snapshot => snapshot,
+        };
+        if let Some(index) = hole.last.filter(|_| is_restore) {
+            hole.detail = format!("a backup was restored at index {index}, and its snapshot is not in the evidence");
+        }
         if let Some((_, index, _)) = snapshot {
             let first = reached.index.next();
             hole.detail += &format!(
@@ -152,6 +184,8 @@ pub fn replay(
             );
         }
         subscribers.iter_mut().for_each(|s| s.damage(&hole));
+        let end = snapshot.as_ref().map_or(last, |(_, index, _)| *index);
+        unreplayed::scan(log, reached.index.next()..=end, subscribers)?;
         let Some((state, index, term)) = snapshot else {
             reached.stopped_by = Some(hole);
             return Ok(reached);
@@ -160,6 +194,7 @@ pub fn replay(
         (reached.index, reached.term) = (index, term);
         reached.passed.push(hole);
     }
+    Ok(reached)
 }
 
 /// The entries between a state and a log that begins later. A scan of the log does not miss them.

@@ -1,0 +1,31 @@
+//! Entries that are in the log but cannot be applied, because the state before them is not in the evidence.
+//!
+//! A server keeps more entries than its oldest snapshot needs. Entries after a hole lack a state as well.
+
+use std::ops::{ControlFlow, RangeInclusive};
+
+use super::Subscriber;
+use crate::evidence::{Damage, EvidenceError, Log, Scanned};
+use crate::types::Index;
+
+/// Hands the entries of `range` to the subscribers, and returns the unreadable places between them.
+pub(super) fn scan(
+    log: &dyn Log,
+    range: RangeInclusive<Index>,
+    subscribers: &mut [&mut dyn Subscriber],
+) -> Result<Vec<Damage>, EvidenceError> {
+    let mut unreadable = Vec::new();
+    let Some((_, last)) = log.bounds() else { return Ok(unreadable) };
+    let range = *range.start()..=last.min(*range.end());
+    if range.is_empty() || !subscribers.iter().any(|subscriber| subscriber.wants_unreplayed()) {
+        return Ok(unreadable);
+    }
+    log.scan(range, &mut |scanned| {
+        match scanned {
+            Scanned::Entry(record) => subscribers.iter_mut().for_each(|subscriber| subscriber.unreplayed(&record)),
+            Scanned::Damaged(damage) => unreadable.extend(Some(damage).filter(|damage| damage.offset.is_some())),
+        }
+        if subscribers.iter().any(|s| s.is_done()) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
+    Ok(unreadable)
+}
