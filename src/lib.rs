@@ -3,7 +3,7 @@
 //! The engine in `engine/` reads the evidence and replays it. The rooms here answer from what they hear of it. Each
 //! uses only those above it; `tests/suite/house.rs` has the order.
 //!
-//! - [`jq`] runs jq expressions, and [`filter`] chooses rows.
+//! - [`shell`] quotes suggested commands, [`jq`] runs jq expressions, and [`filter`] chooses rows.
 //! - [`questions`], [`compare`], [`restarts`], [`history`] and [`audit`] answer.
 //! - [`ledger`] keeps answers, and [`render`] and [`report`] show them.
 //!
@@ -21,3 +21,4 @@ pub mod questions;
 pub mod render;
 pub mod report;
 pub mod restarts;
+pub mod shell;

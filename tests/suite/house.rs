@@ -13,6 +13,7 @@ const ROOMS: &[&str] = &[
     "fsm",
     "rows",
     "replay",
+    "shell",
     "jq",
     "filter",
     "questions",
