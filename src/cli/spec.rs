@@ -2,14 +2,13 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::history::subject::{self, Haystack};
 use raftscope::ledger::LedgerReader;
-use raftscope::questions::spec::{JobSpec, SpecKeeper};
-use raftscope::replay::Purpose;
+use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper};
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
@@ -26,10 +25,11 @@ use super::terminal::Reporter;
     disable_version_flag = true,
     before_help = "Examples:
   raftscope spec web server/raft > web.nomad.hcl   the job as it is now, or as it was when it was purged
+  raftscope spec web --json server/raft > web.json
   raftscope spec web --version 1 server/raft
   raftscope spec web --until 200 server/raft
   raftscope spec web --until '2026-11-30 15:30' ledger.db   from what `audit --keep-specs --db` has kept",
-    after_help = "Prints the submitted file if this version was made from it, otherwise JSON for `nomad job run -json`.
+    after_help = "Prints the submitted file if running it gives this job again, otherwise JSON for `nomad job run -json`.
 Secrets in the job are printed as they are, because a job without them does not run. Tokens of the submitter are left out."
 )]
 pub struct SpecCommand {
@@ -45,11 +45,23 @@ pub struct SpecCommand {
     /// Print this version of the job.
     #[arg(long, value_name = "N")]
     version: Option<u64>,
-    /// Print the stored file even if the job was changed after it or needs variables.
+    /// Print the stored file even if running it would not give this job.
     #[arg(long)]
     hcl: bool,
+    /// Print JSON for `nomad job run -json`, even if the stored file would do.
+    #[arg(long, conflicts_with = "hcl")]
+    json: bool,
+    /// The same as --hcl or --json.
+    #[arg(long, value_name = "FORMAT", conflicts_with_all = ["hcl", "json"])]
+    format: Option<SpecFormat>,
     #[command(flatten)]
     replay: ReplayFlags,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum SpecFormat {
+    Hcl,
+    Json,
 }
 
 impl SpecCommand {
@@ -59,29 +71,43 @@ impl SpecCommand {
         if let Some(ledger) = LedgerReader::open(&path)? {
             let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Ledger(&ledger.events))?;
             let (_, until) = ledger.resolve(&range, reporter)?.unwrap_or_default();
-            self.print(&key, ledger.spec(&key, self.version, until)?, reporter)?;
+            let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| self.not_found(&key))?;
+            // A ledger marks an unknown number with the highest one.
+            self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
             return Ok(Exit::Success);
         }
-        let replay = self.replay.open(&path, range, Purpose::History, &MessageTypes::new(), reporter)?;
+        let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        // The base and the entries up to it tell more about an earlier version, such as its number.
+        let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
+        replay.range.1 = replay.range.1.max(replay.base.index());
         let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Log(&replay))?;
         let mut keeper = SpecKeeper::new(key.clone());
         reporter.run(&mut replay, &mut [&mut keeper])?;
-        let found = keeper.spec(self.version, replay.state(), &LogBodies::of(&replay.evidence));
+        let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence));
         let exit = self.replay.judge(replay, reporter);
-        self.print(&key, found?, reporter)?;
-        Ok(exit)
+        let found = found?.ok_or_else(|| self.not_found(&key))?;
+        self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
+        found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
+        let is_unsure = found
+            .caveats
+            .iter()
+            .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
+        Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
     }
 
-    fn print(&self, key: &JobKey, found: Option<JobSpec>, reporter: &Reporter) -> Result<(), Error> {
-        let spec = found.ok_or_else(|| {
-            let version = self.version.map(|n| format!("version {n} of ")).unwrap_or_default();
-            Error::Usage(format!("there is no {version}job {key} here"))
-        })?;
-        super::print(&self.text(&spec, reporter)?)?;
+    fn not_found(&self, key: &JobKey) -> Error {
+        let what = self.version.map_or("specification".to_owned(), |n| format!("version {n}"));
+        let when = self.until.map(|until| format!(" as of {until}")).unwrap_or_default();
+        Error::Usage(format!("there is no {what} of job {key} here{when}"))
+    }
+
+    fn print(&self, key: &JobKey, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<(), Error> {
+        super::print(&self.text(spec, version, reporter)?)?;
         if let Some((at, time)) = spec.purged {
             let time = time.map(|time| format!("at {} ", time.time.strftime("%F %T"))).unwrap_or_default();
-            reporter.note(format!("{key} was removed {time}by entry {at}; this is its last specification"));
+            let last = if self.version.is_none() { "; this is its last specification" } else { "" };
+            reporter.note(format!("{key} was removed {time}by entry {at}{last}"));
         }
         if spec.has_secrets {
             reporter
@@ -90,38 +116,63 @@ impl SpecCommand {
         Ok(())
     }
 
-    fn text(&self, spec: &JobSpec, reporter: &Reporter) -> Result<Vec<u8>, Error> {
-        let version = spec.version;
-        let doubt = match &spec.file {
-            None => Some(format!("the log has no file for version {version}")),
-            Some(file) if !file.is_own => Some(format!("version {version} was changed after its file was submitted")),
-            Some(file) if file.has_variables => Some(format!("the file of version {version} needs variables")),
-            Some(_) => None,
-        };
+    fn text(&self, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<Vec<u8>, Error> {
+        if self.json || self.format == Some(SpecFormat::Json) {
+            return Ok(json(spec, reporter));
+        }
+        let wants_file = self.hcl || self.format == Some(SpecFormat::Hcl);
+        let version = version.map_or("this version".to_owned(), |n| format!("version {n}"));
+        let doubt = spec.check_file().err().map(|flaw| match flaw {
+            FileFlaw::Missing => format!("the log has no file for {version}"),
+            FileFlaw::Outdated => format!("{version} was changed after its file was submitted"),
+            flaw => format!("the file of {version} {flaw}"),
+        });
         match (&spec.file, doubt) {
             (Some(file), None) => {
                 if file.format != "hcl2" {
                     reporter.note(format!("run it with `nomad job run -{}`", file.format));
                 }
+                if let Some(region) = spec.unstated_region() {
+                    reporter.note(format!("the file names no region; run it in {region}, or use --json"));
+                }
                 Ok(file.source.clone().into())
             }
-            (Some(file), Some(doubt)) if self.hcl => {
+            (Some(file), Some(doubt)) if wants_file => {
                 reporter.warn(doubt);
                 Ok(file.source.clone().into())
             }
-            (None, Some(doubt)) if self.hcl => Err(Error::Usage(format!("{doubt}; leave --hcl out to print JSON"))),
-            (_, doubt) => {
-                let (doubt, hint) =
-                    (doubt.unwrap_or_default(), if spec.file.is_some() { "; --hcl prints it" } else { "" });
-                reporter.note(format!("{doubt}{hint}; this is JSON for `nomad job run -json`"));
-                if spec.was_child {
-                    reporter.note("it was a child; submitted again, it becomes a job of its own");
-                }
-                let mut text = Vec::new();
-                json_text::indent(&spec.json, &mut text, 0);
-                text.push(b'\n');
-                Ok(text)
+            (None, Some(doubt)) if wants_file => Err(Error::Usage(format!("{doubt}; use --json instead"))),
+            (file, doubt) => {
+                let hint = if file.is_some() { "; --hcl prints it" } else { "" };
+                reporter.note(format!("{}{hint}; this is JSON for `nomad job run -json`", doubt.unwrap_or_default()));
+                Ok(json(spec, reporter))
             }
         }
+    }
+}
+
+fn json(spec: &JobSpec, reporter: &Reporter) -> Vec<u8> {
+    if spec.was_child {
+        reporter.note("it was a child; submitted again, it becomes a job of its own");
+    }
+    let mut text = Vec::new();
+    json_text::indent(&spec.json, &mut text, 0);
+    text.push(b'\n');
+    text
+}
+
+fn report_caveat(key: &JobKey, caveat: SpecCaveat, reporter: &Reporter) {
+    match caveat {
+        SpecCaveat::RemovedByRestore(at) => {
+            reporter.note(format!("{key} was removed by the snapshot restore at index {at}"))
+        }
+        SpecCaveat::GoneBy(at) => reporter.note(format!("{key} no longer existed after index {at}")),
+        SpecCaveat::FromPlan(at) => reporter
+            .note(format!("{key} was registered before the log begins; this is the copy in the plan at entry {at}")),
+        SpecCaveat::BeforeGap(at) => {
+            reporter.warn(format!("{key} may have changed since: the log has a gap or a restore at index {at}"))
+        }
+        SpecCaveat::PreservedUnknown => reporter
+            .warn("counts or resources may be wrong: they were preserved from a version that is not in the evidence"),
     }
 }

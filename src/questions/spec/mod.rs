@@ -1,0 +1,130 @@
+//! A job's specification: the file that somebody submitted, or JSON that can be submitted again.
+
+mod fidelity;
+mod life;
+mod past;
+mod settings;
+mod submittable;
+
+pub use fidelity::FileFlaw;
+pub(crate) use past::JobPasts;
+
+use crate::evidence::Record;
+use crate::fsm::state::State;
+use crate::replay::clock::EntryTime;
+use crate::replay::{Rebased, Replayed, Subscriber};
+use crate::rows::{Bodies, RowError};
+use crate::types::{Index, JobKey, Term};
+
+/// Keeps every version of one job and its files, also those that a purge, a restore or their number removed.
+pub struct SpecKeeper {
+    key: JobKey,
+    pasts: JobPasts,
+    has_base: bool,
+}
+
+/// One version of a job, ready to be submitted again.
+pub struct JobSpec {
+    pub version: u64,
+    /// The entry that purged the job, unless it exists.
+    pub purged: Option<(Index, Option<EntryTime>)>,
+    /// The JSON that `nomad job run -json` takes.
+    pub json: Vec<u8>,
+    pub file: Option<JobFile>,
+    /// The job holds what other commands hide.
+    pub has_secrets: bool,
+    /// The job was a child, and got a name of its own.
+    pub was_child: bool,
+}
+
+/// The file that Nomad keeps beside a version.
+pub struct JobFile {
+    /// `hcl2`, `hcl1` or `json`.
+    pub format: String,
+    pub source: String,
+    /// The job needs variables that are not in the file.
+    pub has_variables: bool,
+    /// The version was made from this file, and not from an older version by scaling and the like.
+    pub is_own: bool,
+}
+
+/// A specification, and how much the evidence says about it.
+#[non_exhaustive]
+pub struct FoundSpec {
+    pub spec: JobSpec,
+    /// The entry that made this version.
+    pub index: Index,
+    /// The state machine numbers versions, so an entry without a state may not show the number. `spec.version` is then 0.
+    pub version: Option<u64>,
+    pub caveats: Vec<SpecCaveat>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SpecCaveat {
+    /// The backup that was restored at this index does not have the job.
+    RemovedByRestore(Index),
+    /// The job was gone at this index, and no entry shows its removal.
+    GoneBy(Index),
+    /// The job can have changed in a gap or a restore that ends at this index.
+    BeforeGap(Index),
+    /// The register is not in the log. This is the copy in the scheduler's plan at this index.
+    FromPlan(Index),
+    /// The register kept counts or resources of a version that is not in the evidence.
+    PreservedUnknown,
+}
+
+impl SpecKeeper {
+    pub fn new(key: JobKey) -> Self {
+        SpecKeeper { pasts: JobPasts::of(key.clone()), key, has_base: false }
+    }
+
+    /// The wanted version, or the newest, at the state that the replay has come to. `None` if there is no such version.
+    pub fn spec(
+        mut self,
+        version: Option<u64>,
+        state: &State,
+        bodies: &dyn Bodies,
+    ) -> Result<Option<JobSpec>, RowError> {
+        if !self.has_base {
+            self.pasts.keep_stored(&self.key, state);
+        }
+        Ok(self.find(version, None, bodies)?.map(|found| found.spec))
+    }
+
+    /// The wanted version, or the newest, at the end of the replay or after the earlier entry `until`.
+    pub fn find(
+        mut self,
+        version: Option<u64>,
+        until: Option<Index>,
+        bodies: &dyn Bodies,
+    ) -> Result<Option<FoundSpec>, RowError> {
+        self.pasts.find(&self.key, version, until, bodies)
+    }
+}
+
+impl Subscriber for SpecKeeper {
+    fn wants_unreplayed(&self) -> bool {
+        true
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        self.pasts.unreplayed(record);
+    }
+
+    fn base(&mut self, state: &State, index: Index, _: Term) {
+        self.has_base = true;
+        self.pasts.snapshot(state, index);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.pasts.replayed(&self.key, &entry);
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.pasts.snapshot(rebased.state, rebased.index);
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.pasts.restored(&self.key, restored.state, restored.index);
+    }
+}

@@ -1,0 +1,261 @@
+//! Collects the versions of jobs from states, and from entries that have no state.
+
+use std::collections::BTreeMap;
+
+use super::life::{Content, EndKind, Life, LifeEnd, Preserved, Revision};
+use super::{FoundSpec, SpecCaveat};
+use crate::entry::body::job::{JobBody, JobRegister};
+use crate::entry::message::Message;
+use crate::evidence::msgpack::Reader;
+use crate::evidence::{LogType, Record};
+use crate::fsm::row::{Origin, Source};
+use crate::fsm::state::{State, fold};
+use crate::fsm::table::TableName;
+use crate::replay::Replayed;
+use crate::replay::clock::EntryTime;
+use crate::rows::{Bodies, RowError};
+use crate::types::{Index, JobKey};
+
+/// By default, of all jobs except children.
+#[derive(Default)]
+pub(crate) struct JobPasts {
+    only: Option<JobKey>,
+    lives: BTreeMap<JobKey, Vec<Life>>,
+    /// The first entry after the last gap.
+    seen_from: Index,
+    last: Option<Index>,
+}
+
+impl JobPasts {
+    pub(super) fn of(key: JobKey) -> Self {
+        JobPasts { only: Some(key), ..JobPasts::default() }
+    }
+
+    /// Takes the entries without a state, all of them and in order.
+    pub(crate) fn unreplayed(&mut self, record: &Record<'_>) {
+        let index = record.index;
+        if self.last.replace(index) != Some(index.prev()) {
+            self.gap(index.prev());
+            self.seen_from = index;
+        }
+        if record.kind != LogType::Command {
+            return;
+        }
+        let Some(Ok(message)) = Message::read(record.data) else { return };
+        match &message {
+            Message::JobRegister(request) => self.register(request.job.as_ref(), Some(request), record),
+            Message::DeploymentStatusUpdate(request) => self.register(request.job.as_ref(), None, record),
+            Message::DeploymentAllocHealth(request) => self.register(request.job.as_ref(), None, record),
+            Message::ApplyPlanResults(plan) => plan.job.iter().for_each(|job| self.planned(job, index)),
+            Message::JobDeregister(request) => {
+                self.deregister(&job_key(&request.namespace, &request.job_id), request.purge, record);
+            }
+            Message::JobBatchDeregister(request) => {
+                for (name, options) in &request.jobs.0 {
+                    self.deregister(&job_key(&name.namespace, &name.id), options.purge, record);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Takes the state after those entries. It numbers their versions, and shows which of them Nomad refused.
+    pub(crate) fn snapshot(&mut self, state: &State, index: Index) {
+        if self.last.replace(index) != Some(index) {
+            self.gap(index);
+            self.seen_from = index;
+        } else if state.cluster_id().is_none() && state.table_indexes().get("jobs").is_none() {
+            // A log without snapshots ends in an empty stand-in, which refutes nothing.
+            return;
+        }
+        let keys: Vec<JobKey> = self.lives.keys().chain(&self.only).cloned().collect();
+        for key in keys {
+            if let Some(life) = self.lives.get_mut(&key).and_then(|lives| lives.last_mut()) {
+                match &mut life.end {
+                    None => drop_refused(life, state),
+                    Some(end) if end.kind == EndKind::Gap && state.job(&key).is_none() => end.kind = EndKind::Gone,
+                    Some(_) => {}
+                }
+            }
+            self.keep_stored(&key, state);
+        }
+    }
+
+    /// Every version of the jobs that the entries name, but for those that cannot be read.
+    pub(crate) fn into_specs(self, bodies: &dyn Bodies) -> impl Iterator<Item = (JobKey, FoundSpec)> {
+        self.lives.into_values().flatten().flat_map(move |mut life| {
+            life.number();
+            let specs =
+                (0..life.revisions.len()).filter_map(move |at| Some((life.key.clone(), life.spec(at, bodies).ok()??)));
+            specs.filter(|(_, found)| !found.spec.was_child)
+        })
+    }
+
+    pub(super) fn restored(&mut self, key: &JobKey, state: &State, index: Index) {
+        self.life(key).end = Some(LifeEnd { index, kind: EndKind::Restored });
+        self.snapshot(state, index);
+    }
+
+    pub(super) fn replayed(&mut self, key: &JobKey, entry: &Replayed<'_>) {
+        let index = entry.record.index;
+        self.last = Some(index);
+        match entry.net.jobs.iter().find(|row| row.key == key) {
+            Some(row) if row.after.is_some() => self.keep_stored(key, entry.state),
+            Some(_) => self.life(key).end = Some(LifeEnd { index, kind: EndKind::Purged(EntryTime::of(entry)) }),
+            None => {}
+        }
+    }
+
+    pub(super) fn keep_stored(&mut self, key: &JobKey, state: &State) {
+        let Some(current) = state.job(key) else { return };
+        let files = state.row(TableName::JobSubmissions, key).and_then(|row| row.submissions());
+        let life = self.life(key);
+        life.current = Some(current.job_modify_index);
+        for job in state.versions(&fold(key)).iter().filter(|job| job.key == *key).chain([current]) {
+            let index = job.job_modify_index;
+            let file = files.into_iter().flatten().find(|file| file.job_modify_index == index).map(|file| file.origin);
+            life.put(Revision { index, version: Some(job.version), content: Content::Stored(job.clone()), file });
+        }
+    }
+
+    pub(super) fn find(
+        &mut self,
+        key: &JobKey,
+        version: Option<u64>,
+        until: Option<Index>,
+        bodies: &dyn Bodies,
+    ) -> Result<Option<FoundSpec>, RowError> {
+        let is_in_range = |index: Index| until.is_none_or(|until| index <= until);
+        let mut is_replaced = false;
+        for life in self.lives.get_mut(key).into_iter().flatten().rev().filter(|life| is_in_range(life.seen_from)) {
+            life.number();
+            let count = life.revisions.partition_point(|revision| is_in_range(revision.index));
+            let (revisions, later) = life.revisions.split_at(count);
+            let at = match (version, later.first()) {
+                (Some(_), _) => revisions.iter().rposition(|revision| revision.version == version),
+                (None, None) => {
+                    revisions.iter().rposition(|revision| life.current.is_none_or(|index| index == revision.index))
+                }
+                // A tagged version outlives the ones after it, so the last known one need not be the one that ran.
+                (None, Some(next)) => revisions
+                    .last()
+                    .filter(|last| last.index >= life.seen_from || next.can_follow(last))
+                    .map(|_| count - 1),
+            };
+            let Some(mut found) = at.map(|at| life.spec(at, bodies)).transpose()?.flatten() else {
+                is_replaced |= version.is_some() && count > 0;
+                continue;
+            };
+            if let Some(LifeEnd { index, kind }) = life.end.filter(|end| is_in_range(end.index) && !is_replaced) {
+                match kind {
+                    EndKind::Purged(time) => found.spec.purged = Some((index, time)),
+                    EndKind::Restored => found.caveats.push(SpecCaveat::RemovedByRestore(index)),
+                    EndKind::Gone => found.caveats.push(SpecCaveat::GoneBy(index)),
+                    EndKind::Gap => found.caveats.push(SpecCaveat::BeforeGap(index)),
+                }
+            }
+            return Ok(Some(found));
+        }
+        Ok(None)
+    }
+
+    /// The job's present life, or a new one.
+    fn life(&mut self, key: &JobKey) -> &mut Life {
+        let (seen_from, lives) = (self.seen_from, self.lives.entry(key.clone()).or_default());
+        if lives.last().is_none_or(|life| life.end.is_some()) {
+            let is_new = seen_from <= Index(1) || lives.last().is_some_and(|life| life.seen_from == seen_from);
+            lives.push(Life { key: key.clone(), seen_from, is_new, revisions: Vec::new(), current: None, end: None });
+        }
+        let last = lives.len() - 1;
+        &mut lives[last]
+    }
+
+    /// Entries up to `index` are missing, or a backup was restored there.
+    fn gap(&mut self, index: Index) {
+        for life in self.lives.values_mut().filter_map(|lives| lives.last_mut()) {
+            life.end.get_or_insert(LifeEnd { index, kind: EndKind::Gap });
+        }
+    }
+
+    fn wanted(&self, job: &JobBody<'_>) -> Option<JobKey> {
+        let key = job_key(&job.namespace, &job.id);
+        self.only.as_ref().map_or(job.parent_id.is_empty(), |only| *only == key).then_some(key)
+    }
+
+    /// Without a `request`, a failed deployment reverts the job.
+    fn register(&mut self, job: Option<&JobBody<'_>>, request: Option<&JobRegister<'_>>, record: &Record<'_>) {
+        let Some((job, key)) = job.and_then(|job| Some((job, self.wanted(job)?))) else { return };
+        let origin = |offset| Origin { source: Source::Entry(record.index), offset };
+        let life = self.life(&key);
+        let mut file = request.and_then(|request| request.submission.0).map(origin);
+        // Scalings and reverts send a copy of a stored version.
+        if let Some(copied) = life.revision(Index(job.job_modify_index)) {
+            copied.version.get_or_insert(job.version);
+            file = file.or(copied.file);
+        }
+        let preserved = request.map_or_else(Preserved::default, |request| Preserved {
+            counts: request.preserve_counts && leaves_counts_to_fsm(record),
+            resources: request.preserve_resources,
+        });
+        let version = (life.is_new && life.revisions.is_empty()).then_some(job.version);
+        life.put(Revision { index: record.index, version, content: Content::Sent(origin(job.at), preserved), file });
+    }
+
+    fn deregister(&mut self, key: &JobKey, purge: bool, record: &Record<'_>) {
+        if self.only.as_ref().is_some_and(|only| only != key) {
+            return;
+        }
+        let (index, life) = (record.index, self.life(key));
+        if purge {
+            life.end = Some(LifeEnd { index, kind: EndKind::Purged(EntryTime::of_record(record)) });
+        } else if !(life.is_new && life.revisions.is_empty()) {
+            let file = life.revisions.last().and_then(|revision| revision.file);
+            life.put(Revision { index, version: None, content: Content::Stopped, file });
+        }
+    }
+
+    /// A plan carries the job as it was stored, with its number. It can arrive after the purge of that job.
+    fn planned(&mut self, job: &JobBody<'_>, plan: Index) {
+        let Some(key) = self.wanted(job).filter(|_| !job.groups.is_empty() && job.job_modify_index > 0) else { return };
+        let (index, seen_from) = (Index(job.job_modify_index), self.seen_from);
+        self.life(&key);
+        let mut lives = self.lives.get_mut(&key).into_iter().flatten().filter(|life| life.seen_from == seen_from);
+        let Some(life) = lives.find(|life| life.end.is_none_or(|end| index < end.index)) else { return };
+        let content = Content::Planned(Origin { source: Source::Entry(plan), offset: job.at });
+        match life.revision(index) {
+            Some(known) if !known.content.needs_previous() => known.version = Some(job.version),
+            _ => life.put(Revision { index, version: Some(job.version), content, file: None }),
+        }
+    }
+}
+
+fn job_key(namespace: &str, id: &str) -> JobKey {
+    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+}
+
+/// Before 1.11.0, which also brought this key, the leader put preserved counts into the request (docs/nomad/fsm.md 2.1).
+fn leaves_counts_to_fsm(register: &Record<'_>) -> bool {
+    let mut has_key = false;
+    let read = Reader::at(register.data, 1).fields(|key, value| {
+        has_key |= key == b"PreserveResources";
+        value.skip()
+    });
+    has_key || read.is_err()
+}
+
+/// Removes the revisions that `state` would have if Nomad had accepted them.
+fn drop_refused(life: &mut Life, state: &State) {
+    let Some(job) = state.job(&life.key) else { return life.revisions.clear() };
+    let stored: Vec<_> =
+        state.versions(&fold(&life.key)).iter().filter(|row| row.key == job.key).chain([job]).collect();
+    life.revisions.retain(|revision| {
+        let rows = || stored.iter().map(|row| (row.job_modify_index, row.version));
+        let before = rows().filter(|(index, _)| *index <= revision.index).max();
+        let after = rows().filter(|(index, _)| *index >= revision.index).min();
+        match (before, after) {
+            (Some((_, before)), Some((_, after))) => before.checked_add(1) != Some(after),
+            (None, Some(_)) => revision.index >= job.indexes.create,
+            (_, None) => false,
+        }
+    });
+}
