@@ -14,16 +14,30 @@ use raftscope::restarts::json::{SCHEMA_VERSION, rfc3339};
 use raftscope::restarts::story::{RestartStep, story};
 use raftscope::restarts::threshold::Amount;
 use raftscope::restarts::{Batch, Below, Collector, Restart, RestartKind, RestartStatus};
+use raftscope::rows::LogBodies;
 use raftscope::types::Term;
 use serde_json::json;
 
+use self::senders::VariableSenders;
 use super::audit::follow;
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query};
 use super::terminal::Reporter;
 
-/// The last one is only there with --min-running.
-static RESTARTS: &[Field<Restart>] = &[
+mod senders;
+
+const BELOW: Field<Restart> = Field::text("Below", "below").shown(|restart| match restart.below {
+    Some(Below { threshold, longest: Some(longest), .. }) => format!("{threshold} for {}", short(longest)).into(),
+    Some(Below { threshold, .. }) => threshold.into(),
+    None => "-".into(),
+});
+
+const BY: Field<Restart> = Field::text("By", "by").shown(|restart| {
+    let names = restart.driver.by.iter().chain(&restart.driver.continued_by);
+    names.map(String::as_str).collect::<Vec<_>>().join(", then ").into()
+});
+
+const RESTARTS: [Field<Restart>; 19] = [
     Field::hidden("namespace"),
     Field::text("Job", "job").shown(|restart| job_name(&restart.job).into()),
     Field::hidden("group"),
@@ -47,16 +61,11 @@ static RESTARTS: &[Field<Restart>] = &[
     Field::text("Early", "").shown(|restart| early(&restart.batches)),
     Field::text("Status", "").shown(|restart| {
         let tone = match restart.status {
-            RestartStatus::Complete | RestartStatus::Other(_) => Tone::Plain,
+            RestartStatus::Complete => Tone::Plain,
             RestartStatus::Failed => Tone::Bad,
             _ => Tone::Doubtful,
         };
         Cell::toned(&restart.status, tone)
-    }),
-    Field::text("Below", "below").shown(|restart| match restart.below {
-        Some(Below { threshold, longest: Some(longest), .. }) => format!("{threshold} for {}", short(longest)).into(),
-        Some(Below { threshold, .. }) => threshold.into(),
-        None => "-".into(),
     }),
 ];
 
@@ -75,6 +84,8 @@ fn alloc(step: &RestartStep) -> &str {
 }
 
 /// Every job restart in the log: its batches and waits, and the lowest number of running allocations.
+///
+/// A running allocation may not be serving yet: the log has no results of checks.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope restarts [OPTIONS] [PATH]",
@@ -86,7 +97,7 @@ fn alloc(step: &RestartStep) -> &str {
 pub struct RestartsCommand {
     #[command(flatten)]
     path: PathArg,
-    /// Print the steps of one restart. The list shows the IDs; the beginning of one is enough.
+    /// Print the steps of one restart. Takes an ID from the list or from nomad-restart, or its beginning.
     #[arg(long, value_name = "ID")]
     id: Option<String>,
     /// Print how long fewer allocations ran than this: a number, or a percentage of the group's count.
@@ -119,7 +130,6 @@ impl RestartsCommand {
             return self.print(&[]).map(|()| Exit::Success);
         };
         let FoundRestarts { mut restarts, mut singles, notes } = found;
-        singles.retain(|restart| self.wants(restart, &replay));
         if self.single {
             restarts.append(&mut singles);
             restarts.sort_by(|a, b| (a.first, &a.job).cmp(&(b.first, &b.job)));
@@ -132,13 +142,15 @@ impl RestartsCommand {
                 "{what} not listed: nothing tells it from `nomad alloc restart` or `nomad alloc stop`; --single lists it"
             ));
         }
-        restarts.retain(|restart| self.wants(restart, &replay));
         restarts.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
         notes.iter().for_each(|note| reporter.note(note.as_str()));
         for restart in &restarts {
             restart.notes.iter().for_each(|note| reporter.note(format!("{}: {note}", restart.id)));
         }
         self.print(&restarts)?;
+        if !restarts.is_empty() {
+            reporter.note("the counts are of running allocations, which may not be serving yet");
+        }
         Ok(self.query.replay.judge(replay, reporter))
     }
 
@@ -146,8 +158,11 @@ impl RestartsCommand {
         match self.output.style.format {
             Format::Json => self.output.document(&json!({"schema_version": SCHEMA_VERSION, "restarts": restarts})),
             _ => {
-                let shown = RESTARTS.len() - usize::from(self.min_running.is_none());
-                self.output.rows(&RESTARTS[..shown]).write_all(restarts)
+                let mut fields = Vec::from(RESTARTS);
+                fields.extend(self.min_running.map(|_| BELOW));
+                let has_sender = restarts.iter().any(|restart| restart.driver.by.is_some());
+                fields.push(if has_sender { BY } else { Field::hidden("by") });
+                self.output.rows(fields.leak()).write_all(restarts)
             }
         }
     }
@@ -169,8 +184,17 @@ impl RestartsCommand {
     fn find(&self, path: &Path, reporter: &Reporter) -> Result<Option<(FoundRestarts, Replay)>, Error> {
         let Some(mut replay) = self.query.open(path, Purpose::History, reporter)? else { return Ok(None) };
         let mut collector = Collector::default();
-        reporter.run(&mut replay, &mut [&mut collector])?;
-        Ok(Some((collector.finish(self.min_running), replay)))
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut senders = VariableSenders::new(&bodies);
+        reporter.run(&mut replay, &mut [&mut collector, &mut senders])?;
+        let mut found = collector.finish(self.min_running);
+        found.restarts.iter_mut().for_each(|restart| senders.name(&mut restart.driver));
+        if self.id.is_none() {
+            found.restarts.retain(|restart| self.wants(restart, senders.secret(&restart.driver), &replay));
+            found.singles.retain(|restart| self.wants(restart, None, &replay));
+        }
+        Ok(Some((found, replay)))
     }
 
     /// The restart with that ID, or the only one whose ID begins like that, with the notes on the whole log.
@@ -178,7 +202,9 @@ impl RestartsCommand {
         let Some((found, replay)) = self.find(path, reporter)? else { return Err(no_such(id, &[])) };
         let restarts = [found.restarts, found.singles].concat();
         let exact = restarts.iter().find(|restart| restart.id == id);
-        let begin: Vec<&Restart> = restarts.iter().filter(|restart| restart.id.starts_with(id)).collect();
+        let begins =
+            |restart: &&Restart| restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id));
+        let begin: Vec<&Restart> = restarts.iter().filter(begins).collect();
         let restart = match (exact, begin.as_slice()) {
             (Some(restart), _) => restart.clone(),
             (None, [restart]) => (*restart).clone(),
@@ -230,7 +256,7 @@ impl RestartsCommand {
     }
 
     /// Whether the range and the filter let a restart through.
-    fn wants(&self, restart: &Restart, replay: &Replay) -> bool {
+    fn wants(&self, restart: &Restart, sender: Option<&str>, replay: &Replay) -> bool {
         if replay.since().is_some_and(|since| restart.last < since) {
             return false;
         }
@@ -245,6 +271,7 @@ impl RestartsCommand {
         };
         let term = restart.batches.first().and_then(|b| b.members.first()).map_or(Term(0), |m| m.asked.term);
         let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
+        facts.sender = sender.map(Into::into);
         let parent = replay.state().job(&restart.job).map(|job| job.parent_id.to_string()).unwrap_or_default();
         facts.add_job(JobFact {
             parent: Some(parent.into()),

@@ -7,7 +7,7 @@ use memchr::memmem;
 use super::batches::{in_place, reschedule, restarts};
 use super::clock::{Clocks, SECOND};
 use super::counts::{Counts, JobCounts, Shortfall};
-use super::driven::{self, DriverRecord};
+use super::driven::DriverRecords;
 use super::judge::Bench;
 use super::recorded::{self, Book};
 use super::rings::{AllocReport, Rings, Signal};
@@ -40,7 +40,7 @@ pub struct Collector {
     counts: Counts,
     rings: Rings,
     books: Vec<Book>,
-    records: BTreeMap<JobKey, DriverRecord>,
+    records: DriverRecords,
     stops: Stops,
     clocks: Clocks,
     /// The last index before the replay.
@@ -77,7 +77,7 @@ impl Collector {
             // A restart that has entries of its own is not listed a second time for its traces.
             let books: Vec<&Book> = self.books.iter().filter(|book| book.job == *job).collect();
             let is_new = |trace: &Member| !books.iter().any(|book| book.covers(trace));
-            let record = self.records.get(job);
+            let record = self.records.0.get(job);
             let is_driven = |trace: &Member| record.is_some_and(|record| record.covers(trace));
             let signals = traces.signals.iter().filter(|s| is_new(&s.member)).cloned();
             let (driven_signals, signals): (Vec<Signal>, Vec<Signal>) = signals.partition(|s| is_driven(&s.member));
@@ -87,11 +87,13 @@ impl Collector {
             let (stopped, apart) = reschedule(&driven_stops);
             let mut batches = [signaled, stopped, apart].concat();
             batches.sort_by_key(|batch| batch.first);
-            for run in driven::runs(batches) {
+            let mut runs = record.map(|record| record.runs(batches)).unwrap_or_default().into_iter().peekable();
+            while let Some((record, run)) = record.zip(runs.next()) {
                 let is_stop = run.iter().any(Batch::is_stop);
                 let kind = if is_stop { RestartKind::Reschedule } else { RestartKind::InPlace };
-                let variable = record.map(|record| record.path.clone());
-                found.push(Bench { variable, ..bench(kind, rough && !is_stop) }.traced(run));
+                let bench = Bench { variable: Some(record.path.clone()), ..bench(kind, rough && !is_stop) };
+                let next = runs.peek().and_then(|next| next.first()).map(|batch| batch.first);
+                found.push(record.restart(&bench, run, next));
             }
             let (signaled, rough) = in_place(&signals, &self.clocks);
             let (stopped, apart) = reschedule(&stops);
@@ -240,17 +242,12 @@ impl Subscriber for Collector {
                 recorded::take(&mut self.books, m, job, at);
             }
             Some(Ok(Message::VarApplyState(m))) if entry.step.outcome == Outcome::Applied => {
-                if let Some(variable) = &m.var
-                    && let Some(job) = driven::job_of(&variable.path)
-                {
-                    let new = || DriverRecord { path: (&*variable.path).into(), writes: Vec::new() };
-                    let job = JobKey::new(&*variable.namespace, &*job);
-                    self.records.entry(job).or_insert_with(new).writes.push(at);
-                }
+                self.records.write(m, entry.record.data, at);
             }
             _ => {}
         }
         self.counts.entry(&entry, at);
+        self.records.follow(&entry);
         self.follow(&entry, at);
         self.last = Moment { time: at.time.or(self.last.time), ..at };
     }

@@ -218,6 +218,15 @@ impl JobCounts {
         self.tenures.get(alloc).map_or_else(|| "".into(), |tenure| tenure.group.clone())
     }
 
+    pub(super) fn group_names(&self) -> Vec<Arc<str>> {
+        self.groups.keys().cloned().collect()
+    }
+
+    /// Whether an allocation ran, and had neither ended nor been replaced by that entry.
+    pub(super) fn ran_until(&self, alloc: &Id, index: Index) -> bool {
+        self.tenures.get(alloc).is_some_and(|tenure| tenure.until.is_none_or(|until| until > index))
+    }
+
     /// The allocations of these groups that ran from before `first` until after `last`, in order.
     pub(super) fn running_through(&self, groups: &[Arc<str>], first: Index, last: Index) -> Vec<Id> {
         let ran = |tenure: &Tenure| tenure.from < first && tenure.until.is_none_or(|until| until > last);

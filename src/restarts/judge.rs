@@ -7,7 +7,7 @@ use super::batches::{median, waits};
 use super::clock::{Clocks, SECOND};
 use super::counts::{AllocCounts, CountSample, JobCounts};
 use super::threshold::{self, Amount};
-use super::{Batch, Member, Moment, Restart, RestartKind, RestartStatus, Worst};
+use super::{Batch, Member, Moment, Restart, RestartDriver, RestartKind, RestartStatus, Worst};
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 
@@ -81,6 +81,7 @@ impl Bench<'_> {
             groups,
             kind: self.kind,
             variable: self.variable.clone(),
+            driver: RestartDriver::default(),
             id: match &*self.job.namespace {
                 "default" => format!("{}@{first}", self.job.id),
                 _ => format!("{}@{first}", self.job),

@@ -7,7 +7,7 @@
 //! - with `-reschedule`: desired transitions, the plans and client updates that follow (`stops.rs`);
 //! - in builds that had it, the entry of an early design (`recorded.rs`).
 //!
-//! `nomad-restart` leaves the same traces, and writes a variable (`driven.rs`).
+//! `nomad-restart` leaves the same traces, and writes a variable (`driven.rs`, `ending.rs`).
 //!
 //! A [`Collector`] subscribes to a replay and gathers these traces. [`Collector::finish`] sorts them into batches and
 //! restarts (`batches.rs`), and judges each (`judge.rs`). It knows nothing of formats and findings. Times are in unix
@@ -27,6 +27,7 @@ mod clock;
 pub mod collect;
 pub(crate) mod counts;
 mod driven;
+mod ending;
 pub mod json;
 mod judge;
 mod recorded;
@@ -60,12 +61,12 @@ pub enum RestartStatus {
     Complete,
     /// It ended before every allocation was restarted.
     Cancelled,
-    /// It waits for somebody; only entries of the early design say so.
+    /// It waits for somebody; only `nomad-restart` and entries of the early design say so.
     Paused,
     Running,
     /// An allocation did not come back.
     Failed,
-    /// Another word, in an entry of the early design.
+    /// [`RestartStatus::unknown`], or another word in an entry of the early design.
     #[serde(untagged)]
     Other(Arc<str>),
 }
@@ -77,6 +78,11 @@ impl fmt::Display for RestartStatus {
 }
 
 impl RestartStatus {
+    /// It no longer runs, and the log does not show how it ended.
+    pub fn unknown() -> Self {
+        RestartStatus::Other("unknown".into())
+    }
+
     fn of(word: &str) -> Self {
         match word {
             "complete" | "completed" => RestartStatus::Complete,
@@ -223,6 +229,25 @@ pub struct Below {
     pub until: Option<Moment>,
 }
 
+/// Who ran `nomad-restart`. Empty for other restarts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct RestartDriver {
+    /// For each batch, the write of the record that preceded it. These entries carry the sender's token.
+    #[serde(skip)]
+    pub entries: Vec<Index>,
+    /// The ID that `nomad-restart` printed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run_id: Option<String>,
+    /// The token of the first batch. The [`Collector`] knows no tokens: its caller fills in this and the next two.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub accessor: Option<String>,
+    /// Other tokens, which sent later batches.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub continued_by: Vec<String>,
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Restart {
     #[serde(flatten, serialize_with = "namespace_and_job")]
@@ -233,6 +258,8 @@ pub struct Restart {
     /// The variable in which `nomad-restart` kept its record.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variable: Option<Arc<str>>,
+    #[serde(flatten)]
+    pub driver: RestartDriver,
     /// The entry's ID; for traces the job and the index at which they begin.
     pub id: String,
     pub status: RestartStatus,

@@ -101,6 +101,34 @@ fn restarts_by_nomad_restart_are_told_from_others() {
     assert!(all.take(6).all(|batch| batch["next_began_before_running"] != true));
 }
 
+/// The statuses of a job's restarts, in order.
+fn statuses<'d>(document: &'d Value, job: &str) -> Vec<&'d Value> {
+    let of_job = document["restarts"].as_array().unwrap().iter().filter(|restart| restart["job"] == job);
+    of_job.map(|restart| &restart["status"]).collect()
+}
+
+#[test]
+fn a_run_without_labels_has_a_sender_and_only_a_proven_ending() {
+    let log = fixture("nomad_restart/unlabelled.tar.xz");
+    let ran = run_to(0, &["restarts", "--json", &log]);
+    assert!(ran.stderr.contains("may not be serving yet"), "{}", ran.stderr);
+    let found = ran.json();
+    check_schema("restarts", &found);
+    for (status, jobs) in [
+        ("complete", &["kill", "ours", "multi", "rmin", "system"][..]),
+        ("failed", &["resume-failed", "replace-unhealthy"]),
+        ("unknown", &["stop", "upd", "purge", "pause", "rstop", "rscale"]),
+    ] {
+        jobs.iter().for_each(|job| assert_eq!(statuses(&found, job), [status], "{job}"));
+    }
+    assert_eq!(statuses(&found, "scale"), ["complete", "unknown"]);
+    for restart in found["restarts"].as_array().unwrap() {
+        assert_eq!(restart["by"].as_str(), (restart["job"] != "native").then_some("alice-least"));
+    }
+    let others = run_to(0, &["restarts", "--json", "--filter", "by!=alice-least", &log]).json();
+    assert_eq!(others["restarts"].as_array().unwrap().len(), 1);
+}
+
 #[test]
 fn the_built_restart_in_place_equals_its_case() {
     let case = case("restart_inplace/case.json");

@@ -310,3 +310,25 @@ fn a_record_in_a_variable_makes_one_restart_whatever_the_waits() {
     assert_eq!((&restarts[0]["variable"], &restarts[0]["status"]), (&json!("nomad-restart/web"), &json!("complete")));
     assert!(notes.contains("a restart of a single allocation"), "{notes}");
 }
+
+#[test]
+fn labels_tell_runs_apart_and_say_how_they_ended() {
+    let mut log = RestartLog::new("web", 4, 4);
+    let write = |log: &mut RestartLog, run: usize, status: &str| {
+        let variable = json!({"Namespace": "default", "Path": "nomad-restart/web", "Data": "c2VjcmV0"});
+        let label = format!("nomad-restart:{run}:{status}:0:web");
+        log.command("VarApplyStateRequestType", json!({"Op": "set", "Var": variable, "IdempotencyToken": label}));
+        log.now += 0.1;
+    };
+    for (run, status) in ["cancelled", "failed", "running"].into_iter().enumerate() {
+        write(&mut log, run, "running");
+        in_place(&mut log, &[run], 1, 5.0);
+        write(&mut log, run, status);
+    }
+    let statuses = |log: &RestartLog| found(log).0.iter().map(|restart| restart["status"].clone()).collect::<Vec<_>>();
+    assert_eq!(statuses(&log), ["cancelled", "failed", "running"]);
+    // The last driver died, and somebody restarts an allocation by hand.
+    log.now += 60.0;
+    in_place(&mut log, &[3], 1, 5.0);
+    assert_eq!(statuses(&log), ["cancelled", "failed", "unknown"]);
+}

@@ -1,0 +1,109 @@
+//! Who drove a run of `nomad-restart`, and how it ended.
+
+use super::driven::{DriverRecord, RecordWrite, SILENCE};
+use super::judge::{Bench, duration};
+use super::{Batch, Member, Restart, RestartStatus};
+use crate::fsm::id::Id;
+use crate::types::Index;
+
+/// The record holds a start time for each allocation under way. It shrinks by at least this when one is done.
+const START_TIME_BYTES: i64 = 25;
+
+enum Ending {
+    Known(RestartStatus),
+    /// With the reason.
+    Unknown(String),
+}
+
+impl DriverRecord {
+    /// `next` is the first entry of the job's next run.
+    pub(super) fn restart(&self, bench: &Bench<'_>, batches: Vec<Batch>, next: Option<Index>) -> Restart {
+        let mut restart = bench.traced(batches);
+        let writes = restart.batches.iter().filter_map(|batch| self.split_at(batch.first));
+        restart.driver.entries = writes.map(|(write, _)| write.at.index).collect();
+        let Some(batch) = restart.batches.last() else { return restart };
+        let Some((intent, later)) = self.split_at(batch.first) else { return restart };
+        let next = next.and_then(|next| self.split_at(next)).map(|(write, _)| write.at.index);
+        let later = later.iter().take_while(|write| next.is_none_or(|next| write.at.index < next));
+        let ending = match intent.run() {
+            Some(run) => {
+                let own = later.take_while(|write| write.run().is_none_or(|other| other == run));
+                labelled(own.last().unwrap_or(intent), bench)
+            }
+            None => self.inferred(&restart, batch, intent, later, bench),
+        };
+        restart.notes.retain(|note| *note != bench.cut_off_note());
+        restart.status = match ending {
+            Ending::Known(RestartStatus::Running) if next.is_some() => RestartStatus::unknown(),
+            Ending::Known(status) => status,
+            Ending::Unknown(reason) => {
+                restart.notes.push(format!("the log does not show how it ended: {reason}"));
+                RestartStatus::unknown()
+            }
+        };
+        restart.driver.run_id = intent.run().map(str::to_owned);
+        restart.cut_off = restart.status == RestartStatus::Running;
+        restart.notes.extend(restart.cut_off.then(|| bench.cut_off_note()));
+        restart.finished = batch.finished.filter(|_| !restart.cut_off);
+        restart.duration = duration(restart.started, restart.finished);
+        restart
+    }
+
+    /// The ending of a run without labels, from its last batch and the writes after the `intent` to restart that batch.
+    fn inferred<'w>(
+        &self,
+        restart: &Restart,
+        batch: &Batch,
+        intent: &'w RecordWrite,
+        later: impl Iterator<Item = &'w RecordWrite>,
+        bench: &Bench<'_>,
+    ) -> Ending {
+        let shrinkage: i64 = batch.members.iter().map(|_| START_TIME_BYTES).sum();
+        let (mut last, mut batch_end) = (intent, None);
+        for write in later {
+            if write.size <= intent.size - shrinkage {
+                batch_end.get_or_insert(write);
+            }
+            last = write;
+        }
+        let failures = batch.members.iter().filter_map(|member| self.failures.get(present(member)));
+        let has_failed = failures.into_iter().any(|index| (batch.first..last.at.index).contains(index));
+        // A failure adds a note to the record.
+        if has_failed && batch_end.is_none() && last.size > intent.size {
+            return Ending::Known(RestartStatus::Failed);
+        }
+        let closing = batch_end.unwrap_or(last);
+        let is_back = |member: &Member| {
+            member.back.is_some_and(|back| back.index < closing.at.index)
+                && bench.counts.ran_until(present(member), closing.at.index)
+        };
+        let is_member = |id: &Id| restart.batches.iter().flat_map(|batch| &batch.members).any(|m| m.alloc == *id);
+        let due = bench.counts.running_through(&bench.counts.group_names(), restart.first, restart.first);
+        if batch.members.iter().all(is_back) && due.iter().all(is_member) && closing.size <= intent.size {
+            return Ending::Known(RestartStatus::Complete);
+        }
+        match self.job_stops.iter().find(|stop| **stop > batch.first) {
+            Some(stop) if *stop < last.at.index => Ending::Unknown(format!("the job was stopped at entry {stop}")),
+            None if last.age(bench.end) < SILENCE => Ending::Known(RestartStatus::Running),
+            _ => silent(last),
+        }
+    }
+}
+
+fn labelled(last: &RecordWrite, bench: &Bench<'_>) -> Ending {
+    match &last.label {
+        Some(label) if label.status != RestartStatus::Running || last.age(bench.end) < SILENCE => {
+            Ending::Known(label.status.clone())
+        }
+        _ => silent(last),
+    }
+}
+
+fn silent(last: &RecordWrite) -> Ending {
+    Ending::Unknown(format!("its encrypted record was last written at entry {}", last.at.index))
+}
+
+/// The allocation that holds a member's place after the restart.
+fn present(member: &Member) -> &Id {
+    member.replacement.as_ref().unwrap_or(&member.alloc)
+}
