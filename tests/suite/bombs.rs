@@ -67,6 +67,20 @@ fn a_gzip_that_grows_a_thousandfold_is_refused() {
 }
 
 #[test]
+fn the_files_of_a_zip_share_one_limit() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("raft.zip");
+    let mut archive = zip::ZipWriter::new(File::create_new(&path).unwrap());
+    archive.start_file("0", zip::write::SimpleFileOptions::default()).unwrap();
+    archive.write_all(&vec![0; 16 << 20]).unwrap();
+    (1..80).for_each(|n| archive.deep_copy_file("0", &n.to_string()).unwrap());
+    archive.finish().unwrap();
+    let cost = cost(&["info", path.to_str().unwrap()], None);
+    assert!(cost.most_memory < MEMORY);
+    assert!(cost.output.expect_code(2).stderr.contains("times its size"));
+}
+
+#[test]
 fn maps_and_arrays_that_claim_four_billion_items_are_undecodable() {
     let mut entries = Vec::new();
     let claims: [&[u8]; 5] = [

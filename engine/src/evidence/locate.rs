@@ -3,25 +3,28 @@
 //! What a file holds decides, not its name. A directory is first read as Nomad reads it (storage.md 1); where that
 //! finds nothing, everything below it is looked through, within bounds and always in the same order.
 
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::describe::{GIVE, describe};
 use super::file::File;
-use super::json::{JsonLog, TypeNumber};
+use super::json::{self, JsonLog, TypeNumber};
 use super::log::{EvidenceError, Remarks};
+use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
-use super::search::{CLOSED, search};
+use super::product::Product;
+use super::search::{CLOSED, SearchResult, search};
 use super::snapshot::{self, Snapshot, stream};
-use super::store::{GIVE, Store, describe, is_bolt, log_of_raft_dir, open_raft_db, open_wal};
-use super::wal;
+use super::store::{Store, is_bolt, log_of_raft_dir, open_raft_db, open_wal};
+use super::{pipe, wal};
 
-/// A tar in a gzip in a gzip is as deep as anybody packs.
-const MOST_LAYERS: usize = 4;
+/// A backup in a compressed tar in a zip is as deep as anybody packs.
+const MOST_LAYERS: usize = 5;
 
-/// Of standard input so much is looked at, in bytes, before all of it is kept: the first pages of a bolt file.
-const HEAD: u64 = 256 << 10;
+/// How many bytes of a file decide what it is.
+const HEAD: usize = 4096;
 
 #[derive(Debug)]
 pub struct Located {
@@ -29,6 +32,39 @@ pub struct Located {
     /// By index.
     pub snapshots: Vec<Snapshot>,
     pub remarks: Remarks,
+}
+
+impl Located {
+    /// Refuses the files of Vault and Consul.
+    pub fn only_nomads(self) -> Result<Self, EvidenceError> {
+        let refusal = match self.store.product() {
+            Some(product) => product.refusal("raft log"),
+            None => {
+                self.snapshots.iter().find_map(Product::of_snapshot).and_then(|product| product.refusal("snapshot"))
+            }
+        };
+        match refusal {
+            Some(detail) => Err(EvidenceError::NotEvidence { path: self.store.path().into(), detail }),
+            None => Ok(self),
+        }
+    }
+
+    /// A follower that installs a snapshot keeps its old entries in raft.db, but empties a write-ahead log. So only a
+    /// write-ahead log that ends before a snapshot must have lost entries (storage.md 5.4).
+    pub fn check_log_reaches_snapshots(&mut self) {
+        let Some((_, last)) = self.store.log().and_then(|log| log.bounds()) else { return };
+        let later = self.snapshots.iter().rfind(|snapshot| snapshot.info().index > last && snapshot.is_usable());
+        let Some(index) = later.map(|snapshot| snapshot.info().index) else { return };
+        let text = format!("the log ends at entry {last}, before its snapshot at {index}");
+        if matches!(self.store, Store::Wal(_)) {
+            let (first, count) = (last.next(), index.0 - last.0);
+            self.remarks
+                .doubts
+                .push(format!("{text}: entries {first} to {index} ({count}) and any later ones are lost"));
+        } else {
+            self.remarks.notes.push(text);
+        }
+    }
 }
 
 /// Why no log can be read, and the file that may still be carved.
@@ -54,11 +90,11 @@ impl From<LocateFailure> for EvidenceError {
 
 /// Finds the evidence that `path` means; `-` is standard input.
 pub fn locate(path: &Path, numbers: TypeNumber) -> LocateResult {
-    if path.as_os_str() == "-" {
-        return in_stream("standard input", io::stdin().lock(), numbers);
+    if pipe::is_pipe(path) {
+        return in_open_file(pipe::open(path)?, numbers);
     }
     if path.is_dir() {
-        let located = in_dir(&Dir::Disk(path.to_path_buf()), Remarks::default());
+        let located = in_dir(&Dir::Disk(path.to_path_buf()), 0, numbers, Remarks::default());
         return located.map_err(|failure| LocateFailure { error: refused(failure.error), ..failure });
     }
     let file = File::open(path).map_err(refused)?;
@@ -79,30 +115,6 @@ fn refused(error: EvidenceError) -> EvidenceError {
     }
 }
 
-/// Finds the evidence in a stream. It may have no end: what begins like nothing that is read is refused before that.
-fn in_stream(name: &str, mut stream: impl Read, numbers: TypeNumber) -> LocateResult {
-    let io = |source| EvidenceError::Io { path: name.into(), source };
-    let mut head = Vec::new();
-    stream.by_ref().take(HEAD).read_to_end(&mut head).map_err(io)?;
-    if head.len() as u64 == HEAD && !begins_like_evidence(&File::from_memory(name, head.clone())) {
-        let detail = format!("what comes begins like nothing that raftscope reads; {GIVE}");
-        return Err(EvidenceError::NotEvidence { path: name.into(), detail }.into());
-    }
-    let file = parcel::keep(name, head.as_slice().chain(stream)).map_err(io)?;
-    in_file(file, None, 0, numbers, Remarks::default())
-}
-
-/// False for the first [`HEAD`] bytes of what [`in_file`] would refuse.
-fn begins_like_evidence(begun: &File) -> bool {
-    let head = begun.read_up_to(0, 4096).unwrap_or_default();
-    parcel::packing(&head).is_some() || is_bolt(begun) || stream::looks_like(&head) || is_json(&head)
-}
-
-fn is_json(head: &[u8]) -> bool {
-    let text = head.strip_prefix("\u{feff}".as_bytes()).unwrap_or(head);
-    text.iter().find(|byte| !byte.is_ascii_whitespace()).is_some_and(|byte| b"[{".contains(byte))
-}
-
 /// The evidence in a file that is open already, or in bytes, with nothing beside it.
 pub fn in_open_file(file: File, numbers: TypeNumber) -> LocateResult {
     in_file(file, None, 0, numbers, Remarks::default())
@@ -112,17 +124,18 @@ pub fn in_open_file(file: File, numbers: TypeNumber) -> LocateResult {
 fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, mut remarks: Remarks) -> LocateResult {
     let path = file.path().to_string();
     let io = |source| EvidenceError::Io { path: path.clone(), source };
-    let head = file.read_up_to(0, 4096).map_err(io)?;
-    match parcel::packing(&head) {
-        Some(Packing::Tar) => {
-            let parcel = parcel::open_tar(&file, &mut remarks).map_err(io)?;
-            return in_dir(&Dir::Parcel(Arc::new(parcel), String::new()), remarks);
-        }
-        Some(packing) if layer < MOST_LAYERS => {
-            let unpacked = parcel::unpack(&file, packing, &mut remarks)?;
-            return in_file(unpacked, None, layer + 1, numbers, remarks);
-        }
-        _ => {}
+    let head = file.read_up_to(0, HEAD).map_err(io)?;
+    if let Some(packing) = parcel::packing(&head) {
+        let parcel = match packing {
+            _ if layer >= MOST_LAYERS => {
+                let detail = format!("it is packed more than {MOST_LAYERS} times over; unpack it first");
+                return Err(EvidenceError::NotEvidence { path, detail }.into());
+            }
+            Packing::Tar => parcel::open_tar(&file, &mut remarks).map_err(io)?,
+            Packing::Zip => parcel::open_zip(&file, &mut remarks)?,
+            _ => return in_file(parcel::unpack(&file, packing, &mut remarks)?, beside, layer + 1, numbers, remarks),
+        };
+        return in_dir(&Dir::Parcel(Arc::new(parcel), String::new()), layer + 1, numbers, remarks);
     }
     if is_bolt(&file) {
         let store = open_raft_db(file.clone()).map_err(|error| LocateFailure { error, file: Some(file) })?;
@@ -136,17 +149,17 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
         let snapshot = described.map_or_else(|| snapshot::bare(file), Ok)?;
         return Ok(Located { store: Store::None(path), snapshots: vec![snapshot], remarks });
     }
-    if is_json(&head)
+    if json::looks_like(&head)
         && let Some(log) = JsonLog::open(file.clone(), numbers).map_err(io)?
     {
         return Ok(Located { store: Store::Json(log), snapshots: Vec::new(), remarks });
     }
-    let error = EvidenceError::NotEvidence { path, detail: describe(&head, file.len()) };
+    let error = EvidenceError::NotEvidence { path, detail: describe(&head, Some(file.len())) };
     Err(LocateFailure { error, file: Some(file) })
 }
 
 /// The evidence below a directory, which may be one in a parcel.
-pub fn in_dir(dir: &Dir, mut remarks: Remarks) -> LocateResult {
+pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks) -> LocateResult {
     let raft_dirs = [dir.dir("server").and_then(|dir| dir.dir("raft")), dir.dir("raft"), Some(dir.clone())];
     for raft in raft_dirs.iter().flatten() {
         if let Some(store) = log_of_raft_dir(raft, &mut remarks) {
@@ -166,10 +179,19 @@ pub fn in_dir(dir: &Dir, mut remarks: Remarks) -> LocateResult {
         return Ok(Located { store: Store::None(dir.shown()), snapshots: vec![snapshot], remarks });
     }
     let snapshots = snapshot::list(dir);
-    if snapshots.is_empty() {
-        return Ok(search(dir, remarks)?);
+    if !snapshots.is_empty() {
+        return Ok(Located { store: Store::None(dir.shown()), snapshots, remarks });
     }
-    Ok(Located { store: Store::None(dir.shown()), snapshots, remarks })
+    match search(dir, remarks)? {
+        SearchResult::Opened(located) => Ok(located),
+        SearchResult::File(LooseFile { file, dir }, remarks) => {
+            let mut located = in_file(file.open()?, None, layer, numbers, remarks)?;
+            if located.snapshots.is_empty() {
+                located.snapshots = snapshot::beside(&dir);
+            }
+            Ok(located)
+        }
+    }
 }
 
 /// Where the log cannot be read, the snapshots still can.
@@ -180,18 +202,5 @@ fn with_snapshots(error: EvidenceError, raft: &Dir, snapshots: &[Snapshot]) -> E
             EvidenceError::Unreadable { path, detail }
         }
         other => other,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_stream_without_an_end_is_refused_where_it_begins_like_nothing() {
-        for byte in [0, b'x', 0xff] {
-            let error = in_stream("standard input", io::repeat(byte), |_| None).unwrap_err().error.to_string();
-            assert!(error.starts_with("standard input: what comes begins like nothing"), "{error}");
-        }
     }
 }

@@ -1,22 +1,27 @@
 //! Files: finds the stores that a path holds and hands out raft entries in order of index.
 //!
-//! Knows bytes, pages and raft's envelope, and nothing of Nomad. It distrusts every byte, opens
-//! read-only, takes no lock and writes nothing.
+//! Knows bytes, pages and raft's envelope, and of Nomad only how to recognise its files. It distrusts every byte,
+//! opens read-only, takes no lock and writes nothing.
 
 pub mod bolt;
 pub mod configuration;
+mod describe;
 pub mod file;
 pub mod json;
 mod locate;
 mod log;
+mod loose;
 pub mod msgpack;
 pub mod parcel;
+mod pipe;
 pub mod place;
+mod product;
 pub mod raft_log;
 mod raftdb;
 mod restores;
 pub mod salvage;
 mod search;
+mod sector;
 mod sequence;
 pub mod snapshot;
 mod store;
@@ -33,8 +38,8 @@ use log::DoubtfulLog;
 use store::Store;
 
 pub use log::{
-    Damage, DamageKind, EvidenceError, Log, LogSink, LogType, NoLog, Record, Remarks, Scanned, check_empty,
-    damage_outside, last_entry as last_entry_of,
+    Damage, DamageKind, EvidenceError, Log, LogSink, LogType, NoLog, Record, Remarks, Scanned, at_or_after,
+    check_empty, damage_outside, last_entry as last_entry_of,
 };
 
 /// Everything that a path holds, opened for reading.
@@ -47,7 +52,8 @@ pub struct Evidence {
 }
 
 impl From<Located> for Evidence {
-    fn from(found: Located) -> Self {
+    fn from(mut found: Located) -> Self {
+        found.check_log_reaches_snapshots();
         let (window, doubts) = window::of(&found.store, found.remarks);
         let log: Box<dyn Log> = match found.store {
             Store::RaftDb(db) => db,
@@ -63,7 +69,7 @@ impl From<Located> for Evidence {
 /// Opens what `path` names: a data directory or a part of one, a copy, an archive, a snapshot, or the log as JSON; `-`
 /// is standard input. Nothing is written beside it and no lock is taken.
 pub fn open(path: &Path, numbers: TypeNumber) -> Result<Evidence, EvidenceError> {
-    Ok(locate(path, numbers)?.into())
+    Ok(locate(path, numbers)?.only_nomads()?.into())
 }
 
 /// What tells one state of a log from another: its last entry, whose payload has this digest.

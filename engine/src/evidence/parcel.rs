@@ -1,4 +1,4 @@
-//! What evidence travels in: gzip, zstd and xz, and tars.
+//! What evidence travels in: gzip, bzip2, zstd and xz, tar and zip.
 //!
 //! A tar is read in place. What is compressed is unpacked once, into memory while it is small and
 //! else into a temporary file without a name, which lies outside of the evidence and goes away by itself.
@@ -13,6 +13,10 @@ use super::EvidenceError;
 use super::file::File;
 use super::log::Remarks;
 use super::place::Parcel;
+
+mod zipped;
+
+pub(super) use zipped::open_zip;
 
 /// Unpacked bytes are kept in memory up to this size.
 const IN_MEMORY: usize = 8 << 20;
@@ -56,6 +60,8 @@ pub enum Packing {
     Tar,
     /// Text with a byte order mark, as PowerShell writes it.
     Utf16,
+    Bzip2,
+    Zip,
 }
 
 /// How a file that begins with `head` is packed; `None` when it is not. For a tar, 512 bytes are needed.
@@ -66,6 +72,8 @@ pub fn packing(head: &[u8]) -> Option<Packing> {
         [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Some(Packing::Xz),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => Some(Packing::Utf16),
         _ if is_tar(head) => Some(Packing::Tar),
+        [b'B', b'Z', b'h', b'1'..=b'9', ..] => Some(Packing::Bzip2),
+        [b'P', b'K', 3, 4, ..] | [b'P', b'K', 5, 6, ..] | [b'P', b'K', 7, 8, ..] => Some(Packing::Zip),
         _ => None,
     }
 }
@@ -95,9 +103,21 @@ pub fn unpack(file: &File, packing: Packing, remarks: &mut Remarks) -> Result<Fi
     })
 }
 
-fn unpack_within(file: &File, packing: Packing, remarks: &mut Remarks) -> io::Result<File> {
+/// Decompresses only the first `len` bytes of a file, or as many as can be read.
+pub(super) fn peek(file: &File, len: usize) -> io::Result<Vec<u8>> {
+    let mut head = file.read_up_to(0, len)?;
+    if let Some(packing) = packing(&head) {
+        head.clear();
+        // Damage is reported if the file is chosen and unpacked.
+        let _ = decoder(file, packing)?.take(len as u64).read_to_end(&mut head);
+    }
+    Ok(head)
+}
+
+fn decoder(file: &File, packing: Packing) -> io::Result<Box<dyn Read>> {
     let source = BufReader::with_capacity(256 << 10, file.reader());
-    let reader: Box<dyn Read> = match packing {
+    Ok(match packing {
+        Packing::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(source)),
         Packing::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(source)),
         Packing::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(source)?),
         Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(source, true, MOST_MEMORY >> 10)),
@@ -105,10 +125,16 @@ fn unpack_within(file: &File, packing: Packing, remarks: &mut Remarks) -> io::Re
             let big = file.read_up_to(0, 1)? == [0xfe];
             Box::new(Utf16 { source, big, units: Vec::new(), text: io::Cursor::default() })
         }
-        Packing::Tar => return Ok(file.clone()),
-    };
+        Packing::Tar | Packing::Zip => Box::new(source),
+    })
+}
+
+fn unpack_within(file: &File, packing: Packing, remarks: &mut Remarks) -> io::Result<File> {
+    if matches!(packing, Packing::Tar | Packing::Zip) {
+        return Ok(file.clone());
+    }
     let mut spill = Spill::new();
-    if let Err(error) = spill.fill(reader, file.len())? {
+    if let Err(error) = spill.fill(decoder(file, packing)?, file.len())? {
         if spill.len == 0 {
             return Err(error);
         }
@@ -332,7 +358,7 @@ impl Holes {
     }
 }
 
-/// A path without `.` and leading slashes; `None` for one that leads out of the tar.
+/// A path without `.` and leading slashes; `None` for one that leads out of the archive.
 fn clean(path: &Path) -> Option<String> {
     use std::path::Component;
     let mut parts = Vec::new();

@@ -1,4 +1,4 @@
-//! Directories, on disk or inside of a parcel (a tar), read alike.
+//! Directories, on disk or inside of a parcel (a tar or zip), read alike.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,7 +10,7 @@ use super::file::File;
 
 const MOST_ENTRIES: usize = 20_000;
 
-/// The files of a tar by their paths in it, which have neither `.` nor `..` in them.
+/// The files of an archive by their paths in it, which have neither `.` nor `..` in them.
 #[derive(Debug)]
 pub struct Parcel {
     pub name: String,

@@ -10,14 +10,12 @@ use super::bolt::tree::{self, Item, LostKeys, TreeEvent, WalkError};
 use super::bolt::{ATTEMPTS, BETWEEN_ATTEMPTS, Bolt, Buckets};
 use super::log::{Damage, DamageKind, EvidenceError, Log, LogSink, Record, Remarks, Scanned};
 use super::raft_log;
+use super::sector::{self, SECTOR};
 use super::sequence::{BadEntry, Sequence};
 use crate::types::{Index, IndexSpan, Position};
 
 const LOGS: &str = "logs";
 const CONF: &str = "conf";
-
-/// The smallest piece that a disk loses, in bytes.
-const SECTOR: usize = 512;
 
 /// A `raft.db`.
 ///
@@ -365,13 +363,6 @@ fn is_before(item: &Item<'_>, start: Index) -> bool {
     key.is_ok_and(|key| key < start.0) && judge(item).err().and_then(|bad| bad.inner).is_none_or(|inner| inner < start)
 }
 
-/// True for zeros exactly where a sector of the disk lies: no entry holds so many, but a damaged file does.
-fn has_blank_sector(item: &Item<'_>) -> bool {
-    let before = item.offset.next_multiple_of(SECTOR as u64) - item.offset;
-    let sectors = item.value.get(before as usize..).unwrap_or_default().chunks_exact(SECTOR);
-    sectors.into_iter().any(|sector| sector.iter().all(|byte| *byte == 0))
-}
-
 /// An entry is good when its key is its index and its envelope is whole.
 fn judge<'a>(item: &Item<'a>) -> Result<Record<'a>, BadEntry> {
     let key = item.key.try_into().ok().map(u64::from_be_bytes);
@@ -381,7 +372,7 @@ fn judge<'a>(item: &Item<'a>) -> Result<Record<'a>, BadEntry> {
         return Err(bad(DamageKind::KeyMismatch, None, detail));
     };
     match raft_log::decode(item.value) {
-        Ok(record) if record.index.0 == index && !has_blank_sector(item) => Ok(record),
+        Ok(record) if record.index.0 == index && !sector::is_lost(item.value, item.offset, record.data) => Ok(record),
         Ok(record) if record.index.0 == index => {
             let detail = format!("{SECTOR} bytes of entry {index} are zeros, as a disk leaves a sector that it lost");
             Err(bad(DamageKind::UndecodableEntry, None, detail))
@@ -501,6 +492,8 @@ fn foreign(bolt: &Bolt, buckets: &Buckets) -> EvidenceError {
         "it describes a write-ahead log; give the directory that holds it"
     } else if buckets.root("meta").is_some() || buckets.root("allocations").is_some() {
         "it looks like a client's state.db; give the server's raft.db"
+    } else if buckets.root("config").is_some() && buckets.root("data").is_some() {
+        "it looks like Vault's vault.db; give a Nomad server's raft.db"
     } else {
         "give a server's raft.db"
     };

@@ -2,11 +2,14 @@
 
 use std::collections::VecDeque;
 
+use super::describe::no_log_in;
 use super::locate::Located;
 use super::log::{EvidenceError, Remarks};
+use super::loose::{self, LooseFile};
 use super::place::{Dir, DirEntry};
+use super::product::Product;
 use super::snapshot::{self, Snapshot};
-use super::store::{GIVE, Store, is_bolt, log_of_raft_dir, open_raft_db, open_wal};
+use super::store::{Store, is_bolt, log_of_raft_dir, open_raft_db, open_wal};
 use super::wal;
 
 pub const CLOSED: &str = "permission denied; run as a user who may read it, or give a copy";
@@ -16,11 +19,19 @@ const MAX_DEPTH: usize = 8;
 const MAX_ENTRIES: usize = 20_000;
 const MAX_CANDIDATES: usize = 32;
 
+pub(super) enum SearchResult {
+    Opened(Located),
+    /// A file that still has to be unpacked or parsed.
+    File(LooseFile, Remarks),
+}
+
 #[derive(Default)]
 struct Findings {
     /// Logs, with the directory whose snapshots belong to them.
     logs: Vec<(Store, Dir)>,
     snapshots: Vec<Snapshot>,
+    /// All other files, which matter only if there is no log.
+    files: Vec<LooseFile>,
     /// The first directory with snapshots in which no log has its usual name.
     without_log: Option<String>,
     /// Why the first log that cannot be read is none.
@@ -31,7 +42,7 @@ struct Findings {
 }
 
 /// Looks through everything below `root`, breadth first and in order of name.
-pub fn search(root: &Dir, remarks: Remarks) -> Result<Located, EvidenceError> {
+pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, EvidenceError> {
     let mut found = Findings { remarks, ..Findings::default() };
     let mut queue = VecDeque::from([(root.clone(), 0)]);
     let mut left = MAX_ENTRIES;
@@ -43,13 +54,13 @@ pub fn search(root: &Dir, remarks: Remarks) -> Result<Located, EvidenceError> {
         if entries.is_empty() && found.closed.is_none() && dir.is_closed() {
             found.closed = Some(dir.shown());
         }
-        for (_, entry) in entries {
+        for (name, entry) in entries {
             if left == 0 || found.logs.len() >= MAX_CANDIDATES {
                 found
                     .remarks
                     .notes
                     .push(format!("{} holds more than could be looked through; give the raft.db itself", root.shown()));
-                return found.choose(root);
+                return found.finish(root);
             }
             left -= 1;
             match entry {
@@ -58,12 +69,14 @@ pub fn search(root: &Dir, remarks: Remarks) -> Result<Located, EvidenceError> {
                 DirEntry::File(file) => {
                     if let Some(file) = file.open().ok().filter(is_bolt) {
                         found.take(open_raft_db(file), &dir);
+                    } else if !name.starts_with('.') {
+                        found.files.push(LooseFile { file, dir: dir.clone() });
                     }
                 }
             }
         }
     }
-    found.choose(root)
+    found.finish(root)
 }
 
 impl Findings {
@@ -89,6 +102,25 @@ impl Findings {
             Ok(store) => self.logs.push((store, raft.clone())),
             Err(error) => self.refusal = self.refusal.take().or(Some(error)),
         }
+    }
+
+    fn finish(mut self, root: &Dir) -> Result<SearchResult, EvidenceError> {
+        // An old backup must not stand in for a log that is damaged.
+        let is_damaged = matches!(self.refusal, Some(EvidenceError::Unreadable { .. } | EvidenceError::Io { .. }));
+        if self.logs.is_empty() && !is_damaged {
+            let files = std::mem::take(&mut self.files);
+            if let Some(file) = loose::choose(root, files, !self.snapshots.is_empty(), &mut self.remarks)? {
+                self.remarks.notes.extend(self.refusal.map(|refusal| format!("ignoring {refusal}")));
+                self.remarks.notes.extend(self.closed.map(|closed| format!("ignoring {closed}: {CLOSED}")));
+                return Ok(SearchResult::File(file, self.remarks));
+            }
+        }
+        // Consul and Vault often run on the same machine.
+        let is_foreign = |(store, _): &(Store, Dir)| store.product().is_some_and(Product::is_foreign);
+        if !self.logs.iter().all(is_foreign) {
+            self.logs.retain(|log| !is_foreign(log));
+        }
+        self.choose(root).map(SearchResult::Opened)
     }
 
     /// Of several logs the one that knows most: the highest last term, then the highest last index, then the first found.
@@ -128,12 +160,11 @@ impl Findings {
 
     fn nothing_in(self, root: &Dir) -> EvidenceError {
         let path = root.shown();
-        let what = if matches!(root, Dir::Disk(_)) { "directory" } else { "archive" };
         let detail = match (self.closed, self.refusal) {
             (Some(closed), _) if closed == path => CLOSED.into(),
             (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {CLOSED}"),
-            (None, Some(refusal)) => format!("no raft log in this {what}; {GIVE} ({refusal})"),
-            (None, None) => format!("no raft log in this {what}; {GIVE}"),
+            (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(root)),
+            (None, None) => no_log_in(root),
         };
         EvidenceError::NotEvidence { path, detail }
     }

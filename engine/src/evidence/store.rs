@@ -2,15 +2,15 @@
 
 use super::bolt::Bolt;
 use super::bolt::meta::{self, Metas};
+use super::describe::describe;
 use super::file::File;
 use super::json::JsonLog;
 use super::log::{EvidenceError, Log, Remarks, last_entry};
 use super::place::{Dir, DirEntry, PlacedFile};
+use super::product::Product;
 use super::raftdb::RaftDb;
 use super::wal::{self, Wal};
 use crate::types::Position;
-
-pub const GIVE: &str = "give a Nomad data dir, its server/raft dir or a raft.db";
 
 /// The marker of a migration from `raft.db` to a write-ahead log that has not ended.
 const MIGRATING: &str = ".migration-in-progress";
@@ -48,6 +48,10 @@ impl Store {
         }
     }
 
+    pub(super) fn product(&self) -> Option<Product> {
+        Product::of_log(self.log()?)
+    }
+
     pub fn last_entry(&self) -> Option<Position> {
         last_entry(self.log()?)
     }
@@ -61,7 +65,7 @@ pub fn open_raft_db(file: File) -> Result<Store, EvidenceError> {
     let path = file.path().to_string();
     if !is_bolt(&file) {
         let head = file.read_up_to(0, 4096).unwrap_or_default();
-        return Err(EvidenceError::NotEvidence { path, detail: describe(&head, file.len()) });
+        return Err(EvidenceError::NotEvidence { path, detail: describe(&head, Some(file.len())) });
     }
     let bolt = Bolt::open(file).map_err(|error| {
         let detail = format!("neither meta page of this bolt file is valid (page 0: {error}); try `logs --salvage`");
@@ -72,34 +76,6 @@ pub fn open_raft_db(file: File) -> Result<Store, EvidenceError> {
 
 pub fn open_wal(dir: &Dir) -> Result<Store, EvidenceError> {
     Wal::open(dir).map(|wal| Store::Wal(Box::new(wal)))
-}
-
-/// What a file that is no evidence looks like, and what to give.
-pub fn describe(head: &[u8], len: u64) -> String {
-    let what = if len == 0 {
-        "the file is empty".to_string()
-    } else if head.iter().all(|&byte| byte == 0) {
-        format!("the file begins with zeros ({len} bytes in all); if it was a raft.db, try `logs --salvage`")
-    } else if head.starts_with(&[0x0d, 0x6b, 0xeb, 0x58]) {
-        return "this is one segment of a write-ahead log; give the directory that it lies in".into();
-    } else if is_text(head) {
-        "this is a text file".to_string()
-    } else if len < 1024 {
-        format!("the file is too short for a log ({len} bytes)")
-    } else {
-        "this is no file that raftscope reads".to_string()
-    };
-    format!("{what}; {GIVE}")
-}
-
-fn is_text(head: &[u8]) -> bool {
-    let valid = match std::str::from_utf8(head) {
-        Ok(_) => head,
-        // The last letter may be cut.
-        Err(error) if error.error_len().is_none() => head.get(..error.valid_up_to()).unwrap_or_default(),
-        Err(_) => return false,
-    };
-    !valid.contains(&0)
 }
 
 /// The log of a `raft/` directory as Nomad 2.0 chooses it: the write-ahead log before `raft.db`. `None` without either.

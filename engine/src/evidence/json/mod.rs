@@ -96,6 +96,25 @@ impl NameOrNumber {
     }
 }
 
+/// Whether a file that begins with `head` may be a JSON log. Stray lines, such as a warning of sudo, can come first.
+pub(super) fn looks_like(head: &[u8]) -> bool {
+    let text = head.split(|byte| *byte == 0).next().unwrap_or_default();
+    begins_with_bracket(text) || memchr::memmem::find(text, split::FIRST_KEY).is_some()
+}
+
+/// A stricter test for files that nobody named: it passes over a manual or script that quotes an entry.
+pub(super) fn begins_with_entries(head: &[u8]) -> bool {
+    const MOST_STRAY_LINES: usize = 5;
+    let has = |key: &[u8]| memchr::memmem::find(head, key).is_some();
+    let mut first_lines = head.split(|byte| *byte == b'\n').take(MOST_STRAY_LINES + 1);
+    has(split::FIRST_KEY) && has(b"\"Index\"") && first_lines.any(begins_with_bracket)
+}
+
+fn begins_with_bracket(text: &[u8]) -> bool {
+    let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+    matches!(text.trim_ascii_start(), [b'[' | b'{', ..])
+}
+
 impl JsonLog {
     /// Goes through the file once. `None` when nothing in it is an entry.
     pub fn open(file: File, numbers: TypeNumber) -> io::Result<Option<Self>> {
@@ -104,10 +123,16 @@ impl JsonLog {
         let (mut clocks, mut before) = (false, Index(0));
         // Objects that are no entries.
         let (mut strangers, mut first_stranger) = (0, 0);
+        // The problem with the first object that is meant to be an entry, if no good one precedes it.
+        let mut bad_start = None;
         split::objects(&log.file, |offset, object| {
             let detail = match object.map(|text| (text, serde_json::from_slice::<Head<'_>>(text))) {
                 Ok((text, Ok(head))) if head.index > Index(0) => {
                     clocks |= head.appended_at.is_some();
+                    if log.entries.is_empty() && head.index == Index(1) && bad_start.is_none() {
+                        // Whatever precedes entry 1 is stray text.
+                        log.lost.clear();
+                    }
                     before = head.index;
                     return log.entries.push(EntryText { index: before, offset, len: text.len() as u32 });
                 }
@@ -116,7 +141,13 @@ impl JsonLog {
                     strangers += 1;
                     return;
                 }
-                Ok((_, Err(error))) => format!("the object at byte {offset} is damaged: {error}"),
+                Ok((text, Err(error))) => {
+                    let detail = format!("the object at byte {offset} is damaged: {error}");
+                    if log.entries.is_empty() && memchr::memmem::find(text, split::FIRST_KEY).is_some() {
+                        bad_start.get_or_insert_with(|| detail.clone());
+                    }
+                    detail
+                }
                 Ok(_) => format!("the entry at byte {offset} has index 0"),
                 Err(why) => why,
             };
@@ -125,9 +156,14 @@ impl JsonLog {
             }
         })?;
         if log.entries.is_empty() {
-            return Ok(None);
+            let error = |why| io::Error::new(io::ErrorKind::InvalidData, format!("no entry can be read: {why}"));
+            return bad_start.map_or(Ok(None), |why| Err(error(why)));
         }
         let Remarks { notes, doubts } = &mut log.remarks;
+        notes.extend(bad_start.map(|why| format!("the first entry cannot be read: {why}")));
+        if !begins_with_bracket(&log.file.read_up_to(0, 4096)?) {
+            notes.push("ignoring the text before the first entry".into());
+        }
         if strangers > 0 {
             notes.push(format!(
                 "{strangers} objects are no log entries, the first at byte {first_stranger}; they are not read"

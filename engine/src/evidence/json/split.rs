@@ -10,7 +10,7 @@ use super::super::file::{File, Pieces};
 /// An object longer than this is not held, and so is no entry: a raft log takes none of the size.
 const LARGEST: usize = 32 << 20;
 
-const FIRST_KEY: &[u8] = b"\"LogType\"";
+pub const FIRST_KEY: &[u8] = b"\"LogType\"";
 
 /// Calls `found` with the offset of each object that is not inside another, and its text or what is wrong with it. What
 /// stands between them (an array's brackets, commas, line ends) is passed over.
@@ -28,7 +28,9 @@ pub fn objects(file: &File, mut found: impl FnMut(u64, Result<&[u8], String>)) -
             at += between.len() as u64;
             continue;
         };
-        if std::mem::take(&mut is_field) {
+        // A prompt such as `Password:` can precede an entry.
+        let is_entry = || text.get(1..).is_some_and(|fields| fields.trim_ascii_start().starts_with(FIRST_KEY));
+        if std::mem::take(&mut is_field) && !is_entry() {
             found(at, Err(format!("the object around byte {at} does not begin")));
         }
         let is_all = text.len() as u64 == file.len() - at;

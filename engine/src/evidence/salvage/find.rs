@@ -9,6 +9,7 @@ use super::super::json::TypeNumber;
 use super::super::locate::{LocateFailure, LocateResult, Located, in_dir, in_open_file, locate};
 use super::super::log::Remarks;
 use super::super::place::Dir;
+use super::super::product::Product;
 use super::super::store::Store;
 use super::super::{Evidence, EvidenceError};
 use super::pages::Pages;
@@ -26,9 +27,9 @@ pub fn open_file(file: File, numbers: TypeNumber) -> Result<(Evidence, Option<Ca
     with_carver(in_open_file(file, numbers))
 }
 
-/// As [`open`], of a directory, which may be one in a parcel.
+/// As [`open`], of a directory, which may be one in a parcel. A JSON log in it must give its message types as numbers.
 pub fn open_dir(dir: &Dir) -> Result<(Evidence, Option<Carver>), EvidenceError> {
-    with_carver(in_dir(dir, Remarks::default()))
+    with_carver(in_dir(dir, 0, |name| name.parse().ok(), Remarks::default()))
 }
 
 fn with_carver(located: LocateResult) -> Result<(Evidence, Option<Carver>), EvidenceError> {
@@ -48,6 +49,9 @@ fn with_carver(located: LocateResult) -> Result<(Evidence, Option<Carver>), Evid
                 Err(_) => Pages::probed(file.clone())?,
             };
             let Some(pages) = pages else {
+                if Product::of_state(&file.read_up_to(0, 4096).unwrap_or_default()).is_some_and(Product::is_foreign) {
+                    return Err(error);
+                }
                 let detail =
                     "no page of a bolt file can be made out in it, so nothing can be carved; give another copy";
                 return Err(EvidenceError::Unreadable { path: file.path().into(), detail: detail.into() });
@@ -58,5 +62,5 @@ fn with_carver(located: LocateResult) -> Result<(Evidence, Option<Carver>), Evid
             (located, Some(Box::new(pages) as _))
         }
     };
-    Ok((located.into(), source.map(Carver)))
+    Ok((located.only_nomads()?.into(), source.map(Carver)))
 }

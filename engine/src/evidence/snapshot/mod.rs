@@ -68,6 +68,11 @@ impl Snapshot {
         &self.info
     }
 
+    /// The first bytes of the state; empty if they cannot be read.
+    pub(super) fn head(&self) -> Vec<u8> {
+        self.state.read_up_to(0, 4096).unwrap_or_default()
+    }
+
     /// Compares the state with its size and checksum, once; reads all of it.
     pub fn verify(&self) -> &Integrity {
         self.verdict.get_or_init(|| match self.info.problems.first() {

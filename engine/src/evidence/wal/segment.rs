@@ -324,7 +324,7 @@ fn parts(payload: &[u8]) -> Result<(Record<'_>, &[u8]), &'static str> {
     Ok((Record { index: Index(index), term: Term(term), kind, data, appended_at }, rest))
 }
 
-fn sized<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+pub(in crate::evidence) fn sized<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     let len = usize::try_from(uvarint(rest)?).ok()?;
     let (bytes, behind) = rest.split_at_checked(len)?;
     *rest = behind;
@@ -332,7 +332,7 @@ fn sized<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// A number in base 128, the low groups first.
-fn uvarint(rest: &mut &[u8]) -> Option<u64> {
+pub(in crate::evidence) fn uvarint(rest: &mut &[u8]) -> Option<u64> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
         let (&byte, behind) = rest.split_first()?;

@@ -1,0 +1,74 @@
+//! Says what a file is when it is not evidence, and what to give instead.
+
+use super::json;
+use super::place::Dir;
+use super::product::Product;
+
+pub(super) const GIVE: &str = "give a Nomad data dir, its server/raft dir or a raft.db";
+
+/// Files that their first bytes identify.
+const SIGNATURES: &[(&[u8], &str)] = &[
+    (b"\x0d\x6b\xeb\x58", "this is one segment of a write-ahead log; give the directory that it lies in"),
+    (b"7z\xbc\xaf\x27\x1c", "this is a 7z archive; unpack it first"),
+    (b"Rar!\x1a\x07", "this is a RAR archive; unpack it first"),
+    (b"\x04\x22\x4d\x18", "this file is compressed with lz4; unpack it first"),
+    (b"age-encryption.org/", "this file is encrypted with age; decrypt it first"),
+    (b"-----BEGIN PGP MESSAGE", "this file is encrypted with PGP; decrypt it first"),
+    (b"Salted__", "this file is encrypted with OpenSSL; decrypt it first"),
+    (b"H4sI", "this is a gzip file in base64; decode it first with `base64 -d`"),
+    (b"SQLite format 3\0", "this is a SQLite file, not a raft log; `history` and `spec` read a ledger by its path"),
+];
+
+/// Tables that a printed state can begin with.
+const FIRST_TABLES: &[&str] = &["ACLPolicies", "Allocs", "Deployments", "Evals", "JobSummaries", "Jobs", "Nodes"];
+
+pub(super) fn no_log_in(dir: &Dir) -> String {
+    let what = if matches!(dir, Dir::Disk(_)) { "directory" } else { "archive" };
+    format!("no raft log in this {what}; {GIVE}")
+}
+
+/// `len` is unknown for a stream.
+pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
+    if let Some((_, text)) = SIGNATURES.iter().find(|(signature, _)| head.starts_with(signature)) {
+        return (*text).to_owned();
+    }
+    if let Some(refusal) = Product::of_state(head).and_then(|product| product.refusal("snapshot")) {
+        return refusal;
+    }
+    if is_text(head) && is_printed_state(head) {
+        return "this is a printed state, which cannot be replayed; give the .snap file or the data directory that it \
+                was printed from"
+            .to_owned();
+    }
+    let what = if len == Some(0) {
+        "the file is empty".to_owned()
+    } else if head.iter().all(|&byte| byte == 0) {
+        let size = len.map(|len| format!(" ({len} bytes in all)")).unwrap_or_default();
+        format!("the file begins with zeros{size}; if it was a raft.db, try `logs --salvage`")
+    } else if is_text(head) && json::looks_like(head) {
+        "this is a text file without JSON log entries, which have the keys LogType and Index".to_owned()
+    } else if is_text(head) {
+        "this is a text file".to_owned()
+    } else if let Some(len) = len.filter(|len| *len < 1024) {
+        format!("the file is too short for a log ({len} bytes)")
+    } else {
+        "this is no file that raftscope reads".to_owned()
+    };
+    format!("{what}; {GIVE}")
+}
+
+fn is_printed_state(head: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(head);
+    let first_key = text.split_once('{').and_then(|(_, object)| object.split('"').nth(1));
+    first_key.is_some_and(|key| FIRST_TABLES.contains(&key))
+}
+
+fn is_text(head: &[u8]) -> bool {
+    let valid = match std::str::from_utf8(head) {
+        Ok(_) => head,
+        // The last letter may be cut.
+        Err(error) if error.error_len().is_none() => head.get(..error.valid_up_to()).unwrap_or_default(),
+        Err(_) => return false,
+    };
+    !valid.contains(&0)
+}

@@ -1,0 +1,53 @@
+//! Unpacks a zip archive within the same limits as a compressed tar.
+
+use std::io::{self, BufReader};
+use std::path::Path;
+
+use zip::ZipArchive;
+use zip::result::ZipError;
+
+use super::{EvidenceError, File, MOST_FILES, Parcel, Remarks, Spill, clean};
+
+pub(in crate::evidence) fn open_zip(file: &File, remarks: &mut Remarks) -> Result<Parcel, EvidenceError> {
+    unpack(file, remarks).map_err(|error| EvidenceError::Unreadable {
+        path: file.path().into(),
+        detail: match error {
+            ZipError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => error.to_string(),
+            ZipError::Io(error) => format!("it cannot be unpacked: {error}; copy it again"),
+            ZipError::InvalidArchive(why) => format!("this zip archive is cut off or damaged ({why}); copy it again"),
+            other => format!("{other}; unpack it first"),
+        },
+    })
+}
+
+fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
+    let mut archive = ZipArchive::new(BufReader::new(file.reader()))?;
+    if archive.len() > MOST_FILES {
+        remarks.doubts.push(format!("{} holds more than {MOST_FILES} files; the rest is ignored", file.path()));
+    }
+    // All members share one temporary file, so the limit applies to their sum.
+    let mut spill = Spill::new();
+    let mut members = Vec::new();
+    let mut stored = 0_u64;
+    for number in 0..archive.len().min(MOST_FILES) {
+        let mut member = archive.by_index(number)?;
+        // Windows PowerShell writes backslashes.
+        let name = String::from_utf8_lossy(member.name_raw()).replace('\\', "/");
+        let Some(path) = clean(Path::new(&name)).filter(|_| member.is_file()) else { continue };
+        stored = stored.saturating_add(member.compressed_size());
+        if stored > file.len() {
+            return Err(ZipError::InvalidArchive("its files overlap".into()));
+        }
+        let start = spill.len;
+        if let Err(error) = spill.fill(&mut member, file.len())? {
+            remarks.doubts.push(format!("{}/{path} is damaged: {error}", file.path()));
+        }
+        members.push((path, start..spill.len));
+    }
+    let unpacked = spill.finish(file.path())?;
+    let files = members.into_iter().map(|(path, bytes)| {
+        let part = unpacked.part(&format!("{}/{path}", file.path()), bytes.start, bytes.end - bytes.start);
+        (path, part)
+    });
+    Ok(Parcel { name: file.path().into(), files: files.collect() })
+}
