@@ -156,7 +156,7 @@ fn mistakes_are_told_what_to_type_instead() {
     refused(&["logs", &hey, &hey], &["one PATH"]);
     refused(&["logs", "1609", &hey], &["--until 1609"]);
     refused(&["logs", "--last-index", &hey, &hey], &["a file, not an index"]);
-    refused(&["logs", "--since", "yesterday", &hey], &["yesterday", "15:30"]);
+    refused(&["logs", "--since", "tomorrow", &hey], &["tomorrow", "15:30"]);
     refused(&["logs", "--json", "--format", "csv", &hey], &["--json", "--format"]);
     refused(&["logs", "-lst-index=5", &hey], &["`--last-index`"]);
     refused(&["logs", "--limit", "x", &hey], &["--limit"]);

@@ -1,17 +1,20 @@
 //! How people name moments of a log, and which entries these are.
 
 use std::fmt;
-use std::str::FromStr;
 
-use jiff::civil::{Date, DateTime, Time};
-use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
+use jiff::civil::{Date, Time};
+use jiff::tz::{Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
 
 use crate::error::Error;
 use crate::evidence::Log;
 use crate::replay::clock::EntryTime;
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
+
+mod parse;
+
+pub use parse::parse_number;
 
 /// One entry, named before its log is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,32 +29,8 @@ pub enum LogMoment {
     Clock(Time),
     /// `10m` before the last entry.
     Ago(SignedDuration),
-}
-
-impl FromStr for LogMoment {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let text = text.trim();
-        let digits = text.strip_prefix('-').unwrap_or(text);
-        if !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit()) {
-            let n = digits.parse().map_err(|_| format!("{text} is larger than any index"))?;
-            return Ok(if text.starts_with('-') || n == 0 { LogMoment::Back(n) } else { LogMoment::At(n) });
-        }
-        let ago = |span: Span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
-        // The beginning of an ID can look like so many days.
-        let is_id = text.len() >= 8 && text.bytes().all(|b| b.is_ascii_hexdigit());
-        let ago =
-            || text.parse().ok().and_then(ago).filter(|_| text.starts_with(|c: char| c.is_ascii_digit()) && !is_id);
-        let date = || text.parse::<DateTime>().ok().and_then(|date| date.to_zoned(TimeZone::UTC).ok());
-        let time = text.parse().ok().or_else(|| Some(date()?.timestamp())).map(LogMoment::Time);
-        let time = time.or_else(|| text.parse().ok().map(LogMoment::Clock)).or_else(|| ago().map(LogMoment::Ago));
-        time.ok_or_else(|| match text {
-            _ if std::path::Path::new(text).exists() => format!("{text:?} is a file, not an index or time"),
-            _ if text.contains(':') => format!("invalid time {text:?}; try 15:30 or 2026-11-30T15:30:00Z"),
-            _ => format!("invalid index or time {text:?}; try 1609, -3, 15:30 or 10m"),
-        })
-    }
+    /// `today 9:30` or `yesterday`. Today is the day of the last entry.
+    Day { yesterday: bool, time: Time, offset: Offset },
 }
 
 impl fmt::Display for LogMoment {
@@ -63,6 +42,10 @@ impl fmt::Display for LogMoment {
             LogMoment::Time(time) => write!(f, "{time}"),
             LogMoment::Clock(time) => write!(f, "{time}"),
             LogMoment::Ago(duration) => write!(f, "{duration:#}"),
+            LogMoment::Day { yesterday, time, offset } => {
+                write!(f, "{} {time}", if *yesterday { "yesterday" } else { "today" })?;
+                if *offset == Offset::UTC { Ok(()) } else { write!(f, "{offset}") }
+            }
         }
     }
 }
@@ -152,6 +135,9 @@ impl Range {
         last: Index,
         mut notes: impl Notes,
     ) -> Result<IndexSpan, Error> {
+        for day in [self.since, self.until].into_iter().flatten().filter(|end| matches!(end, LogMoment::Day { .. })) {
+            notes.note(format!("{day} is {}, counted from the last entry", times()?.of(day)?));
+        }
         let to = match self.until {
             Some(LogMoment::At(n)) if n > last.0 => {
                 notes.note(format!("there is no entry {n}; the last one, {last}, is used"));
@@ -214,6 +200,11 @@ impl LogTimes {
                 let day = last.to_zoned(TimeZone::UTC).date();
                 let (today, yesterday) = (at(day), at(day.yesterday().unwrap_or(day)));
                 if today > *last && yesterday >= *first { yesterday } else { today }
+            }
+            LogMoment::Day { yesterday, time, offset } => {
+                let today = offset.to_datetime(*last).date();
+                let day = if yesterday { today.yesterday().unwrap_or(today) } else { today };
+                offset.to_timestamp(day.to_datetime(time)).unwrap_or(*last)
             }
             LogMoment::At(_) | LogMoment::Back(_) => *last,
         })
@@ -278,6 +269,8 @@ mod tests {
             ("1d", 2, 1),
             ("22h30m", 6, 6),
             ("5s", 6, 7),
+            ("today", 6, 7),
+            ("yesterday 15:01+01:00", 5, 3),
         ] {
             assert_eq!(resolved(text, &log).unwrap(), until, "--until {text}");
             assert_eq!(since(text, &log).unwrap(), Some(first), "--since {text}");
@@ -298,7 +291,7 @@ mod tests {
         let refused = |text: &str| text.parse::<LogMoment>().expect_err(text);
         assert_eq!(refused("15:3O"), "invalid time \"15:3O\"; try 15:30 or 2026-11-30T15:30:00Z");
         for text in
-            ["", "abc", "1.5", "--3", "+5", "yesterday", "P1D", "1234567d", "-10m", "1mo", "99999999999999999999999"]
+            ["", "abc", "1.5", "--3", "+5", "tomorrow", "P1D", "1234567d", "+10m", "1mo", "99999999999999999999999"]
         {
             refused(text);
         }
