@@ -4,10 +4,12 @@
 //! standard output, so this state is global.
 
 use std::io::{self, Write};
-use std::process::{Command, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use super::terminal;
+use super::terminal::{self, Reporter};
+
+const DEFAULT_PAGER: &str = "less";
 
 #[derive(Default)]
 struct Page {
@@ -42,14 +44,18 @@ fn program() -> Option<String> {
         return None;
     }
     let wanted = ["RAFTSCOPE_PAGER", "PAGER"].into_iter().find_map(|name| std::env::var(name).ok());
-    let wanted = wanted.unwrap_or_else(|| "less".to_owned());
+    let wanted = wanted.unwrap_or_else(|| DEFAULT_PAGER.to_owned());
     Some(wanted).filter(|program| !matches!(program.trim(), "" | "cat"))
 }
 
 /// Shows a text in the pager until the user leaves it.
-fn show(text: &[u8]) -> io::Result<()> {
-    let mut command = Command::new("sh");
-    command.args(["-c", &program().unwrap_or_default()]).stdin(Stdio::piped());
+fn show(program: &str, text: &[u8]) -> io::Result<()> {
+    // Without a shell in between, a missing `less` fails quietly.
+    let mut command = Command::new(if program == DEFAULT_PAGER { program } else { "sh" });
+    if program != DEFAULT_PAGER {
+        command.args(["-c", program]);
+    }
+    command.stdin(Stdio::piped());
     // Leave at once what fits, keep colours, and leave the text on the screen.
     if std::env::var_os("LESS").is_none() {
         command.env("LESS", "FRX");
@@ -59,7 +65,33 @@ fn show(text: &[u8]) -> io::Result<()> {
     let _ = ctrlc::set_handler(|| {});
     // Whoever has seen enough closes the pipe.
     let _ = child.stdin.take().map(|mut pipe| pipe.write_all(text));
-    child.wait().map(drop)
+    let status = child.wait()?;
+    if status.success() || was_interrupted(status) { Ok(()) } else { Err(io::Error::other(status.to_string())) }
+}
+
+/// Whether the user left the pager with Ctrl-C.
+fn was_interrupted(status: ExitStatus) -> bool {
+    const SIGINT: i32 = 2;
+    #[cfg(unix)]
+    if std::os::unix::process::ExitStatusExt::signal(&status) == Some(SIGINT) {
+        return true;
+    }
+    status.code() == Some(128 + SIGINT)
+}
+
+/// Prints the text directly if the pager is missing or fails.
+fn show_or_print(program: &str, text: &[u8]) -> io::Result<()> {
+    let Err(error) = show(program, text) else { return Ok(()) };
+    print(text)?;
+    if error.kind() != io::ErrorKind::NotFound {
+        Reporter::without_options().warn(format!("the pager `{program}` failed ({error}); printed without it"));
+    }
+    Ok(())
+}
+
+pub fn print(text: &[u8]) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    out.write_all(text).and_then(|()| out.flush())
 }
 
 /// Standard output, or the page that is held back.
@@ -94,11 +126,10 @@ pub fn finish() -> io::Result<()> {
     let Page { text, said } = std::mem::take(&mut *page());
     let text = text.unwrap_or_default();
     let is_long = terminal::height().is_some_and(|height| text.iter().filter(|byte| **byte == b'\n').count() >= height);
-    let mut written = Ok(());
-    if !is_long || show(&text).is_err() {
-        let mut out = io::stdout();
-        written = out.write_all(&text).and_then(|()| out.flush());
-    }
+    let written = match program().filter(|_| is_long) {
+        Some(program) => show_or_print(&program, &text),
+        None => print(&text),
+    };
     for line in said {
         // Nobody is left to tell when stderr is closed.
         let _ = writeln!(io::stderr(), "{line}");

@@ -1,8 +1,11 @@
 //! `--format csv`: a header line and one record a row; nested values are compact JSON.
+//!
+//! Names come from whoever may submit a job, so no cell may run as a formula or steer a terminal.
 
 use std::borrow::Cow;
 use std::io::Write;
 
+use super::text::is_tricky;
 use super::{io, member};
 use crate::error::Error;
 
@@ -20,12 +23,12 @@ impl<'w> CsvRows<'w> {
 
     fn begin(&mut self) -> Result<(), Error> {
         let is_due = !std::mem::replace(&mut self.has_header, true);
-        if is_due { written(self.out.write_record(&self.keys)) } else { Ok(()) }
+        if is_due { written(self.out.write_record(self.keys.iter().map(|key| text_cell(key)))) } else { Ok(()) }
     }
 
     pub fn row(&mut self, json: &[u8]) -> Result<(), Error> {
         self.begin()?;
-        written(self.out.write_record(self.keys.iter().map(|key| plain(member(json, key)))))
+        written(self.out.write_record(self.keys.iter().map(|key| cell(member(json, key)))))
     }
 
     pub fn finish(&mut self) -> Result<(), Error> {
@@ -39,6 +42,44 @@ fn written(result: csv::Result<()>) -> Result<(), Error> {
         csv::ErrorKind::Io(error) => Error::Output(error),
         other => Error::Internal(format!("{other:?}")),
     })
+}
+
+fn cell(value: &[u8]) -> String {
+    let plain = plain(value);
+    let text = String::from_utf8_lossy(&plain);
+    if value.starts_with(b"\"") { text_cell(&text) } else { json_cell(&text) }
+}
+
+/// Keeps line feeds and tabs inside the text, since templates and job files have them.
+fn text_cell(text: &str) -> String {
+    let mut cell = String::with_capacity(text.len());
+    if is_formula(text) {
+        cell.push('\'');
+    }
+    for c in text.chars() {
+        if is_tricky(c) && !matches!(c, '\n' | '\t') { cell.extend(c.escape_default()) } else { cell.push(c) }
+    }
+    cell
+}
+
+fn is_formula(text: &str) -> bool {
+    let is_number = || text.parse::<serde_json::Number>().is_ok();
+    // Spreadsheets in East Asian locales also accept the full-width signs.
+    let has_sign = text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠']);
+    text.starts_with('\t') || has_sign && !is_number()
+}
+
+/// Uses JSON's own escapes, so the cell still parses to the same value.
+fn json_cell(json: &str) -> String {
+    let mut cell = String::with_capacity(json.len());
+    for c in json.chars() {
+        if is_tricky(c) {
+            cell.extend(c.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+        } else {
+            cell.push(c);
+        }
+    }
+    cell
 }
 
 /// A JSON value as text: strings without quotes, null as nothing.

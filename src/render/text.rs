@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use unicode_width::UnicodeWidthStr;
 
 /// True for characters that move the cursor, hide text or turn its direction round.
-fn is_tricky(c: char) -> bool {
+pub(super) fn is_tricky(c: char) -> bool {
     matches!(c,
         '\0'..='\x1f' | '\x7f'..='\u{9f}'      // C0, DEL and C1 controls
         | '\u{ad}'                             // soft hyphen
