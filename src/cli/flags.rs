@@ -13,14 +13,15 @@ use raftscope::audit::report::AuditVerdict;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
-use raftscope::filter::Filter;
+use raftscope::filter::{Filter, StatusOwner};
 use raftscope::jq::{Expression, Program};
 use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
-use raftscope::replay::range::{LogMoment, Range};
+use raftscope::replay::range::{LogMoment, Range, parse_number};
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
 use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
+use raftscope::shell::quote;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
@@ -77,14 +78,14 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
     let [first, second, ..] = paths else {
         return Ok(paths.first().cloned().unwrap_or_else(|| PathBuf::from(".")));
     };
-    let (a, b) = (first.display(), second.display());
+    let [a, b] = [first, second].map(|path| quote(&path.to_string_lossy()).into_owned());
     let is_index = |path: &PathBuf| !path.exists() && path.to_str().is_some_and(|t| t.parse::<LogMoment>().is_ok());
     let text = if is_index(first) && is_index(second) {
         format!("no moments before the path; write --since {a} --until {b}")
     } else if is_index(first) {
         format!("no moment before the path; write --until {a} {b}")
-    } else if !first.exists() && first.to_str().is_some_and(|t| t.contains('=')) {
-        format!("one PATH; to filter, write --filter {a} {b}")
+    } else if let Some((key, value)) = first.to_str().and_then(|t| t.split_once('=')).filter(|_| !first.exists()) {
+        format!("one PATH; to filter, write --filter {}={} {b}", quote(key), quote(value))
     } else if !first.exists() && second.exists() && !matches!(command, "info" | "export") {
         format!("one PATH, and `{a}` is none; to see one job only, write --filter job={a} {b}")
     } else {
@@ -214,8 +215,8 @@ impl ReplayFlags {
 #[derive(Args, Clone, Copy, Debug)]
 #[command(next_help_heading = "Range")]
 pub struct RangeFlags {
-    /// Start at this entry: an index, -3 (the third last), 15:30, "2026-11-30 15:30", or 10m (before the last entry).
-    /// Times without a zone are UTC.
+    /// Start at this entry: an index, -3 (the third last), 15:30, "2026-11-30 15:30", 10m or yesterday (both
+    /// counted from the last entry). Times without a zone are UTC.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     since: Option<LogMoment>,
     /// Stop after this entry.
@@ -268,13 +269,22 @@ struct RowFlags {
     /// key given several times, one value is enough. Keys: parent, job, namespace, type, term, index (5, 5..9, 5.., ..9,
     /// ~10), status, by (the name or accessor of an ACL token), eval, alloc, node, deployment. The beginning of an ID is
     /// enough.
-    #[arg(long, value_name = "KEY=VALUE")]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = filter_of(StatusOwner::Job))]
     filter: Vec<String>,
     /// Print at most N rows.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = limit)]
     limit: Option<usize>,
     #[command(flatten)]
     types: TypeNames,
+}
+
+/// Parses `--filter` for a command whose rows have the status of `owner`.
+pub fn filter_of(owner: StatusOwner) -> impl TypedValueParser<Value = String> {
+    move |argument: &str| owner.check(argument).map(|()| argument.to_owned())
+}
+
+fn limit(text: &str) -> Result<usize, String> {
+    parse_number(text).and_then(|n| n.try_into().ok()).ok_or_else(|| format!("invalid number {text:?}; try 20"))
 }
 
 #[derive(Debug)]
@@ -324,7 +334,7 @@ impl Query {
 #[command(next_help_heading = "Output")]
 struct OutputFlags {
     /// The output format.
-    #[arg(long, value_name = "FORMAT", value_parser = general_format())]
+    #[arg(long, value_name = "FORMAT", value_parser = general_format(), ignore_case = true)]
     format: Option<Format>,
     /// Short for --format json.
     #[arg(long, conflicts_with = "format")]
@@ -350,7 +360,7 @@ struct OutputFlags {
 fn general_format() -> impl TypedValueParser<Value = Format> {
     let formats = Format::value_variants().iter().filter(|format| !matches!(format, Format::Sarif | Format::Junit));
     let names = formats.filter_map(ValueEnum::to_possible_value);
-    PossibleValuesParser::new(names).try_map(|name| Format::from_str(&name, false))
+    PossibleValuesParser::new(names).try_map(|name| Format::from_str(&name, true))
 }
 
 #[derive(Debug)]
@@ -422,10 +432,14 @@ impl Output {
 
     /// Prints sentences, one a line, fitted to the terminal.
     pub fn text(&self, text: &str) -> Result<(), Error> {
+        if self.style.width.is_some() { self.exact_text(&brief(text)) } else { self.exact_text(text) }
+    }
+
+    /// The same without shortening IDs and times, for text that people copy.
+    pub fn exact_text(&self, text: &str) -> Result<(), Error> {
         let mut out = self.stdout();
         for line in text.lines() {
             let line = visible(line);
-            let line = if self.style.width.is_some() { brief(&line).into() } else { line };
             let fits = self.style.width.is_none_or(|width| line.width() <= width);
             let lines = if fits { line.into() } else { hanging(&line, self.style.width).join("\n") };
             writeln!(out, "{lines}").map_err(Error::Output)?;

@@ -9,6 +9,7 @@ use std::thread;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftscope::error::Error;
+use raftscope::filter::StatusOwner;
 use raftscope::replay;
 
 mod audit;
@@ -60,7 +61,7 @@ Three examples:
     arg_required_else_help = true,
     override_usage = "raftscope [PATH]\n       raftscope COMMAND [OPTIONS] [PATH]",
     after_help = "PATH is a server's data directory, a copy of its server/raft, or any file with a raft log or a snapshot; `.` by \
-                  default.\n\
+                  default, `-` for standard input.\n\
                   Exit codes: 0 fine, 1 something is wrong, 2 no answer, 3 part of the log is missing, 130 interrupted."
 )]
 struct Cli {
@@ -97,6 +98,7 @@ commands! {
     Timeline(timeline::TimelineCommand),
     Diff(diff::DiffCommand),
     Find(find::FindCommand),
+    #[command(mut_arg("filter", |arg| arg.value_parser(flags::filter_of(StatusOwner::Restart))))]
     Restarts(restarts::RestartsCommand),
     Compare(compare::CompareCommand),
     Report(report::ReportCommand),
@@ -145,7 +147,11 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     match parsed {
         Ok(cli) => {
             let reporter = Reporter::new(&cli.messages);
-            finished(&reporter, cli.command.run(&reporter))
+            let result = cli.command.run(&reporter).map_err(|error| match usage::unquoted_time(&args) {
+                Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
+                _ => error,
+            });
+            finished(&reporter, result)
         }
         Err(e) if usage::lone_path(&e).is_some_and(|path| replay::open(&path).is_ok()) => {
             match front::FrontPage::try_parse_from(&args) {
@@ -196,8 +202,6 @@ fn ended(reporter: &Reporter, result: Result<Exit, Error>) -> Exit {
 
 /// Writes `text` to stdout; used for what is made in one piece.
 fn print(text: &[u8]) -> Result<Exit, Error> {
-    use std::io::Write;
-    let mut out = std::io::stdout().lock();
-    out.write_all(text).and_then(|()| out.flush()).map_err(Error::Output)?;
+    pager::print(text).map_err(Error::Output)?;
     Ok(Exit::Success)
 }

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::error::{ContextKind, ErrorKind};
 use raftscope::replay;
+use raftscope::replay::range::LogMoment;
+use raftscope::shell::quote;
 use raftscope::types::suggest;
 
 /// The line for a usage error. `command` is the whole tree, and `typed` what the user typed.
@@ -49,6 +51,18 @@ pub fn lone_path(error: &clap::Error) -> Option<PathBuf> {
     }
 }
 
+/// Explains a command that failed because the shell split a time, as in `--since 10 minutes ago`.
+pub fn unquoted_time(typed: &[OsString]) -> Option<String> {
+    let words: Vec<_> = typed.iter().map(|word| word.to_string_lossy()).collect();
+    [4, 3].into_iter().flat_map(|length| words.windows(length)).find_map(|window| {
+        let (option, parts) =
+            window.split_first().filter(|(option, _)| *option == "--since" || *option == "--until")?;
+        let time = parts.join(" ");
+        let is_time = time.parse::<LogMoment>().is_ok() && !parts.iter().any(|part| Path::new(&**part).exists());
+        is_time.then(|| format!("a time with spaces needs quotes; write {option} {}", quote(&time)))
+    })
+}
+
 /// `raftscope logs`.
 fn called(command: &clap::Command, subcommand: Option<&clap::Command>) -> String {
     let subcommand = subcommand.map(|sub| format!(" {}", sub.get_name()));
@@ -75,11 +89,10 @@ fn no_such_command(typed: &str, command: &clap::Command) -> String {
     let names = || command.get_subcommands().map(clap::Command::get_name);
     let hint = suggest::hint(typed, names());
     let path = Path::new(typed);
-    if hint.is_empty()
-        && (path.exists() || typed.contains('/'))
+    if (path.exists() || typed == "-" || hint.is_empty() && typed.contains(['/', '.']))
         && let Err(error) = replay::open(path)
     {
-        return error.to_string();
+        return format!("{error}{hint}");
     }
     let list = names().filter(|n| *n != "help").collect::<Vec<_>>().join(", ");
     format!("there is no command `{typed}`{}", if hint.is_empty() { format!("; there are {list}") } else { hint })

@@ -8,7 +8,7 @@ use crate::entry::body::acl::TokenNames;
 use crate::entry::wire::Wire;
 use crate::error::Error;
 use crate::evidence::msgpack::Reader;
-use crate::evidence::{Evidence, Record, Scanned};
+use crate::evidence::{Evidence, Record, Scanned, last_entry_of};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
@@ -54,11 +54,12 @@ impl Filter {
     /// Refuses a job, namespace, ID or sender that appears nowhere in the evidence, and learns the tokens of senders.
     /// To be called before [`Filter::matches`].
     pub fn check(&self, evidence: &Evidence) -> Result<(), Error> {
-        // A status that exists nowhere is no mistake.
+        self.check_numbers(evidence)?;
+        // A valid status that no job has is no mistake.
         let named = self.0.iter().filter(|c| !c.negated && c.key.needs_body() && c.key != Key::Status);
         let mut sought: Vec<Sought<'_>> = named
             .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
-            .filter(|(_, value)| !value.fits(""))
+            .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
             .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
             .collect();
         let mut tokens = Vec::new();
@@ -108,6 +109,23 @@ impl Filter {
         let typed = pieces.join("*");
         let hint = suggest::hint(&typed, others.iter().map(String::as_str));
         Err(Error::Usage(format!("--filter {key}={typed}: not found{hint}")))
+    }
+
+    /// Refuses a single index or term after the end of the evidence. A range may reach beyond it.
+    fn check_numbers(&self, evidence: &Evidence) -> Result<(), Error> {
+        let snapshots = evidence.snapshots.iter().map(|snapshot| (snapshot.info().index, snapshot.info().term));
+        let Some((index, term)) = snapshots.chain(last_entry_of(&*evidence.log)).max() else { return Ok(()) };
+        for condition in self.0.iter().filter(|condition| !condition.negated) {
+            let last = if condition.key == Key::Term { term.0 } else { index.0 };
+            if let [Value::Numbers(from, to)] = condition.values[..]
+                && from == to
+                && from > last
+            {
+                let key = condition.key.name();
+                return Err(Error::Usage(format!("--filter {key}={from}: not found; the last {key} is {last}")));
+            }
+        }
+        Ok(())
     }
 }
 

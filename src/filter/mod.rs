@@ -10,6 +10,7 @@
 //! - `KEY!=VALUE` holds where no fact of that key has the value, so also where there is none.
 //!   Several of them must all hold.
 //! - IDs match by their beginning, as everywhere in Nomad.
+//! - Case does not matter in keys, types, statuses and IDs. It does in names.
 
 use std::borrow::Cow;
 use std::cell::RefCell;
@@ -26,6 +27,8 @@ mod known;
 mod parse;
 #[cfg(test)]
 mod tests;
+
+pub use parse::StatusOwner;
 
 /// What wrote a row: the `type` of a filter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,8 +137,11 @@ impl Key {
     }
 
     fn fits(self, value: &Value, text: &str) -> bool {
-        let is_id = matches!(self, Key::Eval | Key::Alloc | Key::Node | Key::Deployment);
-        value.fits(text) || is_id && value.begins(text)
+        value.fits(text) || self.is_id() && value.begins(text)
+    }
+
+    fn is_id(self) -> bool {
+        matches!(self, Key::Eval | Key::Alloc | Key::Node | Key::Deployment)
     }
 
     fn describes_job(self) -> bool {
@@ -173,9 +179,15 @@ impl Value {
         text.ends_with(last.as_str())
     }
 
+    fn is_pattern(&self) -> bool {
+        matches!(self, Value::Text(pieces) if pieces.len() > 1)
+    }
+
     /// True for the beginning of an ID.
     fn begins(&self, id: &str) -> bool {
-        matches!(self, Value::Text(pieces) if matches!(&pieces[..], [exact] if !exact.is_empty() && id.starts_with(exact)))
+        let Value::Text(pieces) = self else { return false };
+        let [prefix] = pieces.as_slice() else { return false };
+        !prefix.is_empty() && id.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
     }
 
     /// The first and the last index in a log that ends at `last`.

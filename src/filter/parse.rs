@@ -6,6 +6,7 @@ use super::{Condition, EntryType, Filter, Key, Value};
 use crate::entry::message::KNOWN;
 use crate::entry::message_type::{MAX_NUMBER, MessageTypes, short};
 use crate::evidence::LogType;
+use crate::replay::range::parse_number;
 use crate::types::suggest;
 
 impl Filter {
@@ -24,6 +25,29 @@ impl Filter {
     }
 }
 
+/// Whose status the rows of a command have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StatusOwner {
+    Job,
+    Restart,
+}
+
+impl StatusOwner {
+    /// Refuses a `KEY=VALUE` argument with a status that no row can have. [`Filter::parse`] reports other mistakes.
+    pub fn check(self, argument: &str) -> Result<(), String> {
+        let Ok((Key::Status, _, values)) = condition(argument, &MessageTypes::new()) else { return Ok(()) };
+        let (owner, statuses) = match self {
+            StatusOwner::Job => ("job", &["pending", "running", "dead"][..]),
+            StatusOwner::Restart => ("restart", &["running", "paused", "complete", "cancelled", "failed"][..]),
+        };
+        // A job is submitted with an empty status.
+        if values.iter().all(|value| value.fits("") || statuses.iter().any(|status| value.fits(status))) {
+            return Ok(());
+        }
+        Err(format!("`{argument}` names no status of a {owner}; use one of {}", statuses.join(", ")))
+    }
+}
+
 fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>), String> {
     let Some((name, value)) = given.split_once('=') else {
         return Err("there is no `=`; write KEY=VALUE or KEY!=VALUE, as in parent=report".into());
@@ -33,7 +57,7 @@ fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>
     if value.starts_with('=') {
         return Err(format!("write one `=`, as in {name}={}", value.trim_start_matches('=').trim_start()));
     }
-    let Ok(key) = Key::from_str(name, false) else {
+    let Ok(key) = Key::from_str(name, true) else {
         let names: Vec<String> = Key::value_variants().iter().map(|key| key.name()).collect();
         let hint = suggest::hint(name, names.iter().map(String::as_str));
         let hint = if hint.is_empty() { format!("; there are {}", names.join(", ")) } else { hint };
@@ -43,9 +67,10 @@ fn condition(given: &str, types: &MessageTypes) -> Result<(Key, bool, Vec<Value>
         Key::Type => type_values(value, types)?,
         Key::Index => vec![indexes(value)?],
         Key::Term => {
-            let term = value.parse().map_err(|_| format!("`{value}` is no term; a term is a number"))?;
+            let term = parse_number(value).ok_or_else(|| format!("`{value}` is no term; a term is a number"))?;
             vec![Value::Numbers(term, term)]
         }
+        _ if key == Key::Status || key.is_id() => vec![text(&value.trim().to_ascii_lowercase())],
         _ => vec![text(value)],
     };
     Ok((key, negated, values))
@@ -58,7 +83,7 @@ fn text(value: &str) -> Value {
 /// `5`, `5..9`, `5..`, `..9`, `~10`.
 fn indexes(value: &str) -> Result<Value, String> {
     let bad = || format!("`{value}` is no index or range; write 5, 5..9, 5.., ..9 or ~10 (the last ten)");
-    let number = |text: &str| text.parse::<u64>().map_err(|_| bad());
+    let number = |text: &str| parse_number(text).ok_or_else(bad);
     if let Some(n) = value.strip_prefix('~') {
         return Ok(Value::Last(number(n)?));
     }
@@ -87,8 +112,8 @@ fn type_values(value: &str, types: &MessageTypes) -> Result<Vec<Value>, String> 
     if value.parse::<u64>().is_ok() {
         return Err(format!("{value} is no message type; they run from 0 to {MAX_NUMBER}"));
     }
-    let (pattern, is_pattern) = (text(value), value.contains('*'));
-    let fits = |name: &str| if is_pattern { pattern.fits(name) } else { name.eq_ignore_ascii_case(value) };
+    let (pattern, is_pattern) = (text(&value.trim().to_ascii_lowercase()), value.contains('*'));
+    let fits = |name: &str| pattern.fits(&name.to_ascii_lowercase());
     let is_raft = |(_, name): &(LogType, &str)| fits(name) || fits(name.trim_start_matches("Log"));
     let is_any_command = !is_pattern && is_raft(&LogType::NAMED[0]);
     let commands = (0..=MAX_NUMBER).filter(|number| {
