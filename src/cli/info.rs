@@ -27,7 +27,7 @@ const LOG: &str = "path store size first_index last_index entries bytes complete
                    writer stable";
 
 static TYPES: &[Field<TypeCount>] = &[
-    Field::text("Type", "type"),
+    Field::text("Type", "type").shown(|row| row.label().into()),
     Field::number("Number", "number").spare(),
     Field::number("Entries", "entries"),
     Field::number("Bytes", "bytes"),
@@ -80,8 +80,9 @@ pub struct InfoCommand {
 impl InfoCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("info")?;
-        let (Evidence { log, window, snapshots }, carver) =
+        let (evidence, carver) =
             if self.salvage { salvage::open(&path, number_of)? } else { (replay::open(&path)?, None) };
+        let Evidence { log, window, snapshots } = &evidence;
         window.notes.iter().for_each(|n| reporter.note(n.as_str()));
         let (mut tally, mut busy) = (LogTally::default(), BusyTally::default());
         if let Some((first, last)) = log.bounds() {
@@ -99,15 +100,16 @@ impl InfoCommand {
                 }
                 ControlFlow::Continue(())
             })?;
-            tally.damage.extend(evidence::damage_outside(&*log, first)?);
+            tally.damage.extend(evidence::damage_outside(&**log, first)?);
         } else {
-            match evidence::check_empty(&*log, &window.path) {
+            match evidence::check_empty(&**log, &window.path) {
                 Err(error) if !self.salvage => return Err(error.into()),
                 Err(error) => reporter.warn(error.to_string()),
                 Ok(()) if !snapshots.is_empty() => {}
                 Ok(()) => reporter.note(format!("{}: the log is empty", window.path)),
             }
         }
+        tally.finish(&evidence);
         for damage in &tally.damage {
             reporter.warn(damage.detail.as_str());
         }
@@ -117,10 +119,10 @@ impl InfoCommand {
         }
         let all_bad = !snapshots.is_empty() && snapshots.iter().all(|snapshot| snapshot.problem.is_some());
         let lost = log.bounds().is_none() && (carver.is_some() || all_bad);
-        let mut info = EvidenceInfo::new(&*log, &window, &tally, snapshots, self.types, &self.names.0);
+        let mut info = EvidenceInfo::new(&**log, window, &tally, snapshots, self.types, &self.names.0);
         info.busiest = self.types.then(|| busy.busiest());
         if let Some(carver) = &carver {
-            info.salvaged = Some(carved(carver, &*log, reporter)?);
+            info.salvaged = Some(carved(carver, &**log, reporter)?);
         } else if self.salvage {
             reporter.note(NOTHING_TO_CARVE);
         }
@@ -140,7 +142,7 @@ impl InfoCommand {
             (Format::Ndjson | Format::Csv, Some(types)) => output.rows(TYPES).write_all(types),
             (Format::Ndjson | Format::Csv, None) => output.records(LOG, [&document]),
             (_, types) => {
-                output.text(&summary(info))?;
+                output.exact_text(&summary(info))?;
                 let Some(types) = types else { return Ok(()) };
                 output.text("\n")?;
                 output.rows(TYPES).write_all(types)?;
@@ -184,6 +186,13 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
     for span in terms(report) {
         line("Term", &span);
     }
+    for index in &report.restores {
+        line("Restore", &format!("snapshot restored at index {index}; no entry is missing there"));
+    }
+    if let Some(count) = report.enterprise_entries {
+        let entries = if count == 1 { "entry" } else { "entries" };
+        line("Enterprise", &format!("{count} {entries} of Nomad Enterprise, which raftscope cannot replay"));
+    }
     for gap in &report.gaps {
         line("Gap", &format!("indexes {} to {} are missing", gap.first, gap.last));
     }
@@ -207,11 +216,15 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
     }
     match report.servers {
         Some(found) => {
+            let source = match report.servers_snapshot {
+                Some(index) => format!("the snapshot at index {index}"),
+                None => format!("entry {}", found.index),
+            };
             for Server { suffrage, address, id } in &found.servers {
-                line("Server", &format!("{suffrage} {address} ({id}, by entry {})", found.index));
+                line("Server", &format!("{suffrage} {address} ({id}, by {source})"));
             }
         }
-        None => line("Servers", "not named by any entry that was read"),
+        None => line("Servers", "not named by any entry or snapshot"),
     }
     line("Writer", &writer(report));
     if let Some(term) = report.stable.current_term {

@@ -12,9 +12,9 @@ use crate::evidence::bolt::facts::{BoltFacts, Stable};
 use crate::evidence::salvage::Carved;
 use crate::evidence::snapshot::{Integrity, Snapshot};
 use crate::evidence::window::{KnownServers, StoreKind, TermSpan, Window};
-use crate::evidence::{Damage, DamageKind, Log, LogType, Record};
+use crate::evidence::{Damage, DamageKind, Evidence, Log, LogType, Record, configuration};
 use crate::questions::busiest::BusyName;
-use crate::replay::base::{Holdings, Hole};
+use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::clock::EntryTime;
 use crate::types::{Index, Term, Version};
 
@@ -31,12 +31,36 @@ pub struct TypeCount {
     name: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     number: Option<u8>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    enterprise: bool,
     entries: u64,
     /// Of the payloads.
     bytes: u64,
     largest: u64,
     first_index: Index,
     last_index: Index,
+}
+
+impl TypeCount {
+    pub fn label(&self) -> String {
+        type_label(&self.name, self.enterprise)
+    }
+}
+
+/// Whether an entry is a message of Nomad Enterprise. Private builds use the same numbers, so this is false for a type
+/// that the user has named and for a job restart.
+pub fn is_enterprise_entry(record: &Record<'_>, names: &MessageTypes) -> bool {
+    crate::entry::split(record.data).is_some_and(|command| {
+        record.kind == LogType::Command
+            && matches!(command.kind, 66..=74 | 78)
+            && names.name(command.kind) == command.kind.to_string()
+            && !restart::is_its_shape(command.body)
+    })
+}
+
+/// The name of a message type in tables.
+pub fn type_label(name: &str, enterprise: bool) -> String {
+    if enterprise { format!("{name} (Enterprise)") } else { name.to_owned() }
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -76,6 +100,14 @@ pub struct LogTally {
     /// Message types of which a body has exactly the shape of a job restart.
     restarts: BTreeSet<u8>,
     pub damage: Vec<Damage>,
+    /// The indexes at which a backup was restored.
+    restores: BTreeSet<Index>,
+    /// The indexes that restores skipped.
+    skipped: Vec<Damage>,
+    servers: Option<KnownServers>,
+    /// The snapshot that `servers` come from, if no entry has them.
+    servers_snapshot: Option<Index>,
+    base: Option<Base>,
 }
 
 impl LogTally {
@@ -96,6 +128,11 @@ impl LogTally {
             self.times.entry(record.term).or_insert(time);
             self.last_time = Some(time);
         }
+        if record.kind == LogType::Configuration
+            && let Ok(servers) = configuration::servers(record.data)
+        {
+            self.servers = Some(KnownServers { index: record.index, newest: true, servers });
+        }
         self.entries += 1;
         self.bytes += bytes;
         let known = self.types.iter().position(|count| (count.kind, count.number) == (record.kind, number));
@@ -103,7 +140,18 @@ impl LogTally {
             let (name, first_index, last_index) = (name(), record.index, record.index);
             let (entries, bytes, largest) = Default::default();
             let kind = record.kind;
-            self.types.push(TypeCount { kind, name, number, entries, bytes, largest, first_index, last_index });
+            let enterprise = is_enterprise_entry(record, names);
+            self.types.push(TypeCount {
+                kind,
+                name,
+                number,
+                enterprise,
+                entries,
+                bytes,
+                largest,
+                first_index,
+                last_index,
+            });
             self.types.len() - 1
         });
         let Some(count) = self.types.get_mut(known) else { return };
@@ -140,6 +188,29 @@ impl LogTally {
         {
             self.register = Some(LogWriter { release, index: record.index });
         }
+    }
+
+    /// Ends the pass: separates restores from damage, and adds what only the snapshots know.
+    pub fn finish(&mut self, evidence: &Evidence) {
+        let usable = || evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable()).map(Snapshot::info);
+        self.base = self.holdings(&*evidence.log, usable().map(|info| info.index).collect()).oldest();
+        self.skipped.extend(self.damage.extract_if(.., |gap| evidence.is_restore(gap)));
+        self.restores.extend(self.skipped.iter().filter_map(|gap| gap.last));
+        // A restore right before the first entry leaves no gap.
+        self.restores.extend(evidence.window.first_index.map(Index::prev).filter(|index| evidence.restored_at(*index)));
+        if let Some(info) = usable().rfind(|info| !info.servers.is_empty())
+            && self.servers.as_ref().is_none_or(|known| known.index <= info.index && known.servers != info.servers)
+        {
+            let servers = info.servers.clone();
+            self.servers = Some(KnownServers { index: info.configuration_index, newest: true, servers });
+            self.servers_snapshot = Some(info.index);
+        }
+    }
+
+    fn holdings(&self, log: &dyn Log, snapshots: BTreeSet<Index>) -> Holdings {
+        let mut holes: Vec<Hole> = self.damage.iter().chain(&self.skipped).filter_map(Hole::of).collect();
+        holes.sort_by_key(|hole| hole.first);
+        Holdings { bounds: log.bounds(), holes, snapshots: snapshots.into_iter().collect() }
     }
 
     /// The newer of two signs: the keys of the last register, and the newest type in the log.
@@ -248,13 +319,13 @@ pub struct ReplayStart {
 }
 
 impl ReplayReach {
-    fn of(log: &dyn Log, damage: &[Damage], snapshots: &[SnapshotCheck]) -> Self {
-        let usable: BTreeSet<Index> = snapshots.iter().filter(|s| s.checksum != "bad").map(|s| s.index).collect();
-        let usable = usable.into_iter().collect();
-        let holes = damage.iter().filter_map(Hole::of).collect();
-        let held = Holdings { bounds: log.bounds(), holes, snapshots: usable };
+    fn of(log: &dyn Log, tally: &LogTally, snapshots: &[SnapshotCheck]) -> Self {
+        let held = tally.holdings(log, snapshots.iter().filter(|s| s.checksum != "bad").map(|s| s.index).collect());
         ReplayReach {
-            base: held.oldest().map(|base| ReplayStart { kind: base.name(), index: base.index() }),
+            base: tally
+                .base
+                .or_else(|| held.oldest())
+                .map(|base| ReplayStart { kind: base.name(), index: base.index() }),
             states: held.reachable().into_iter().map(|(first, last)| IndexRun { first, last }).collect(),
         }
     }
@@ -283,7 +354,13 @@ pub struct EvidenceInfo<'a> {
     pub damage: Vec<&'a Damage>,
     pub undecodable: u64,
     pub undecodable_first: Option<&'a [Index]>,
+    /// The indexes at which `nomad operator snapshot restore` replaced the state.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restores: Vec<Index>,
+    pub enterprise_entries: Option<u64>,
     pub servers: Option<&'a KnownServers>,
+    /// The snapshot that `servers` come from, if no entry has them.
+    pub servers_snapshot: Option<Index>,
     pub writer: Option<LogWriter>,
     pub stable: &'a Stable,
     bolt: Option<&'a BoltFacts>,
@@ -317,6 +394,7 @@ impl<'a> EvidenceInfo<'a> {
             counts.sort_by(|a, b| (b.bytes, b.entries, &a.name).cmp(&(a.bytes, a.entries, &b.name)));
             counts
         };
+        let enterprise: u64 = tally.types.iter().filter(|count| count.enterprise).map(|count| count.entries).sum();
         let unnamed = tally.restarts.iter().filter(|number| names.lookup(restart::NAME) != Some(**number));
         EvidenceInfo {
             schema_version: 1,
@@ -334,11 +412,14 @@ impl<'a> EvidenceInfo<'a> {
             damage: tally.damage.iter().filter(|d| gap(d).is_none()).collect(),
             undecodable: tally.undecodable,
             undecodable_first: (tally.undecodable > 0).then_some(&tally.undecodable_first),
-            servers: window.servers.as_ref(),
+            restores: tally.restores.iter().copied().collect(),
+            enterprise_entries: (enterprise > 0).then_some(enterprise),
+            servers: tally.servers.as_ref().or(window.servers.as_ref()),
+            servers_snapshot: tally.servers_snapshot,
             writer: tally.writer(),
             stable: &window.stable,
             bolt: window.bolt.as_ref(),
-            window: ReplayReach::of(log, &tally.damage, &snapshots),
+            window: ReplayReach::of(log, tally, &snapshots),
             snapshots,
             salvaged: None,
             types: types.then(counts),

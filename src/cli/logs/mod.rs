@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use clap::Args;
 use raftscope::error::Error;
-use raftscope::evidence::{self, Damage, Log, Record, Scanned};
+use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
 use raftscope::filter::carried;
 use raftscope::render::{Format, RowWriter};
 use raftscope::replay::rules::RulesName;
@@ -83,10 +83,16 @@ impl LogsCommand {
         };
         let (from, to) = self.rows.filter.index_bounds(from, to);
         let mut pass = Pass::new(&self, last, out, reporter);
-        pass.scan(log, from, to)?;
+        pass.scan(&evidence, from, to)?;
         pass.look_behind(log, to)?;
         pass.end()
     }
+}
+
+/// The index of the restore that left this gap. The listing can end inside the skipped indexes.
+fn restore_at(evidence: &Evidence, gap: &Damage) -> Option<Index> {
+    let (next, _) = evidence::at_or_after(&*evidence.log, gap.last.filter(|_| gap.offset.is_none())?)?;
+    evidence.is_restore(&Damage { last: Some(next.prev()), ..gap.clone() }).then(|| next.prev())
 }
 
 /// Lists along a replay, and without it before its base and after a hole.
@@ -101,28 +107,39 @@ fn resolved(mut pass: Pass<'_>, mut replay: Replay) -> Result<Exit, Error> {
     let base = replay.base.index();
     if from <= base {
         reporter.note(format!("up to index {base} nothing is resolved: the replay starts behind it"));
-        pass.scan(log, from, base.min(to))?;
     }
-    reporter.run(&mut replay, &mut [&mut Listing { pass: &mut pass, from }])?;
+    let mut listing = Listing { pass: &mut pass, evidence: &evidence, next: from };
+    reporter.run(&mut replay, &mut [&mut listing])?;
+    let next = listing.next;
     if replay.reached.stopped_by.is_some() {
         let index = replay.reached.index;
         reporter.warn(format!("behind index {index} nothing is resolved: the replay ends at a hole in the log"));
-        pass.scan(log, from.max(index.next()), to)?;
     }
+    let to = log.bounds().map_or(Index(0), |(_, last)| last.min(to));
+    pass.scan(&evidence, next, to)?;
     pass.look_behind(log, to)?;
     pass.end()
 }
 
 struct Listing<'l, 'p> {
     pass: &'l mut Pass<'p>,
-    from: Index,
+    evidence: &'l Evidence,
+    /// The first index that is not listed yet.
+    next: Index,
 }
 
 impl Subscriber for Listing<'_, '_> {
     fn entry(&mut self, entry: Replayed<'_>) {
-        if entry.record.index >= self.from {
-            self.pass.entry(entry.record, Some(&entry), None);
+        let index = entry.record.index;
+        if index < self.next {
+            return;
         }
+        // The replay passes over entries before its base, and between a hole and the next snapshot.
+        if let Err(error) = self.pass.scan(self.evidence, self.next, index.prev()) {
+            self.pass.failed = Some(error);
+        }
+        self.pass.entry(entry.record, Some(&entry), None);
+        self.next = index.next();
     }
 
     fn is_done(&self) -> bool {
@@ -141,6 +158,7 @@ struct Pass<'p> {
     /// Entries that were left out but might have matched, had they been readable to the end.
     unsure: Vec<Index>,
     damaged: bool,
+    has_enterprise: bool,
     failed: Option<Error>,
 }
 
@@ -148,25 +166,30 @@ impl<'p> Pass<'p> {
     fn new(command: &'p LogsCommand, last: Index, out: RowWriter<'p, LogRow>, reporter: &'p Reporter) -> Self {
         let decoder = RowDecoder::new(command.output.redactor(), command.output.style.format == Format::Table);
         let (unsure, damaged, failed) = (Vec::new(), false, None);
-        Pass { command, reporter, last, decoder, out, printed: 0, unsure, damaged, failed }
+        Pass { command, reporter, last, decoder, out, printed: 0, unsure, damaged, has_enterprise: false, failed }
     }
 
     fn is_done(&self) -> bool {
         self.failed.is_some() || self.command.rows.limit.is_some_and(|limit| self.printed >= limit)
     }
 
-    fn scan(&mut self, log: &dyn Log, from: Index, to: Index) -> Result<(), Error> {
+    fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), Error> {
         if from > to || self.is_done() {
             return Ok(());
         }
         let mut progress = self.reporter.progress("reading", from, to);
-        log.scan(from..=to, &mut |scanned| {
+        evidence.log.scan(from..=to, &mut |scanned| {
             match &scanned {
                 Scanned::Entry(record) => {
                     progress.tick(record.index);
                     self.entry(record, None, None);
                 }
-                Scanned::Damaged(damage) => self.damage(damage),
+                Scanned::Damaged(damage) => match restore_at(evidence, damage) {
+                    Some(index) => {
+                        self.reporter.note(format!("snapshot restored at index {index}; no entry is missing there"))
+                    }
+                    None => self.damage(damage),
+                },
             }
             if self.is_done() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
@@ -196,6 +219,10 @@ impl<'p> Pass<'p> {
         }
         let row = self.decoder.row(record, types, facts, salvaged);
         self.damaged |= row.error.is_some();
+        if row.is_enterprise && !std::mem::replace(&mut self.has_enterprise, true) {
+            self.reporter
+                .note(format!("entry {} is from Nomad Enterprise, whose types have only numbers", record.index));
+        }
         self.printed += 1;
         self.failed = self.out.row(&row).err();
     }

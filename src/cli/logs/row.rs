@@ -8,6 +8,7 @@ use raftscope::entry::redact::Redactor;
 use raftscope::evidence::salvage::{Carved, CarvedFrom};
 use raftscope::evidence::{LogType, Record};
 use raftscope::filter::{Facts, JobFact, carried};
+use raftscope::questions::info::{is_enterprise_entry, type_label};
 use raftscope::render::{Cell, Field, JsonRow, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::types::{Index, Term};
@@ -19,7 +20,7 @@ const ALL: &[Field<LogRow>] = &[
     Field::number("Term", "Term").spare().shown(|row| row.term.into()),
     Field::number("Index", "Index").shown(|row| row.index.into()),
     Field::text("Command", "CommandType").shown(|row| match &row.command_type {
-        Some(name) => short(name).into(),
+        Some(name) => type_label(short(name), row.is_enterprise).into(),
         None => row.log_type.name().into(),
     }),
     Field::hidden("IgnoreUnknownTypeFlag"),
@@ -51,6 +52,7 @@ pub struct LogRow {
     index: Index,
     /// The name of the message type of a command.
     command_type: Option<String>,
+    pub is_enterprise: bool,
     ignore_unknown_type: bool,
     appended_at: Option<Timestamp>,
     /// As JSON; empty for an entry without a body.
@@ -140,6 +142,7 @@ impl RowDecoder {
             term: record.term,
             index: record.index,
             command_type: command.map(|byte| types.name(byte & 0x7f).into_owned()),
+            is_enterprise: is_enterprise_entry(record, types),
             ignore_unknown_type: command.is_some_and(|byte| byte & 0x80 != 0),
             appended_at: record.appended_at,
             time: if self.for_table { EntryTime::of_record(record).map(|at| at.time) } else { None },

@@ -24,7 +24,7 @@ pub(super) fn print(command: &LogsCommand, path: &Path, reporter: &Reporter) -> 
     let filter = &command.rows.filter;
     if let Some((from, to)) = live {
         let (from, to) = filter.index_bounds(from, to);
-        pass.scan(log, from, to)?;
+        pass.scan(&evidence, from, to)?;
         pass.look_behind(log, to)?;
     }
     match (&carver, carved) {
