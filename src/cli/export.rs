@@ -66,7 +66,7 @@ impl ExportCommand {
         let mut audit = Audit::new(self.types.0.clone()).naming_senders(&bodies);
         let rules = [&[replay.chosen.rules.version.to_string()], &*replay.altered].concat().join(", ");
         let mut writer = Ledger::temporary()?.writer(rules, self.types.0)?;
-        let mut history = History::new(&bodies, Scope::Job);
+        let mut history = History::of_log(&replay, &bodies, Scope::Job);
         reporter.run(&mut replay, &mut [&mut audit, &mut writer, &mut history])?;
         writer.write_events(&history.finish());
         let (ledger, _) = writer.finish(replay.state(), &mut audit.finish(replay.state()))?;

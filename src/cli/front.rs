@@ -8,6 +8,7 @@ use raftscope::render::Format;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Subscriber};
 use raftscope::rows::LogBodies;
+use raftscope::shell;
 
 use super::audit::{self, text};
 use super::exit::Exit;
@@ -39,9 +40,9 @@ impl FrontPage {
         };
         let (fail_on, rows) = (FailOn::default(), &self.query.rows);
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
-        let (evidence, wanted) = (replay.evidence.clone(), Wanted::default());
+        let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut history = History::new(&bodies, wanted.scope());
+        let mut history = History::answering(&Wanted::default(), &replay, &bodies);
         let also = Some(&mut history as &mut dyn Subscriber);
         let report = audit::audited(&plan, &mut replay, (false, None, None), also, &reporter.quieter())?;
         if self.output.style.format != Format::Table {
@@ -56,11 +57,12 @@ impl FrontPage {
             ))?;
             let audit = text::report(&report, fail_on, false, &self.output.style);
             self.output.ready_text(&audit)?;
-            print_last(history.finish(), wanted, &self.output)?;
+            print_last(history, &self.output)?;
+            let shown = shell::quote(&shown.to_string()).into_owned();
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
             let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
-            self.output.text(&format!(
-                "\nNext:\n{why}  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help"
+            self.output.ready_text(&format!(
+                "\nNext:\n{why}  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
             ))?;
         }
         Ok(self.query.replay.exit(report.verdict))

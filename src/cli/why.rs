@@ -7,16 +7,19 @@ use raftscope::error::Error;
 use raftscope::history::chain::ChainTracer;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
-use raftscope::history::{EventTest, Wanted};
+use raftscope::history::{History, Wanted};
 use raftscope::render::Format;
+use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
-use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
+use raftscope::shell;
+use raftscope::types::Index;
 
+use super::changes;
 use super::exit::Exit;
 use super::flags::{Output, ReplayFlags, TypeNames};
+use super::history::{self, EventLines};
 use super::terminal::Reporter;
-use super::{changes, history, operands};
 
 /// What an entry did, or why an allocation or evaluation exists, ended or was replaced.
 #[derive(Args, Debug)]
@@ -28,7 +31,7 @@ use super::{changes, history, operands};
   raftscope why 'max claims reached' server/raft   the requests that ended with this error"
 )]
 pub struct WhyCommand {
-    /// An entry, the ID of an allocation or evaluation, or words of an error message; then the log, `.` by default.
+    /// An entry, the ID of an allocation or evaluation, or an error as the server logs it; then the log, `.` by default.
     #[arg(value_name = "WHAT PATH", allow_negative_numbers = true)]
     operands: Vec<PathBuf>,
     #[command(flatten)]
@@ -44,48 +47,68 @@ impl WhyCommand {
         let (Some(what), path) = history::what_and_path("why", &self.operands)? else {
             return Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into()));
         };
-        let replay = self.replay.open(&path, Range::default(), Purpose::History, &self.types.0, reporter)?;
+        let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
-        if let Ok(at) = what.parse() {
-            self.explain(at, &mut replay, reporter)?;
-        } else {
-            // Several words are no name.
-            let found = (!what.contains(' ')).then(|| subject::find(&what, None, Haystack::Log(&replay)));
-            let mut unknown = None;
-            let only: EventTest = match found {
-                Some(Ok(Subject::Alloc(id) | Subject::Eval(id))) => {
-                    let mut tracer = ChainTracer::default();
-                    reporter.run(&mut replay, &mut [&mut tracer])?;
-                    replay.rewind()?;
-                    let chain = tracer.chain(&id);
-                    Box::new(move |event| chain.takes(event))
-                }
-                Some(Ok(_)) => {
-                    return Err(Error::Usage(format!("`raftscope history {what}` shows what happened to it")));
-                }
-                other => {
-                    unknown = other.and_then(Result::err);
-                    let words = what.to_lowercase();
-                    Box::new(move |event| event.kind == "refused" && event.text.to_lowercase().contains(&words))
-                }
-            };
-            let wanted = Wanted { only: Some(only), ..Wanted::default() };
-            if !history::print(wanted, &mut replay, &self.output, reporter)? {
-                let Some(error) = unknown else {
-                    reporter.warn("no request in this log ended with such an error");
+        match Question::of(&what, &replay)? {
+            Question::Entry(at) if replay.evidence.restored_at(at) => {
+                let wanted = Wanted { only: Some(Box::new(move |event| event.index == at)), ..Wanted::default() };
+                self.print(wanted, &mut replay, reporter)?;
+            }
+            Question::Entry(at) => self.explain(at, &mut replay, reporter)?,
+            Question::Subject(subject) => self.trace(subject, &what, &mut replay, reporter)?,
+            Question::Error { not_a_name } => {
+                if !self.refusals(&what, &mut replay, reporter)? {
+                    not_a_name.map_or(Ok(()), Err)?;
+                    reporter.warn(no_such_error(&replay));
                     return Ok(Exit::Findings);
-                };
-                return Err(error);
+                }
             }
         }
         Ok(self.replay.judge(replay, reporter))
     }
 
-    fn explain(&self, at: LogMoment, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
-        let at = operands::resolve(at, replay)?;
+    fn trace(&self, subject: Subject, what: &str, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+        let mut wanted = Wanted::default();
+        match &subject {
+            Subject::Alloc(id) | Subject::Eval(id) => {
+                let mut tracer = ChainTracer::default();
+                reporter.run(replay, &mut [&mut tracer])?;
+                replay.rewind()?;
+                let chain = tracer.chain(id);
+                wanted.only = Some(Box::new(move |event| chain.takes(event)));
+            }
+            Subject::Object(_) => {}
+            _ => {
+                let what = shell::quote(what);
+                return Err(Error::Usage(format!("`raftscope history {what}` shows what happened to it")));
+            }
+        }
+        self.print(Wanted { subject: Some(subject), ..wanted }, replay, reporter)
+    }
+
+    fn print(&self, wanted: Wanted, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut probe = EntryProbe::new(at, &bodies);
+        let history = History::answering(&wanted, replay, &bodies);
+        if !EventLines::new(wanted, &self.output).of_replay(history, replay, reporter)? {
+            reporter.note("the log mentions it, but no entry changed it");
+        }
+        Ok(())
+    }
+
+    /// Prints the requests that ended with an error; false if there are none.
+    fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let history = History::of_error(error, replay, &bodies);
+        let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
+        EventLines::new(wanted, &self.output).of_replay(history, replay, reporter)
+    }
+
+    fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut probe = EntryProbe::in_log(at, replay, &bodies);
         reporter.run_to(replay, at, &mut [&mut probe])?;
         let Some(entry) = &probe.entry else {
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
@@ -105,5 +128,42 @@ impl WhyCommand {
             }
         }
         self.output.rows(changes::FIELDS).write_all(&explanation.changes)
+    }
+}
+
+/// What WHAT means in one log.
+enum Question {
+    Entry(Index),
+    Subject(Subject),
+    /// With the reason why a single word names nothing.
+    Error {
+        not_a_name: Option<Error>,
+    },
+}
+
+impl Question {
+    fn of(what: &str, replay: &Replay) -> Result<Self, Error> {
+        const SHORT_ID: usize = 8;
+        let subject = || subject::find(what, None, Haystack::Log(replay)).map(Question::Subject);
+        let Ok(moment) = what.parse::<LogMoment>() else {
+            // Several words are no name.
+            return Ok(match what.contains(' ') {
+                true => Question::Error { not_a_name: None },
+                false => subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) }),
+            });
+        };
+        let entry = moment.resolve(&*replay.evidence.log, replay.range.0, replay.last()).map(Question::Entry);
+        // One short ID in forty has only digits.
+        let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
+        if can_be_id { subject().or(entry) } else { entry }
+    }
+}
+
+fn no_such_error(replay: &Replay) -> String {
+    match replay.base.index() {
+        base if replay.range.0 < base => {
+            format!("no request after entry {base} ended with such an error; how earlier ones ended is unknown")
+        }
+        _ => "no request in this log ended with such an error".to_owned(),
     }
 }

@@ -3,13 +3,17 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{Event, Scope};
+use super::{Event, Scope, carried_lives, decode, job_key};
 use crate::entry::message::Message;
+use crate::evidence::Record;
+use crate::filter::carried;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::row::Eval;
 use crate::replay::{Replayed, Subscriber};
-use crate::types::Index;
+use crate::types::{Index, JobKey};
+
+const JOB_TRIGGERS: [&str; 4] = ["job-register", "job-deregister", "job-scaling", "periodic-job"];
 
 /// The events that explain one allocation or evaluation.
 #[derive(Clone, Debug, Default)]
@@ -25,8 +29,8 @@ pub struct Chain {
 
 impl Chain {
     pub fn takes(&self, event: &Event) -> bool {
-        let is_cause = event.scope < Scope::Object && (event.job == self.job || event.job.is_empty());
-        let is_there = is_cause || event.kind == "node" || self.neighbours.contains(&event.object);
+        let is_cause = event.job.is_empty() || (event.scope < Scope::Object && event.job == self.job);
+        let is_there = is_cause || self.neighbours.contains(&event.object);
         self.objects.contains(&event.object) || (is_there && self.moments.contains(&event.index))
     }
 }
@@ -39,6 +43,10 @@ pub struct ChainTracer {
     plans: Vec<PlannedAlloc>,
     /// The last change of each node.
     nodes: HashMap<Id, Index>,
+    /// The last request about each job, among the entries without a state.
+    jobs: HashMap<JobKey, Index>,
+    /// The entry that deleted each allocation together with its job.
+    purges: HashMap<Id, (JobKey, Index)>,
 }
 
 #[derive(Debug)]
@@ -64,15 +72,17 @@ impl ChainTracer {
             chain.objects.insert(eval.to_string());
             chain.moments.extend(causes);
         }
+        if let Some((job, at)) = self.purges.get(id) {
+            chain.job = job.id.to_string();
+            chain.moments.insert(*at);
+        }
         chain
     }
 
     fn cause(&self, eval: &Eval, entry: &Replayed<'_>) -> Option<Index> {
         match eval.triggered_by.as_str() {
             // Old servers write the evaluation after the job.
-            "job-register" | "job-deregister" | "job-scaling" | "periodic-job" => {
-                entry.state.job(&eval.job).map(|job| job.job_modify_index)
-            }
+            trigger if JOB_TRIGGERS.contains(&trigger) => entry.state.job(&eval.job).map(|job| job.job_modify_index),
             "node-update" | "node-drain" => {
                 let moved = entry.net.allocs.iter().filter_map(|row| row.after).map(|alloc| &alloc.node_id);
                 [&eval.node_id].into_iter().chain(moved).find_map(|node| self.nodes.get(node)).copied()
@@ -83,6 +93,40 @@ impl ChainTracer {
 }
 
 impl Subscriber for ChainTracer {
+    fn wants_unreplayed(&self) -> bool {
+        true
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        let (at, Some(message)) = (record.index, decode(record)) else { return };
+        match &message {
+            Message::JobRegister(register) => {
+                self.jobs.extend(register.job.iter().map(|job| (job_key(&job.namespace, &job.id), at)));
+            }
+            Message::JobDeregister(stop) => _ = self.jobs.insert(job_key(&stop.namespace, &stop.job_id), at),
+            Message::NodeRegister(_) | Message::NodeUpdateStatus(_) | Message::NodeUpdateDrain(_) => {
+                self.nodes.extend(carried::facts(record).0.nodes.iter().map(|id| (Id::new(id), at)));
+            }
+            Message::ApplyPlanResults(plan) => {
+                let placed = plan.updated.iter().filter(|alloc| carried_lives::is_placement(alloc));
+                self.plans.extend(placed.chain(&plan.stopped).chain(&plan.preempted).map(|alloc| PlannedAlloc {
+                    at,
+                    eval: Id::new(&plan.eval_id),
+                    alloc: Id::new(&alloc.id),
+                    previous: Id::new(&alloc.previous_allocation),
+                }));
+            }
+            _ => {}
+        }
+        for eval in carried_lives::evals(record).iter().filter(|eval| ["pending", "blocked"].contains(&&*eval.status)) {
+            let cause = match JOB_TRIGGERS.contains(&&*eval.triggered_by) {
+                true => self.jobs.get(&job_key(&eval.namespace, &eval.job_id)),
+                false => self.nodes.get(&Id::new(&eval.node_id)),
+            };
+            self.evals.entry(Id::new(&eval.id)).or_insert((eval.job_id.to_string(), [at, *cause.unwrap_or(&at)]));
+        }
+    }
+
     fn entry(&mut self, entry: Replayed<'_>) {
         let at = entry.record.index;
         let nodes = entry.step.changes.iter().filter_map(|change| match change {
@@ -93,6 +137,10 @@ impl Subscriber for ChainTracer {
         for eval in entry.net.evals.iter().filter(|row| row.before.is_none()).filter_map(|row| row.after) {
             let causes = [at, self.cause(eval, &entry).unwrap_or(at)];
             self.evals.insert(eval.id.clone(), (eval.job.id.to_string(), causes));
+        }
+        if let Some(Ok(Message::JobDeregister(_))) = entry.message {
+            let deleted = entry.net.allocs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);
+            self.purges.extend(deleted.map(|alloc| (alloc.id.clone(), (alloc.job_key.clone(), at))));
         }
         if let Some(Ok(Message::ApplyPlanResults(plan))) = entry.message {
             let eval = Id::new(&plan.eval_id);

@@ -48,6 +48,17 @@ pub fn changes(before: &Row, after: &Row) -> Vec<String> {
     said
 }
 
+/// Servers turn empty lists and maps into null, so a stored job and a submitted one differ in that.
+fn is_same(old: &Row, new: &Row) -> bool {
+    match (old, new) {
+        (Row::List(old), Row::List(new)) => old.len() == new.len() && old.iter().zip(new).all(|(a, b)| is_same(a, b)),
+        (Row::Object(old), Row::Object(new)) => {
+            old.len() == new.len() && old.iter().zip(new).all(|(a, b)| a.0 == b.0 && is_same(&a.1, &b.1))
+        }
+        _ => old == new || (old.is_empty() && new.is_empty()),
+    }
+}
+
 struct JobWords {
     said: Vec<String>,
     /// Changed fields that nobody has a word for.
@@ -62,10 +73,10 @@ impl JobWords {
         for (key, new, old) in after.beside(before) {
             let (old, new) = (old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
             match key {
-                _ if old == new => {}
+                _ if is_same(old, new) => {}
                 // Servers write these by themselves.
                 "CreateIndex" | "JobModifyIndex" | "ModifyIndex" | "SubmitTime" | "Version" | "VersionTag" => {}
-                "Stable" | "Status" | "StatusDescription" | "Stop" => {}
+                "NomadTokenID" | "Stable" | "Status" | "StatusDescription" | "Stop" => {}
                 // A stop switches scaling off until the job is started again.
                 "Enabled" if self.was_stopped => {}
                 _ => self.field(key, old, new, secrecy.value(key.as_bytes()).0, at),

@@ -1,191 +1,136 @@
-//! What became of allocations, evaluations, deployments and nodes.
+//! What became of allocations and evaluations, from the rows that an entry changed.
 
 use std::sync::Arc;
 
-use super::acts::Actor;
-use super::{Event, History, Scope, short};
-use crate::entry::body::task_events;
+use super::act::{Action, AllocAction, EvalAction, JobPart, UnplacedGroup};
+use super::requests::Request;
+use super::senders::Sender;
+use super::{History, Scope};
+use crate::entry::body::task_events::{self, TaskEvent};
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
-use crate::fsm::row::{Alloc, Deployment, Eval};
+use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
-use crate::replay::clock::EntryTime;
-use crate::rows::StateRow;
-use crate::types::{Index, JobKey, Term};
+use crate::rows::{Row, StateRow};
 
 impl History<'_> {
-    /// What the snapshot below the log still knows: the versions of jobs, with the time of their submission.
-    pub(super) fn before_log(&mut self, state: &State, index: Index, term: Term) {
-        let versions =
-            state.all_versions().map(|(_, job)| job).filter(|job| index > Index(0) && job.parent_id.is_empty());
-        for job in versions {
-            let Ok(row) = StateRow::Job(job.clone()).build(self.bodies) else { continue };
-            let time = Some(row.int("SubmitTime")).filter(|nanos| *nanos > 0).and_then(EntryTime::of_nanos);
-            let owner = self.senders.by_accessor(row.text("NomadTokenID"));
-            let (by, accessor) =
-                owner.map(|owner| (owner.shown().to_owned(), owner.accessor.clone())).unwrap_or_default();
-            let text = format!("version {} submitted, before the log begins", job.version);
-            let (index, kind) = (job.job_modify_index, "older".into());
-            self.events.push(Event { index, term, time, kind, by, accessor, text, ..of_job(&job.key) });
-        }
-        self.events.sort_by_key(|event| event.index);
+    pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
+        let id = Id::new(id);
+        let stored = request.state().and_then(|state| state.alloc(&id)).map(|alloc| &alloc.job_key);
+        JobPart { job: stored.or_else(|| self.recall.owners.get(&id)).cloned(), id }
     }
 
-    /// The ends of deployments.
-    pub(super) fn deployments(&mut self, entry: &Replayed<'_>) {
-        for row in &entry.net.deployments {
-            let (Some(after), before) = (row.after, row.before.map(|d| d.status.as_str())) else { continue };
-            let status = after.status.as_str();
-            if after.description.starts_with("Deployment marked") {
-                // Somebody asked for it, and `request` said so.
+    pub(super) fn lives(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
+        for alloc in std::mem::take(&mut self.restarts.news).iter().filter_map(|id| entry.state.alloc(id)) {
+            if self.is_restart_listed(&alloc.id, request) {
                 continue;
             }
-            if before.is_none() {
-                let text = format!("deployment {} started for version {}", short(&after.id), after.job_version);
-                self.add(entry, (Actor::Server, "deployment", Scope::Object), text, of_deployment(after));
-            } else if before != Some(status) && after.is_terminal() {
-                let text = format!("deployment {} {status}{}", short(&after.id), reason(&after.description));
-                self.add(entry, (Actor::Server, "deployment", Scope::Job), text, of_deployment(after));
-            }
+            // The client reports the restart, but not who asked for it.
+            self.add(Sender::Unnamed, Action::Alloc(JobPart::of(&alloc.id, &alloc.job_key), AllocAction::Restarted));
         }
-    }
-
-    pub(super) fn lives(&mut self, entry: &Replayed<'_>) {
+        if self.scope >= Scope::Job {
+            self.deployment_lives(entry);
+        }
+        if self.scope < Scope::Object {
+            return;
+        }
         for row in &entry.net.evals {
-            let Some(after) = row.after else { continue };
-            if let Some(mut text) = eval_step(row.before.map(|eval| &**eval), after) {
-                text.push_str(&self.unplaced(after).unwrap_or_default());
-                let about = Event { object: row.key.to_string(), ..of_job(&after.job) };
-                self.add(entry, (Actor::Server, "evaluation", Scope::Object), text, about);
+            if let Some(eval) = row.after.filter(|eval| row.before.is_none_or(|before| before.status != eval.status)) {
+                self.add(Sender::Server, self.evaluated(eval, row.before.is_none()));
             }
         }
         for row in &entry.net.allocs {
-            let Some(alloc) = row.after.or(row.before) else { continue };
-            for (actor, kind, text) in self.alloc_steps(row.before.map(|a| &**a), row.after.map(|a| &**a), entry) {
-                let text = format!("allocation {} {text}", short(&alloc.id));
-                self.add(entry, (actor, kind, Scope::Object), text, of_alloc(alloc));
+            match (row.before, row.after) {
+                (Some(before), Some(after)) => self.alloc_changed(before, after, request),
+                (None, Some(alloc)) => self.add(Sender::Server, self.placed(alloc, entry.state)),
+                (Some(alloc), None) => {
+                    let alloc = JobPart::of(&alloc.id, &alloc.job_key);
+                    match request.message {
+                        Message::JobDeregister(_) => self.sent(request, Action::Alloc(alloc, AllocAction::Purged)),
+                        _ => self.add(Sender::Server, Action::Alloc(alloc, AllocAction::Collected)),
+                    }
+                }
+                (None, None) => {}
             }
         }
-    }
-
-    /// `; front not placed: memory exhausted`.
-    fn unplaced(&self, eval: &Arc<Eval>) -> Option<String> {
-        let row = StateRow::Eval(eval.clone()).build(self.bodies).ok()?;
-        let mut text = String::new();
-        for (group, metric) in row["FailedTGAllocs"].fields() {
-            let reasons = ["ConstraintFiltered", "ClassFiltered", "DimensionExhausted"].iter();
-            let reasons: Vec<&str> =
-                reasons.flat_map(|key| metric[key].fields()).map(|(reason, _)| &**reason).collect();
-            let reasons = if reasons.is_empty() { "no node was available".to_owned() } else { reasons.join(", ") };
-            text += &format!("; {group} not placed: {reasons}");
+        if !matches!(request.message, Message::ServiceDeleteById(_)) {
+            self.dropped_services(entry);
         }
-        Some(text)
     }
 
-    fn alloc_steps(
-        &mut self,
-        before: Option<&Alloc>,
-        after: Option<&Alloc>,
-        entry: &Replayed<'_>,
-    ) -> Vec<(Actor, &'static str, String)> {
-        let mut steps = Vec::new();
-        let Some(after) = after else {
-            return vec![(Actor::Server, "collected", "removed by garbage collection".into())];
+    pub(super) fn evaluated(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
+        let action = EvalAction {
+            trigger: is_new.then(|| eval.triggered_by.clone()),
+            status: eval.status.clone(),
+            unplaced: self.build(&StateRow::Eval(eval.clone())).map(|row| unplaced(&row)).unwrap_or_default(),
         };
-        let Some(before) = before else {
-            let trigger = entry.state.eval(&after.eval_id).map(|eval| cause(eval.triggered_by.as_str()));
-            let trigger = trigger.map(|cause| format!(" because of {cause}")).unwrap_or_default();
-            let replaces =
-                Some(&after.previous).filter(|id| !id.is_empty()).map(|id| format!(", replaces {}", short(id)));
-            let text =
-                format!("placed on {}{trigger}{}", self.node(&after.node_id, entry), replaces.unwrap_or_default());
-            return vec![(Actor::Server, "placed", text)];
+        Action::Eval(JobPart::of(&eval.id, &eval.job), action)
+    }
+
+    pub(super) fn placed(&self, alloc: &Alloc, state: &State) -> Action {
+        let action = AllocAction::Placed {
+            name: self.name_at(alloc.origin),
+            node: self.node(&alloc.node_id).name,
+            trigger: state.eval(&alloc.eval_id).map(|eval| eval.triggered_by.clone()),
+            replaces: alloc.previous.clone(),
         };
+        Action::Alloc(JobPart::of(&alloc.id, &alloc.job_key), action)
+    }
+
+    fn alloc_changed(&mut self, before: &Alloc, after: &Alloc, request: &Request<'_>) {
+        let mut add = |sender, action| self.add(sender, Action::Alloc(JobPart::of(&after.id, &after.job_key), action));
+        let is_client = matches!(request.message, Message::AllocClientUpdate(_));
+        let reporter = if is_client { Sender::Client } else { Sender::Server };
         if !before.is_server_terminal() && after.is_server_terminal() {
-            let why = Some(&*after.desired_description).filter(|why| !why.is_empty());
-            let why = why.map(|why| format!(": {why}")).unwrap_or_default();
-            steps.push((Actor::Server, "stop", format!("told to stop{why}")));
+            add(Sender::Server, AllocAction::ToldToStop { reason: after.desired_description.to_string() });
         }
         if before.next.is_empty() && !after.next.is_empty() {
-            steps.push((Actor::Server, "replaced", format!("replaced by {}", short(&after.next))));
+            add(Sender::Server, AllocAction::Replaced { by: after.next.clone() });
         }
         if before.client_status != after.client_status {
-            let status = after.client_status.as_str();
-            let by_client = matches!(entry.message, Some(Ok(Message::AllocClientUpdate(_))));
-            let why = if status == "failed" { failure(&after.id, entry) } else { None };
-            let text = format!("{status}{}", why.map(|why| format!(": {why}")).unwrap_or_default());
-            steps.push((if by_client { Actor::Client } else { Actor::Server }, "status", text));
+            let status = after.client_status.clone();
+            add(reporter.clone(), AllocAction::Status { status, failure: failure(&after.id, request) });
         }
         let healthy = |alloc: &Alloc| alloc.health.and_then(|health| health.healthy);
         if let Some(is_healthy) = healthy(after).filter(|now| healthy(before) != Some(*now)) {
-            steps.push((Actor::Client, "health", if is_healthy { "healthy" } else { "unhealthy" }.into()));
+            add(reporter, AllocAction::Health { is_healthy });
         }
-        steps
     }
 }
 
-pub(super) fn of_job(key: &JobKey) -> Event {
-    let namespace = if key.namespace.is_empty() { "default" } else { &*key.namespace };
-    Event { namespace: namespace.to_owned(), job: key.id.to_string(), ..Event::default() }
+pub(super) fn unplaced(eval: &Row) -> Vec<UnplacedGroup> {
+    let groups = eval["FailedTGAllocs"].fields().map(|(name, metric)| {
+        let reasons = ["ConstraintFiltered", "ClassFiltered", "DimensionExhausted"].iter();
+        let reasons = reasons.flat_map(|key| metric[key].fields()).map(|(reason, _)| reason.to_string());
+        UnplacedGroup { name: name.to_string(), reasons: reasons.collect() }
+    });
+    groups.collect()
 }
 
-pub(super) fn of_alloc(alloc: &Alloc) -> Event {
-    Event { object: alloc.id.to_string(), ..of_job(&alloc.job_key) }
-}
-
-pub(super) fn of_deployment(deployment: &Deployment) -> Event {
-    Event { object: deployment.id.to_string(), ..of_job(&deployment.job) }
-}
-
-fn eval_step(before: Option<&Eval>, after: &Eval) -> Option<String> {
-    let (id, status) = (short(&after.id), after.status.as_str());
-    match before {
-        None => Some(format!("evaluation {id} made because of {}: {status}", cause(after.triggered_by.as_str()))),
-        Some(before) if before.status != after.status => Some(format!("evaluation {id} {status}")),
-        Some(_) => None,
-    }
-}
-
-/// What made a server evaluate a job.
-pub(super) fn cause(trigger: &str) -> &str {
-    match trigger {
-        "job-register" => "a change of the job",
-        "job-deregister" => "the stop of the job",
-        "job-scaling" => "scaling",
-        "periodic-job" => "a launch",
-        "node-update" => "a change of a node",
-        "node-drain" => "a drain",
-        "alloc-stop" => "a request to stop an allocation",
-        "alloc-failure" => "a failed allocation",
-        "deployment-watcher" => "a deployment",
-        "queued-allocs" => "allocations that wait for room",
-        "preemption" => "preemption",
-        other => other,
-    }
-}
-
-/// `: progress deadline` out of Nomad's description of a deployment's end.
-fn reason(description: &str) -> String {
-    let reason =
-        ["Failed due to ", "Cancelled due to ", "Cancelled because "].iter().find_map(|p| description.strip_prefix(p));
-    reason.map(|reason| format!(": {reason}")).unwrap_or_default()
-}
-
-/// Why the tasks of an allocation failed, as its client reports in this entry.
-fn failure(alloc: &Id, entry: &Replayed<'_>) -> Option<String> {
-    let Some(Ok(Message::AllocClientUpdate(update))) = entry.message else { return None };
-    let body = update.allocs.iter().find(|body| Id::new(&body.id) == *alloc)?;
-    let tasks = task_events::read(entry.record.data, body.at).ok()?;
-    tasks.tasks.0.iter().find_map(|(name, task)| {
-        let last =
-            task.events.iter().rev().find(|event| event.exit_code != 0 || event.signal != 0 || event.fails_task)?;
-        let how = match (last.details.oom_killed.as_ref(), last.signal, last.exit_code) {
-            ("true", ..) => "out of memory".to_owned(),
-            (_, 0, 0) => last.kind.to_lowercase(),
-            (_, 0, code) => format!("exit code {code}"),
-            (_, signal, _) => format!("signal {signal}"),
-        };
-        Some(format!("task {name}, {how}"))
+/// Why the tasks of an allocation failed, if its client reports a failure in this request.
+pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<String> {
+    let Message::AllocClientUpdate(update) = request.message else { return None };
+    let body = update.allocs.iter().find(|body| body.client_status == "failed" && Id::new(&body.id) == *alloc)?;
+    let tasks = task_events::read(request.record.data, body.at).ok()?.tasks.0;
+    // The other tasks of the group are killed after the one that failed.
+    let (failed, others): (Vec<_>, Vec<_>) =
+        tasks.iter().partition(|(_, task)| task.events.iter().any(|e| e.fails_task));
+    failed.into_iter().chain(others).find_map(|(name, task)| {
+        let at = task.events.iter().rposition(|event| exit(event).is_some() || event.fails_task)?;
+        // The event that gives up follows the one with the reason.
+        let event = task.events.iter().take(at + 1).rev().take(2).find(|event| event.kind != "Not Restarting");
+        let event = event.or(task.events.get(at))?;
+        Some(format!("task {name}, {}", exit(event).unwrap_or_else(|| event.kind.to_lowercase())))
     })
+}
+
+/// How a task ended, unless it ended well.
+pub(super) fn exit(event: &TaskEvent<'_>) -> Option<String> {
+    match (event.details.oom_killed.as_ref(), event.signal, event.exit_code) {
+        ("true", ..) => Some("out of memory".to_owned()),
+        (_, 0, 0) => None,
+        (_, 0, code) => Some(format!("exit code {code}")),
+        (_, signal, _) => Some(format!("signal {signal}")),
+    }
 }

@@ -1,33 +1,60 @@
 //! Who did what, and when: one [`Event`] for each thing that people, tools, servers or clients did.
 //!
-//! [`History`] subscribes to a replay and says in words what each entry did. `acts.rs` knows the requests, `job_words.rs`
-//! what changed in a job, and [`senders`] who sent them. [`subject`] finds what a person means by `web` or `34b015a4`.
-//! This room knows no formats.
+//! [`History`] subscribes to a replay. `requests.rs` turns each entry into typed acts (`act.rs`), [`senders`] says who
+//! sent it, and `words.rs` renders the acts as events. [`subject`] finds what a person means by `web` or `34b015a4`.
+//! Nothing here knows an output format.
 
-mod acts;
+mod act;
+mod before_log;
+mod carried_lives;
 pub mod chain;
+mod cluster;
+mod deployments;
+mod error_text;
 mod job_words;
+mod jobs;
 mod lives;
+mod names;
+mod object;
+mod object_acts;
+mod object_words;
+mod recall;
+mod requests;
+mod search;
 pub mod senders;
-mod shortfalls;
+mod stretches;
 pub mod subject;
 pub mod why;
+mod words;
 
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::entry::message::Message;
 use crate::evidence::configuration::Server;
+use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
+use crate::fsm::table::TableRow;
 use crate::replay::clock::EntryTime;
-use crate::replay::{Rebased, Replayed, Subscriber};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
-use crate::rows::{Bodies, StateRow};
+use crate::rows::{Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
-use senders::Senders;
+use act::{Act, Action, Effect, Stamp};
+use cluster::RestoreStates;
+use error_text::ErrorText;
+pub use object::ClusterObject;
+use object::ObjectId;
+use recall::Recall;
+use requests::Request;
+use senders::{Namesakes, Sender, Senders};
+use stretches::Causes;
 use subject::Subject;
+pub(crate) use words::kind;
 
 /// Who has to ask for an event to see it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -52,7 +79,7 @@ pub struct Event {
     pub time: Option<EntryTime>,
     /// `registered`, `scaled`, `purged` and so on.
     pub kind: Cow<'static, str>,
-    /// The token's name or accessor, `unknown token`, `server` or `client`; empty if the entry does not say.
+    /// The token's name or accessor, a workload, `unknown token`, `server` or `client`; empty if the entry does not say.
     pub by: String,
     /// Of the token; empty without one.
     pub accessor: String,
@@ -67,6 +94,14 @@ pub struct Event {
 }
 
 impl Event {
+    fn is_by(&self, sender: &str) -> bool {
+        match self.accessor.as_str() {
+            // A job stands for all of its workload identities.
+            "" => self.by.strip_prefix(sender).is_some_and(|rest| rest.is_empty() || rest.starts_with(", ")),
+            accessor => accessor == sender || (self.by == sender && !senders::RESERVED.contains(&sender)),
+        }
+    }
+
     /// With its job, for a reader who sees nothing else of it.
     pub fn sentence(&self) -> String {
         match self.namespace.as_str() {
@@ -83,7 +118,7 @@ pub type EventTest = Box<dyn Fn(&Event) -> bool>;
 #[derive(Default)]
 pub struct Wanted {
     pub subject: Option<Subject>,
-    /// A token's accessor, `server` or `client`.
+    /// `server`, `client`, or what [`subject::find_token`] returns.
     pub by: Option<String>,
     /// Also what servers and clients do by themselves.
     pub all: bool,
@@ -107,85 +142,223 @@ impl Wanted {
         }
         let is_about = match &self.subject {
             None => true,
+            // Anything can have happened there.
+            _ if event.kind == kind::GAP => true,
             Some(Subject::Job(key)) => {
-                *event.namespace == *key.namespace && (*event.job == *key.id || *event.object == *key.id)
+                let is_child = *event.object == *key.id && !event.job.is_empty() && key.id.contains('/');
+                *event.namespace == *key.namespace && (*event.job == *key.id || is_child)
             }
+            Some(Subject::Token(accessor, name)) if accessor.is_empty() => event.by == *name,
             Some(Subject::Token(accessor, _)) => [&event.accessor, &event.object].contains(&accessor),
+            Some(Subject::Object(object)) => object.has(event),
             Some(Subject::Alloc(id) | Subject::Eval(id) | Subject::Deployment(id) | Subject::Node(id, _)) => {
                 event.object == id.to_string()
             }
         };
-        let is_by = self.by.as_ref().is_none_or(|by| *by == event.by || *by == event.accessor);
+        let is_by = self.by.as_ref().is_none_or(|by| event.is_by(by));
         is_about && is_by && event.scope <= self.scope()
     }
 }
 
-/// Says of each entry of a replay what it did. The events wait in `events`, in order of index.
+/// Says what each entry of a replay did. The events wait in `events`, in order of index.
 pub struct History<'b> {
     pub events: Vec<Event>,
+    /// That of the last entry, or of the latest before it that has one.
+    pub time: Option<EntryTime>,
     bodies: &'b dyn Bodies,
+    /// Without it, only replayed entries count.
+    evidence: Option<Arc<Evidence>>,
     scope: Scope,
+    /// Keeps only the requests that were refused with this error.
+    error: Option<ErrorText>,
+    /// One line stands for all allocations of a job restart.
+    groups_restarts: bool,
+    /// The state machine, not the leader, checks the index that a register enforces.
+    checks_job_index: bool,
+    /// Only a snapshot shows what happened before this entry.
+    first_entry: Index,
+    /// The last entry that is asked for.
+    last_entry: Index,
+    /// The current entry, and its effect.
+    at: Stamp,
+    effect: Effect,
     senders: Senders<'b>,
-    /// Names of nodes that were needed so far.
     nodes: HashMap<Id, String>,
     servers: Option<Vec<Server>>,
     /// Jobs that were registered without an evaluation, which then has an entry of its own.
     without_eval: HashSet<JobKey>,
+    recall: Recall,
     restarts: Collector,
-    /// That of the last entry, or of the latest before it that has one.
-    pub time: Option<EntryTime>,
+    causes: Causes,
 }
 
 impl<'b> History<'b> {
-    /// `bodies` are those of the replayed log. Events beyond `scope` are left out.
+    /// For the entries after the base. `bodies` are those of the replayed log. Events beyond `scope` are left out.
     pub fn new(bodies: &'b dyn Bodies, scope: Scope) -> Self {
         History {
             events: Vec::new(),
+            time: None,
             bodies,
+            evidence: None,
             scope,
+            error: None,
+            groups_restarts: true,
+            checks_job_index: false,
+            first_entry: Index(0),
+            last_entry: Index(u64::MAX),
+            at: Stamp::default(),
+            effect: Effect::Applied,
             senders: Senders::out_of(bodies),
             nodes: HashMap::new(),
             servers: None,
             without_eval: HashSet::new(),
+            recall: Recall::default(),
             restarts: Collector::default(),
-            time: None,
+            causes: Causes::default(),
         }
     }
 
-    /// The name of a node; the beginning of its ID if nobody knows it.
-    fn node(&mut self, id: &Id, entry: &Replayed<'_>) -> String {
-        if let Some(name) = self.nodes.get(id) {
-            return name.clone();
+    /// For every entry in the log of `replay`, which has not run yet.
+    pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
+        let after_base = replay.base.index().next();
+        let mut history = History {
+            evidence: Some(replay.evidence.clone()),
+            checks_job_index: replay.chosen.rules.enforce_index_in_fsm,
+            first_entry: replay.holdings.bounds.map_or(after_base, |(first, _)| first.min(after_base)),
+            last_entry: replay.range.1,
+            ..History::new(bodies, scope)
+        };
+        if history.first_entry < after_base {
+            let holes = replay.holdings.holes.iter().filter(|hole| hole.first < after_base);
+            let unbroken_from = holes.map(|hole| hole.last.next()).max().unwrap_or_default();
+            history.recall = Recall::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
+            history.senders.up_to_base(replay);
         }
-        let row = entry.state.node(id).cloned().map(StateRow::Node);
-        let name = row.and_then(|row| row.build(self.bodies).ok()).map(|row| row.text("Name").to_owned());
-        let name = name.filter(|name| !name.is_empty()).unwrap_or_else(|| short(id));
-        self.nodes.insert(id.clone(), name.clone());
-        name
+        history.learn_names(replay.state());
+        history.first_servers(&replay.evidence);
+        history
+    }
+
+    /// The same for somebody's question, with what the snapshot shows of the time before the log.
+    pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let mut history = History::of_log(replay, bodies, wanted.scope());
+        history.groups_restarts = matches!(wanted.subject, Some(Subject::Job(_)));
+        history.before_log(replay.state(), wanted.subject.as_ref());
+        history
+    }
+
+    /// Only the requests that were refused with the error `text`: some of its words, or the line that a server logged.
+    pub fn of_error(text: &str, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let history = History::of_log(replay, bodies, Scope::Cluster);
+        History { error: Some(ErrorText::new(text)), events: Vec::new(), ..history }
+    }
+
+    /// The tokens that were seen so far and share a name.
+    pub fn namesakes(&self) -> &Namesakes {
+        &self.senders.namesakes
+    }
+
+    /// Adds an act of the current entry.
+    fn add(&mut self, sender: Sender, action: Action) {
+        self.add_with(self.effect, sender, action);
+    }
+
+    fn add_with(&mut self, effect: Effect, sender: Sender, action: Action) {
+        self.push(Act { at: self.at, sender, action, effect });
+    }
+
+    fn push(&mut self, act: Act) {
+        if self.scope >= Scope::Job {
+            self.causes.act(&act);
+        }
+        let is_wanted = match &self.error {
+            Some(text) => matches!(&act.action, Action::Refused(request) if text.matches(&request.error)),
+            None => act.scope() <= self.scope,
+        };
+        if is_wanted {
+            self.events.push(Event::from(&act));
+        }
+    }
+
+    /// `None` if the evidence cannot be read again; the act then has less detail.
+    fn build(&self, row: &StateRow) -> Option<Row> {
+        row.build(self.bodies).ok()
+    }
+
+    fn object_row(&self, id: &ObjectId, row: &Arc<TableRow>) -> Option<Row> {
+        self.build(&StateRow::Other(id.kind.table(), id.key.clone(), row.clone()))
     }
 }
 
 /// The beginning of an ID, as Nomad shows it.
-fn short(id: &Id) -> String {
+fn short(id: &impl ToString) -> String {
     id.to_string().chars().take(8).collect()
 }
 
+fn job_key(namespace: &str, id: &str) -> JobKey {
+    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+}
+
+/// `web` or `prod/web`.
+fn job_name(key: &JobKey) -> String {
+    if *key.namespace == *"default" { key.id.to_string() } else { key.to_string() }
+}
+
+/// The message of an entry that is not replayed; `None` for raft's own entries and for one that cannot be decoded.
+fn decode<'a>(record: &Record<'a>) -> Option<Message<'a>> {
+    (record.kind == LogType::Command).then(|| Message::read(record.data)?.ok()).flatten()
+}
+
 impl Subscriber for History<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        self.evidence.is_some()
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        if !self.wants_unreplayed() {
+            return;
+        }
+        self.advance(record, EntryTime::of_record(record));
+        self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
+        if let Some(message) = &decode(record) {
+            self.senders.request(message, record.data);
+            self.request(&Request { record, message, replayed: None });
+        }
+    }
+
     fn base(&mut self, state: &State, index: Index, term: Term) {
+        if index > self.last_entry {
+            return;
+        }
         self.restarts.base(state, index, term);
-        self.senders.base(state);
-        self.before_log(state, index, term);
+        self.learn_names(state);
+        if self.evidence.is_none() && self.at.index < index {
+            self.first_entry = index.next();
+            self.before_log(state, None);
+        }
+        self.skip_to(index, term, Some(state));
+        self.at.term = term;
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.restarts.rebase(rebased);
-        self.senders.base(rebased.state);
+        self.learn_names(rebased.state);
+        self.skip_to(rebased.index, rebased.term, Some(rebased.state));
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.restarts.restore(restored);
+        self.learn_names(restored.state);
+        let states = RestoreStates { before: Some(restored.before), after: Some(restored.state) };
+        self.restored(restored.index, restored.term, states);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.time = EntryTime::of(&entry).or(self.time);
+        self.advance(entry.record, EntryTime::of(&entry));
         self.senders.entry(&entry);
         self.restarts.entry(entry);
-        self.act(&entry);
+        if let Some(Ok(message)) = entry.message {
+            self.request(&Request { record: entry.record, message, replayed: Some(&entry) });
+        }
     }
 }

@@ -1,13 +1,27 @@
-//! Who sent an entry: the owner of the ACL token that it carries.
+//! Who sent an entry: the owner of the ACL token or the workload identity that it carries.
 
-use std::collections::HashMap;
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+use std::fmt;
 
-use super::acts::text_field;
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde::Deserialize;
+
+use super::{Event, job_key, job_name, short};
+use crate::entry::body::acl::{NamedToken, TokenNames};
+use crate::entry::message::Message;
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
+use crate::types::JobKey;
+
+/// What `by` says for senders without a known token.
+pub(super) const RESERVED: [&str; 3] = ["server", "client", "unknown token"];
 
 /// An ACL token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,12 +38,109 @@ impl TokenOwner {
     }
 }
 
-/// Every token that the replay has met, by its secret. Deleted ones stay, since entries that they sent can come later.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Sender {
+    Token(TokenOwner),
+    Workload {
+        job: JobKey,
+        task: String,
+        alloc: String,
+    },
+    /// The entry carries a token that is nowhere else in the evidence.
+    UnknownToken,
+    Server,
+    Client,
+    /// The entry does not say.
+    Unnamed,
+}
+
+impl Sender {
+    pub fn accessor(&self) -> &str {
+        if let Sender::Token(owner) = self { &owner.accessor } else { "" }
+    }
+
+    pub fn is_user(&self) -> bool {
+        matches!(self, Sender::Token(_) | Sender::Workload { .. })
+    }
+
+    /// Reads the claims of a workload or node identity, a JWT that the leader verified.
+    fn of_identity(token: &str) -> Option<Self> {
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
+        struct Claims {
+            nomad_namespace: String,
+            nomad_job_id: String,
+            nomad_task: String,
+            nomad_allocation_id: String,
+            nomad_node_id: String,
+        }
+        let claims: Claims = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()?;
+        if claims.nomad_job_id.is_empty() {
+            return (!claims.nomad_node_id.is_empty()).then_some(Sender::Client);
+        }
+        let job = job_key(&claims.nomad_namespace, &claims.nomad_job_id);
+        Some(Sender::Workload { job, task: claims.nomad_task, alloc: claims.nomad_allocation_id })
+    }
+}
+
+impl fmt::Display for Sender {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Sender::Token(owner) => f.write_str(owner.shown()),
+            Sender::Workload { job, task, alloc } => {
+                let task = if task.is_empty() { String::new() } else { format!(", task {task}") };
+                write!(f, "{}{task}, allocation {}", workload_name(job), short(alloc))
+            }
+            Sender::UnknownToken => f.write_str("unknown token"),
+            Sender::Server => f.write_str("server"),
+            Sender::Client => f.write_str("client"),
+            Sender::Unnamed => Ok(()),
+        }
+    }
+}
+
+/// How `by` begins for the workload identities of a job.
+pub(super) fn workload_name(job: &JobKey) -> String {
+    format!("job {}", job_name(job))
+}
+
+/// Tells apart tokens that have the same name.
+#[derive(Clone, Debug, Default)]
+pub struct Namesakes {
+    accessors: HashMap<String, HashSet<String>>,
+}
+
+impl Namesakes {
+    pub fn among(events: &[Event]) -> Self {
+        let mut namesakes = Namesakes::default();
+        events.iter().filter(|event| !event.accessor.is_empty()).for_each(|e| namesakes.add(&e.by, &e.accessor));
+        namesakes
+    }
+
+    fn add(&mut self, name: &str, accessor: &str) {
+        self.accessors.entry(name.to_owned()).or_default().insert(accessor.to_owned());
+    }
+
+    /// The name, followed by the short accessor if the name alone could mean another sender.
+    pub fn distinct(&self, name: &str, accessor: &str) -> String {
+        let is_shared = self.accessors.get(name).is_some_and(|accessors| accessors.len() > 1);
+        match !accessor.is_empty() && (is_shared || RESERVED.contains(&name) || name.starts_with("job ")) {
+            true => format!("{name} ({})", short(&accessor)),
+            false => name.to_owned(),
+        }
+    }
+}
+
+/// Every token that the replay has met. Deleted ones stay, since entries that they sent can come later.
 #[derive(Default)]
 pub struct Senders<'b> {
     /// Without them nobody is known.
     bodies: Option<&'b dyn Bodies>,
-    tokens: HashMap<String, TokenOwner>,
+    /// By accessor.
+    owners: HashMap<String, TokenOwner>,
+    /// The accessor of each secret.
+    secrets: HashMap<String, String>,
+    pub(super) namesakes: Namesakes,
 }
 
 impl<'b> Senders<'b> {
@@ -39,7 +150,7 @@ impl<'b> Senders<'b> {
 
     pub fn base(&mut self, state: &State) {
         if self.bodies.is_some() {
-            rows::all(TableName::AclTokens, state).iter().for_each(|(_, row)| self.learn(row));
+            rows::all(TableName::AclTokens, state).iter().for_each(|(_, row)| self.learn_row(row));
         }
     }
 
@@ -47,28 +158,125 @@ impl<'b> Senders<'b> {
         let is_token = |change: &RowChange| matches!(change, RowChange::Row { table: TableName::AclTokens, .. });
         if entry.step.changes.iter().any(is_token) {
             let touched = rows::touched(&[TableName::AclTokens], entry.step, entry.state);
-            touched.iter().filter_map(|row| row.after.as_ref()).for_each(|(_, row)| self.learn(row));
+            touched.iter().filter_map(|row| row.after.as_ref()).for_each(|(_, row)| self.learn_row(row));
         }
     }
 
-    fn learn(&mut self, row: &StateRow) {
+    /// Learns the tokens of a request that is not replayed.
+    pub(super) fn request(&mut self, message: &Message<'_>, data: &[u8]) {
+        if matches!(message, Message::AclTokenUpsert(_) | Message::AclTokenBootstrap(_))
+            && let Ok(names) = TokenNames::read(&mut Reader::at(data, 1))
+        {
+            names.tokens.iter().chain(&names.token).for_each(|token| self.learn(token));
+        }
+    }
+
+    fn learn_row(&mut self, row: &StateRow) {
         // A token whose row cannot be read stays unknown.
         let Some(Ok(row)) = self.bodies.map(|bodies| row.build(bodies)) else { return };
-        let owner = TokenOwner { accessor: row.text("AccessorID").to_owned(), name: row.text("Name").to_owned() };
-        self.tokens.insert(row.text("SecretID").to_owned(), owner);
+        let [accessor, name, secret] = ["AccessorID", "Name", "SecretID"].map(|key| row.text(key).into());
+        self.learn(&NamedToken { accessor, name, secret, ..NamedToken::default() });
+    }
+
+    pub(super) fn learn(&mut self, token: &NamedToken<'_>) {
+        let owner = TokenOwner { accessor: token.accessor.to_string(), name: token.name.to_string() };
+        self.namesakes.add(owner.shown(), &owner.accessor);
+        // Nomad ignores the secret in an update, so a known secret keeps its owner.
+        self.secrets.entry(token.secret.to_ascii_lowercase()).or_insert_with(|| owner.accessor.clone());
+        self.owners.insert(owner.accessor.clone(), owner);
     }
 
     /// `None` if the entry carries no token, `Some(None)` if nobody is known to own it.
     pub fn of(&self, entry: &Replayed<'_>) -> Option<Option<&TokenOwner>> {
-        token(entry.record.data).map(|token| self.tokens.get(&token))
+        token(entry.record.data).map(|token| self.by_secret(&token))
     }
 
     pub fn by_accessor(&self, accessor: &str) -> Option<&TokenOwner> {
-        self.tokens.values().find(|owner| owner.accessor == accessor)
+        self.owners.get(accessor)
+    }
+
+    /// A token that was deleted is known by its accessor alone.
+    pub(super) fn of_accessor(&self, accessor: &str) -> Sender {
+        let nameless = || TokenOwner { accessor: accessor.to_owned(), name: String::new() };
+        Sender::Token(self.by_accessor(accessor).cloned().unwrap_or_else(nameless))
+    }
+
+    fn by_secret(&self, secret: &str) -> Option<&TokenOwner> {
+        self.owners.get(self.secrets.get(&secret.to_ascii_lowercase())?)
+    }
+
+    pub(super) fn owners(&self) -> impl Iterator<Item = &TokenOwner> {
+        self.owners.values()
+    }
+
+    pub(super) fn distinct_name(&self, owner: &TokenOwner) -> String {
+        self.namesakes.distinct(owner.shown(), &owner.accessor)
+    }
+
+    /// Whoever owns the token that a command carries.
+    pub(super) fn of_token(&self, data: &[u8]) -> Sender {
+        let Some(token) = token(data) else { return Sender::Unnamed };
+        let owner = self.by_secret(&token).cloned().map(Sender::Token);
+        owner.or_else(|| Sender::of_identity(&token)).unwrap_or(Sender::UnknownToken)
+    }
+
+    /// The owner of the token, or else whoever sends messages of this type.
+    pub(super) fn of_entry(&self, message: Option<&Message<'_>>, data: &[u8]) -> Sender {
+        use Message as M;
+        let (Some(message), sender) = (message, self.of_token(data)) else { return Sender::Unnamed };
+        match message {
+            _ if sender.is_user() => sender,
+            M::AllocClientUpdate(_) | M::NodeRegister(_) | M::ServiceUpsert(_) | M::UpsertNodeEvents(_) => {
+                Sender::Client
+            }
+            M::NodeUpdateStatus(update) if ["down", "disconnected"].contains(&&*update.status) => Sender::Server,
+            M::NodeUpdateStatus(_) => Sender::Client,
+            M::EvalDelete(delete) if !delete.user_initiated => Sender::Server,
+            M::ApplyPlanResults(_)
+            | M::JobBatchDeregister(_)
+            | M::NodeBatchDeregister(_)
+            | M::BatchNodeUpdateDrain(_)
+            | M::DeploymentDelete(_)
+            | M::OneTimeTokenExpire(_)
+            | M::ClusterMetadata(_) => Sender::Server,
+            // The leader has a token of its own, which it never stores. Requests through the API have a namespace.
+            M::AclTokenUpsert(_)
+            | M::AclTokenDelete(_)
+            | M::RootKeyMetaUpsert(_)
+            | M::WrappedRootKeyUpsert(_)
+            | M::RootKeyDelete(_)
+                if text_field(data, b"Namespace").is_some_and(|namespace| namespace.is_empty()) =>
+            {
+                Sender::Server
+            }
+            _ if is_internal(data) && !super::object::writes(message, Default::default()).is_empty() => Sender::Server,
+            _ => sender,
+        }
     }
 }
 
 /// The token that a command carries, which is a secret.
 pub fn token(data: &[u8]) -> Option<String> {
-    Some(text_field(data, b"AuthToken")).filter(|token| !token.is_empty())
+    text_field(data, b"AuthToken").filter(|token| !token.is_empty()).map(Cow::into_owned)
+}
+
+/// True if the leader wrote the command without an RPC, which would have a region.
+pub(super) fn is_internal(data: &[u8]) -> bool {
+    token(data).is_none() && text_field(data, b"Region").is_some_and(|region| region.is_empty())
+}
+
+fn text_field<'d>(data: &'d [u8], name: &[u8]) -> Option<Cow<'d, str>> {
+    text_at(data, 1, name)
+}
+
+/// A text field of the map at `offset`; `None` if it has none or cannot be read.
+pub(super) fn text_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Cow<'d, str>> {
+    let mut reader = Reader::at(data, usize::try_from(offset).ok()?);
+    for _ in 0..reader.map().ok()?? {
+        if reader.key().ok()? == Some(name) {
+            return reader.text().ok();
+        }
+        reader.skip().ok()?;
+    }
+    None
 }

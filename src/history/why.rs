@@ -4,26 +4,32 @@ use std::borrow::Cow;
 
 use serde::{Serialize, Serializer};
 
-use super::senders::Senders;
-use super::{Event, History, Scope};
+use super::senders::{Sender, Senders};
+use super::{Event, History, Scope, decode};
 use crate::entry::json::write_body;
+use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
 use crate::entry::redact::Redactor;
 use crate::evidence::{LogType, Record};
 use crate::filter::{JobFact, carried};
+use crate::fsm::id::Id;
 use crate::fsm::outcome::CountMove;
 use crate::fsm::row::Children;
+use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::questions::changes::{ChangeLine, RawJson};
 use crate::replay::clock::EntryTime;
-use crate::replay::{Replayed, Subscriber};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, RowError};
 use crate::types::{Index, Term};
+
+/// The outcome of an entry that had no state to be applied to.
+pub(crate) const UNKNOWN_OUTCOME: &str = "unknown";
 
 /// Keeps one entry and what it did.
 pub struct EntryProbe<'b> {
     at: Index,
-    bodies: &'b dyn Bodies,
+    history: History<'b>,
     /// Set when the replay comes to the entry.
     pub entry: Option<AppliedEntry>,
 }
@@ -34,6 +40,8 @@ pub struct AppliedEntry {
     term: Term,
     kind: LogType,
     data: Vec<u8>,
+    time: Option<EntryTime>,
+    sender: EntrySender,
     events: Vec<Event>,
     outcome: &'static str,
     detail: Option<String>,
@@ -41,40 +49,114 @@ pub struct AppliedEntry {
     moves: Vec<CountMove>,
 }
 
-impl<'b> EntryProbe<'b> {
-    pub fn new(at: Index, bodies: &'b dyn Bodies) -> Self {
-        EntryProbe { at, bodies, entry: None }
-    }
+#[derive(Clone, Debug, Serialize)]
+struct EntrySender {
+    /// As in `history`.
+    by: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    accessor: String,
+    /// With the accessor if another token has the same name.
+    #[serde(skip)]
+    distinct: String,
 }
 
-impl Subscriber for EntryProbe<'_> {
-    fn entry(&mut self, entry: Replayed<'_>) {
-        let Record { index, term, kind, data, .. } = *entry.record;
-        if index != self.at {
-            return;
-        }
-        let mut senders = Senders::out_of(self.bodies);
-        senders.base(entry.state);
-        self.entry = Some(AppliedEntry {
-            events: events(entry, self.bodies, &mut senders),
+impl<'b> EntryProbe<'b> {
+    /// For an entry after the base.
+    pub fn new(at: Index, bodies: &'b dyn Bodies) -> Self {
+        EntryProbe { at, history: History::new(bodies, Scope::Cluster), entry: None }
+    }
+
+    /// For any entry in the log of `replay`, which has not run yet.
+    pub fn in_log(at: Index, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        EntryProbe { at, history: History::of_log(replay, bodies, Scope::Cluster), entry: None }
+    }
+
+    /// Earlier entries only supply names and context.
+    fn approach(&mut self, index: Index) {
+        self.history.events.clear();
+        self.history.scope = if index == self.at { Scope::Object } else { Scope::Cluster };
+    }
+
+    /// The entry that the history has just read, without what a state would add.
+    fn kept(&mut self, record: &Record<'_>) -> AppliedEntry {
+        let Record { index, term, kind, data, .. } = *record;
+        let mut events = std::mem::take(&mut self.history.events);
+        events.retain(|event| event.index == index);
+        let sender = self.history.senders.of_entry(decode(record).as_ref(), data);
+        // A client's report can make the server write an evaluation, which is the first event then.
+        let (by, accessor) = match events.first().filter(|_| matches!(sender, Sender::Unnamed | Sender::Server)) {
+            Some(event) => (event.by.clone(), event.accessor.clone()),
+            None => (sender.to_string(), sender.accessor().to_owned()),
+        };
+        AppliedEntry {
             index,
             term,
             kind,
             data: data.to_vec(),
-            outcome: entry.step.outcome.word(),
-            detail: entry.step.outcome.detail(entry.rules),
-            touched: rows::touched(TableName::ALL, entry.step, entry.state),
-            moves: entry.step.moves.clone(),
-        });
+            time: EntryTime::of_record(record),
+            sender: EntrySender { distinct: self.history.namesakes().distinct(&by, &accessor), by, accessor },
+            events,
+            outcome: UNKNOWN_OUTCOME,
+            detail: Some("the state before this entry is not in the evidence".into()),
+            touched: Vec::new(),
+            moves: Vec::new(),
+        }
     }
 }
 
-/// What happened with one entry, without those before it. `senders` know the tokens so far.
+impl Subscriber for EntryProbe<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        self.history.wants_unreplayed()
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        self.approach(record.index);
+        self.history.unreplayed(record);
+        if record.index == self.at {
+            self.entry = Some(self.kept(record));
+        }
+    }
+
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.history.at.index = index;
+        self.history.base(state, index, term);
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.history.rebase(rebased);
+        self.history.at.term = rebased.term;
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.approach(entry.record.index);
+        self.history.entry(entry);
+        if entry.record.index == self.at {
+            self.entry = Some(AppliedEntry {
+                outcome: entry.step.outcome.word(),
+                detail: entry.step.outcome.detail(entry.rules),
+                touched: rows::touched(TableName::ALL, entry.step, entry.state),
+                moves: entry.step.moves.clone(),
+                ..self.kept(entry.record)
+            });
+        }
+    }
+}
+
+/// What happened with one entry, without those before it. `senders` know the tokens so far. The events of the entry's
+/// own sender come first.
 pub fn events<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Senders<'b>) -> Vec<Event> {
     let mut history = History::new(bodies, Scope::Object);
+    let placed_on = entry.net.allocs.iter().filter_map(|row| Some(row.after?.node_id.clone()));
+    for id in carried::facts(entry.record).0.nodes.iter().map(|id| Id::new(id)).chain(placed_on) {
+        entry.state.node(&id).into_iter().for_each(|node| history.learn_node(node));
+    }
     std::mem::swap(&mut history.senders, senders);
     history.entry(entry);
     std::mem::swap(&mut history.senders, senders);
+    if matches!(entry.message, Some(Ok(Message::AllocClientUpdate(_)))) {
+        let client = Sender::Client.to_string();
+        history.events.sort_by_key(|event| event.by != client);
+    }
     history.events
 }
 
@@ -89,8 +171,8 @@ pub struct Explanation<'e> {
     #[serde(flatten)]
     time: Option<EntryTime>,
     what: Vec<String>,
-    /// As in `history`.
-    by: &'e str,
+    #[serde(flatten)]
+    sender: &'e EntrySender,
     bytes: usize,
     outcome: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -166,9 +248,9 @@ impl<'e> Explanation<'e> {
                 Some(byte) => types.name(byte & 0x7f).into_owned(),
                 None => kind.name(),
             },
-            time: entry.events.first().and_then(|event| event.time),
+            time: entry.time,
             what: entry.events.iter().map(Event::sentence).collect(),
-            by: entry.events.first().map_or("", |event| &event.by),
+            sender: &entry.sender,
             bytes: data.len(),
             outcome,
             detail: entry.detail.as_deref(),
@@ -192,12 +274,14 @@ impl<'e> Explanation<'e> {
         let detail = self.detail.iter().map(|detail| format!(": {detail}")).collect::<String>();
         let mut lines: Vec<String> = self.what.iter().take(SHOWN).cloned().collect();
         match self.what.len() {
+            0 if self.outcome == UNKNOWN_OUTCOME => {}
             0 => lines.push(format!("{}{detail}", self.outcome.replace('_', " "))),
             n if n > SHOWN => lines.push(format!("and {} more", n - SHOWN)),
             _ => {}
         }
         let time = self.time.iter().map(|at| format!("{}, ", at.time.strftime("%F %T"))).collect::<String>();
-        let by = if self.by.is_empty() { String::new() } else { format!(", sent by {}", self.by) };
+        let by = &self.sender.distinct;
+        let by = if by.is_empty() { String::new() } else { format!(", sent by {by}") };
         lines.push(format!("{time}entry {}, term {}: {}{by}", self.index, self.term, short(&self.entry)));
         // Nomad copies the status of a job that is scaled, which does no harm. A new child should have none.
         for JobFact { job, status, parent, .. } in &self.carries.jobs {
@@ -215,7 +299,9 @@ impl<'e> Explanation<'e> {
                 new.as_str()
             ));
         }
-        if self.changes.is_empty() {
+        if self.outcome == UNKNOWN_OUTCOME {
+            lines.push(format!("the rows that it changed are unknown{detail}"));
+        } else if self.changes.is_empty() {
             lines.push("it changed nothing".to_owned());
         }
         lines

@@ -9,7 +9,7 @@ use rusqlite::{Connection, OpenFlags};
 use tempfile::NamedTempFile;
 
 use super::output::OutputFile;
-use super::{APPLICATION_ID, LedgerProblem, SCHEMA_VERSION, create};
+use super::{APPLICATION_ID, LedgerProblem, SCHEMA_VERSION, create, migrate};
 
 /// A new ledger. It has no name before it is complete, so whatever ends the run leaves nothing behind.
 #[derive(Debug)]
@@ -48,12 +48,14 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     check(&conn)?;
+    migrate::to_newest(&conn)?;
     Ok(conn)
 }
 
 /// Opens a ledger to read it. `None` if the file is not of SQLite.
 pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProblem> {
-    if path.is_dir() || !is_sqlite(path)? {
+    // A look into a pipe would consume its first bytes.
+    if !path.is_file() || !is_sqlite(path)? {
         return Ok(None);
     }
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
@@ -78,7 +80,7 @@ fn connect(path: &Path, how: OpenFlags) -> rusqlite::Result<Connection> {
 fn check(conn: &Connection) -> Result<(), LedgerProblem> {
     let pragma = |pragma| conn.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
     match (pragma("application_id")?, pragma("user_version")?) {
-        (APPLICATION_ID, SCHEMA_VERSION) => Ok(()),
+        (APPLICATION_ID, migrate::OLDEST..=SCHEMA_VERSION) => Ok(()),
         (APPLICATION_ID, version) => Err(LedgerProblem::OtherVersion(version)),
         _ => Err(LedgerProblem::NotALedger("another program's database")),
     }

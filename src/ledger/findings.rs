@@ -9,7 +9,6 @@ use super::writer::int;
 use crate::audit::Audited;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause};
 use crate::audit::finding::Rule;
-use crate::history::{Event, Scope};
 use crate::replay::clock::EntryRef;
 use crate::types::Index;
 
@@ -92,21 +91,6 @@ impl Lasting {
         );
         conn.execute(&twice, [from]).map(drop)
     }
-}
-
-/// Replaces the events after the entry `base`. Older ones were written by earlier runs.
-pub(super) fn write_events(conn: &Connection, events: &[Event], base: Index) -> Result<()> {
-    conn.execute("DELETE FROM event WHERE idx > ?", [int(base.0)])?;
-    let sql =
-        "INSERT INTO event VALUES (NULL, ?, ?, nullif(?, ''), ?, nullif(?, ''), nullif(?, ''), nullif(?, ''), ?, ?)";
-    let mut insert = conn.prepare(sql)?;
-    for event in events.iter().filter(|event| event.index > base) {
-        let Event { index, time, by, kind, namespace, job, object, text, scope, .. } = event;
-        let time = time.map(|time| format!("{:.9}", time.time));
-        let scope = if *scope == Scope::Cluster { "cluster" } else { "job" };
-        insert.execute(params![int(index.0), time, by, kind, namespace, job, object, text, scope])?;
-    }
-    Ok(())
 }
 
 /// Marks what the ledger knew before this run. Its last entry was `last` then.

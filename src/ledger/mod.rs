@@ -7,6 +7,7 @@
 mod error;
 mod file;
 mod findings;
+mod migrate;
 mod output;
 pub mod owner;
 #[cfg(feature = "parquet")]
@@ -30,7 +31,7 @@ pub use reader::LedgerReader;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 7;
+pub const SCHEMA_VERSION: i64 = 8;
 
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;

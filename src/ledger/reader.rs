@@ -5,9 +5,9 @@ use std::path::Path;
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use super::writer::int;
-use super::{LedgerError, LedgerProblem, file};
+use super::{LedgerError, LedgerProblem, file, migrate};
 use crate::error::Error;
-use crate::history::Event;
+use crate::history::{Event, kind};
 use crate::questions::spec::{JobFile, JobSpec};
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogTimes, Range};
@@ -28,7 +28,10 @@ impl LedgerReader {
         let name = path.display().to_string();
         let read = || -> Result<_, LedgerProblem> {
             let Some(conn) = file::open_to_read(path)? else { return Ok(None) };
-            let last = conn.query_row("SELECT coalesce(max(idx), 0) FROM entry", [], |row| row.get::<_, i64>(0))?;
+            let last = "SELECT coalesce(max(idx), 0)
+                          FROM (SELECT max(idx) AS idx FROM entry UNION ALL SELECT max(idx) FROM snapshot
+                                UNION ALL SELECT max(idx) FROM event)";
+            let last = conn.query_row(last, [], |row| row.get::<_, i64>(0))?;
             Ok(Some((events(&conn)?, Index(last.unsigned_abs()), conn)))
         };
         match read() {
@@ -53,11 +56,12 @@ impl LedgerReader {
         if !self.conn.query_row("SELECT EXISTS (SELECT 1 FROM spec)", [], |row| row.get::<_, bool>(0))? {
             return Err(LedgerProblem::WithoutSpecs);
         }
-        let is_end = |event: &&Event| {
+        let ends = [kind::PURGED, kind::COLLECTED, kind::UNDONE];
+        let is_end_or_return = |event: &&Event| {
             let is_of_job = *event.namespace == *key.namespace && *event.job == *key.id && event.object.is_empty();
-            is_of_job && event.index <= until && ["purged", "collected"].contains(&&*event.kind)
+            is_of_job && event.index <= until && (ends.contains(&&*event.kind) || event.kind == kind::RESTORED)
         };
-        let purge = self.events.iter().rfind(is_end);
+        let purge = self.events.iter().rfind(is_end_or_return).filter(|event| event.kind != kind::RESTORED);
         let sql = "SELECT version, json, file, format, is_own, has_variables, has_secrets,
                           (SELECT max(idx) FROM spec WHERE namespace = ?1 AND job = ?2 AND idx <= ?3)
                      FROM spec WHERE namespace = ?1 AND job = ?2 AND idx <= ?3 AND version = coalesce(?4, version)
@@ -71,7 +75,7 @@ impl LedgerReader {
                 None => None,
             };
             Ok(JobSpec {
-                version: row.get::<_, i64>(0)?.unsigned_abs(),
+                version: row.get::<_, i64>(0)?.try_into().unwrap_or(u64::MAX),
                 purged: purge.filter(|purge| int(purge.index.0) > newest).map(|purge| (purge.index, purge.time)),
                 json: row.get::<_, String>(1)?.into_bytes(),
                 file,
@@ -84,14 +88,27 @@ impl LedgerReader {
     }
 }
 
+/// The stored events, and one for each specification that came from a snapshot.
 fn events(conn: &Connection) -> rusqlite::Result<Vec<Event>> {
-    let sql =
-        "SELECT json_object('index', idx, 'term', coalesce((SELECT term FROM entry WHERE entry.idx = event.idx), 0),
-                      'time', time, 'kind', kind, 'by', coalesce(done_by, ''), 'accessor', coalesce(done_by, ''),
-                      'namespace', coalesce(namespace, ''), 'job', coalesce(job, ''), 'object', coalesce(object, ''),
-                      'text', text, 'scope', scope)
-                 FROM event ORDER BY idx, id";
-    let mut query = conn.prepare(sql)?;
+    let (accessor, term) = match migrate::version(conn)? >= migrate::WITH_ACCESSORS {
+        true => ("accessor", "term"),
+        false => ("NULL", "(SELECT term FROM entry WHERE entry.idx = event.idx)"),
+    };
+    let older = kind::OLDER;
+    let mut query = conn.prepare(&format!(
+        "SELECT json_object('index', idx, 'term', coalesce(term, 0), 'time', time, 'kind', kind,
+                            'by', coalesce(done_by, ''), 'accessor', coalesce(accessor, ''),
+                            'namespace', coalesce(namespace, ''), 'job', coalesce(job, ''),
+                            'object', coalesce(object, ''), 'text', text, 'scope', scope)
+           FROM (SELECT id, idx, {term} AS term, time, kind, done_by, {accessor} AS accessor, namespace, job, object,
+                        text, scope
+                   FROM event
+                 UNION ALL
+                 SELECT 0, idx, NULL, NULL, '{older}', NULL, NULL, namespace, job, NULL,
+                        'version ' || version || ' created by an entry that the ledger lacks', 'job'
+                   FROM spec WHERE idx NOT IN (SELECT idx FROM entry) AND idx NOT IN (SELECT idx FROM event))
+          ORDER BY idx, id"
+    ))?;
     let event = |row: &Row<'_>| {
         let event = serde_json::from_str(&row.get::<_, String>(0)?);
         event.map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))

@@ -11,7 +11,8 @@
 -- Tables
 
 CREATE TABLE meta (
-    key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx
+    key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx;
+                               -- cluster_id_before_N if a restore at index N replaced the ID
     value                      -- a text or a number
 ) WITHOUT ROWID;
 
@@ -22,7 +23,8 @@ CREATE TABLE entry (
     type TEXT,                 -- the message type of a command, or its number if it has no known name
     bytes INTEGER NOT NULL,    -- size of the payload
     appended_at TIMESTAMP,     -- the leader's clock (Nomad 1.3 and newer)
-    outcome TEXT NOT NULL,     -- applied, no_effect, refused, partially_applied, crashed, undecodable, empty, unknown_type, not_modelled, raft
+    outcome TEXT NOT NULL,     -- applied, no_effect, refused, partially_applied, crashed, undecodable, empty, unknown_type, not_modelled, raft;
+                               -- unknown if no run had the state before the entry
     detail TEXT,               -- why, unless it was simply applied
     hash TEXT NOT NULL         -- CRC-64/XZ of the payload, in hexadecimal
 );
@@ -65,21 +67,25 @@ CREATE TABLE event (
     id INTEGER PRIMARY KEY,
     idx INTEGER NOT NULL,
     time TIMESTAMP,
-    done_by TEXT,              -- the ACL token's name or accessor, server, or client
+    done_by TEXT,              -- the ACL token's name or accessor, a workload, server, or client
     kind TEXT NOT NULL,
     namespace TEXT,
     job TEXT,
     object TEXT,               -- the allocation, node, deployment, …
     text TEXT NOT NULL,        -- what happened, for people
-    scope TEXT NOT NULL        -- cluster: somebody did it; job: only the history of its job has it
+    scope TEXT NOT NULL,       -- cluster: somebody did it; job: only the history of its job has it
+    accessor TEXT,             -- of the ACL token; schema 7 did not record it
+    term INTEGER
 );
+
+CREATE INDEX event_by_idx ON event (idx);
 
 -- Each submitted specification, with its secrets; empty without `audit --keep-specs`. Read it with `raftscope spec`.
 CREATE TABLE spec (
-    idx INTEGER NOT NULL,      -- the entry that made this version
+    idx INTEGER NOT NULL,      -- the entry that made this version, or the snapshot that restored it
     namespace TEXT NOT NULL,
     job TEXT NOT NULL,
-    version INTEGER NOT NULL,
+    version INTEGER NOT NULL,  -- -1 if nothing shows the number
     json TEXT NOT NULL,        -- what `nomad job run -json` takes
     file TEXT,                 -- the file that Nomad keeps with the version
     format TEXT,               -- of the file: hcl2, hcl1, json
@@ -158,6 +164,7 @@ CREATE TABLE snapshot (
     term INTEGER NOT NULL,
     role TEXT NOT NULL,        -- base: the ledger begins here
                                -- gap: entries before it were compacted or damaged before a run saw them; what they changed is unknown
+                               -- restored: somebody restored a backup
                                -- rules: other rules apply from here on, as after an upgrade
                                -- differs: the replay came to another state than the server's own snapshot
     rules TEXT NOT NULL,       -- the Nomad version that the entries after it are replayed as

@@ -111,7 +111,7 @@ fn acts(path: &str) -> Vec<Act> {
     acts
 }
 
-fn history(args: &[&str]) -> Vec<Value> {
+pub fn history(args: &[&str]) -> Vec<Value> {
     run_to(0, &[&["history", "--format", "ndjson", "-q"], args].concat()).ndjson()
 }
 
@@ -143,7 +143,7 @@ fn every_act_of_a_real_cluster_is_one_line() {
 }
 
 /// Index, job, text and sender of each line.
-fn lines(args: &[&str]) -> Vec<String> {
+pub fn lines(args: &[&str]) -> Vec<String> {
     let line = |row: &Value| {
         let words = [row["index"].to_string(), text(row, "job"), text(row, "text"), text(row, "by")];
         words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" | ")
@@ -162,7 +162,7 @@ fn an_update_is_told_in_the_words_of_an_audit_log() {
         "156 | etl | purged | Bootstrap Token",
         "210 | web | updated: front 4 → 6 | Bootstrap Token",
         "239 | web | scaled: front 6 → 3 | Bootstrap Token",
-        "254 | node client1 drained | Bootstrap Token",
+        "254 | node client1 began draining | Bootstrap Token",
     ] {
         assert!(all.iter().any(|told| told == line), "{line}: {all:#?}");
     }
@@ -177,7 +177,7 @@ fn anything_at_hand_names_what_is_asked_for() {
     assert!(purged.contains(&"156 | etl | purged | Bootstrap Token".to_owned()), "{purged:#?}");
     let alloc = lines(&["34b015a4", &path]);
     assert!(alloc.iter().any(|line| line.contains("replaces 04e64880")), "{alloc:#?}");
-    assert!(lines(&["client1", &path]).iter().any(|line| line.contains("drained")));
+    assert!(lines(&["client1", &path]).iter().any(|line| line.contains("began draining")));
     let token = lines(&["Bootstrap Token", &path]);
     assert_eq!(token[0], "8 | ACL token Bootstrap Token created");
     assert_eq!(token[1..], lines(&["--by", "Bootstrap Token", &path]));
@@ -195,20 +195,20 @@ fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
         [
             "15 | web | registered: front ×4 | Bootstrap Token",
             "33 | web | deployment 836b3c48 successful | server",
-            "80 | web | restarted in place, 2 at a time; at least 2 of 4 running",
-            "85 | web | 4 allocations replaced, 2 at a time; at least 2 of 4 running",
+            "80 | web | restarted in place, 2 at a time; at least 2 of 4 running (not necessarily serving)",
+            "85 | web | 4 allocations replaced, 2 at a time; at least 2 of 4 running (not necessarily serving)",
             "210 | web | updated: front 4 → 6 | Bootstrap Token",
             "220 | web | deployment e0156426 successful | server",
             "239 | web | scaled: front 6 → 3 | Bootstrap Token",
             "252 | web | deployment 7ede955c successful | server",
-            "254 | web | node client1 drained: 2 of 3 running for 8 s | Bootstrap Token",
+            "254 | web | 2 of 3 running for 8 s, during the drain of node client1 | Bootstrap Token",
         ]
     );
     let busy = lines(&["svc-a", &fixture("real-1.10.5/raft.db.xz")]);
     for line in [
-        "1817 | svc-a | node c2 drained: 1 of 2 running for 3 s",
+        "1817 | svc-a | 1 of 2 running for 3 s, during the drain of node c2",
         "4187 | svc-a | reverted to version 7 by the failed deployment 1c12a538 | server",
-        "5692 | svc-a | restarted in place, 2 at a time; at least 1 of 3 running",
+        "5692 | svc-a | restarted in place, 2 at a time; at least 1 of 3 running (not necessarily serving)",
     ] {
         assert!(busy.iter().any(|told| told == line), "{line}: {busy:#?}");
     }

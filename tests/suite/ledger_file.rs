@@ -70,7 +70,7 @@ fn a_ledger_of_another_schema_is_refused() {
         Connection::open(&path).unwrap().pragma_update(None, "user_version", version).unwrap();
         Ledger::open(&path).unwrap_err()
     };
-    for version in [SCHEMA_VERSION + 1, SCHEMA_VERSION - 1] {
+    for version in [SCHEMA_VERSION + 1, 6] {
         let error = opened_as(version);
         assert!(matches!(error.problem, LedgerProblem::OtherVersion(found) if found == version), "{error}");
     }

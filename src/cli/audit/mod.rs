@@ -84,6 +84,9 @@ impl AuditCommand {
         let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
         let paths = servers(&self.paths)?;
         let audit = |reporter: &Reporter| self.audit(&paths, reporter);
+        if self.follow && paths.iter().any(|path| path.as_os_str() == "-") {
+            return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
+        }
         if self.follow {
             return follow::run(&paths, &self.output, reporter, &audit);
         }
@@ -167,7 +170,7 @@ pub(super) fn audited(
         if keeps_specs {
             writer.keep_specs(&bodies);
         }
-        kept = Some((writer, History::new(&bodies, Scope::Job)));
+        kept = Some((writer, History::of_log(replay, &bodies, Scope::Job)));
     }
     let mut subscribers: Vec<&mut dyn Subscriber> = vec![&mut audit];
     if let Some(also) = also {
@@ -186,6 +189,9 @@ pub(super) fn audited(
         if plan.fail_on == FailOn::New {
             writer.mark_known(&mut audited);
         }
+        if let Some(reason) = writer.unsaved() {
+            reporter.note(format!("nothing was saved to the ledger: {reason}"));
+        }
         if let (_, Some((first, last))) = writer.finish(replay.state(), &mut audited)? {
             reporter.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
         }
@@ -201,9 +207,6 @@ fn servers(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     if let Some(missing) = paths.iter().find(|path| path.as_os_str() != "-" && !path.exists()) {
         let there = paths.iter().find(|path| path.exists()).unwrap_or(missing);
         flags::one_path("audit", &[missing.clone(), there.clone()])?;
-    }
-    if paths.iter().any(|path| path.as_os_str() == "-") {
-        return Err(Error::Usage("audit: with several servers each PATH is a file or directory, not `-`".into()));
     }
     flags::all_different("audit", paths)?;
     Ok(paths.to_vec())

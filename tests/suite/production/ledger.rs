@@ -1,1 +1,81 @@
 //! A ledger keeps every act of the copies that it was given.
+
+use std::fs::{self, File};
+
+use rusqlite::Connection;
+use tempfile::TempDir;
+
+use crate::cli_history::{history, lines};
+use crate::common::{fixture, run_to};
+
+fn copy(name: &str) -> String {
+    fixture(&format!("production/{name}.tar.xz"))
+}
+
+fn ledger_of(copies: &[&str]) -> (TempDir, String) {
+    let dir = tempfile::tempdir().unwrap();
+    let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    for name in copies {
+        run_to(0, &["audit", "--keep-specs", "--db", &db, &copy(name)]);
+    }
+    (dir, db)
+}
+
+#[test]
+fn overlapping_copies_lose_no_act_and_keep_the_better_detail() {
+    let (_dir, db) = ledger_of(&["run-3", "run-4", "run-4"]);
+    let expected = [history(&["--since", "840", &copy("run-3")]), history(&["--since", "1021", &copy("run-4")])];
+    assert_eq!(history(&[&db]), expected.concat());
+    assert!(lines(&["job1", &db]).contains(&"1021 | job1 | purged | bob".to_owned()));
+    assert!(run_to(0, &["spec", "ancient", &db]).stdout.contains("job \"ancient\""));
+}
+
+#[test]
+fn a_specification_before_the_base_is_kept() {
+    let (_dir, db) = ledger_of(&["run-1", "run-4"]);
+    let spec = |path: &str| run_to(0, &["spec", "job1", "--until", "1020", path]).stdout;
+    assert_eq!(spec(&db), spec(&copy("run-3")));
+    let older = run_to(0, &["audit", "--db", &db, &copy("run-2-missed")]);
+    assert!(older.stderr.contains("nothing was saved"), "{}", older.stderr);
+}
+
+#[test]
+fn tokens_keep_their_accessors() {
+    let (_dir, db) = ledger_of(&["small"]);
+    assert_eq!(lines(&["--by", "9eb97794", &db]), ["18 | one | registered: g ×1 | ci"]);
+    let by_name = history(&["--by", "ci", &db]);
+    assert_eq!(by_name, history(&["--by", "ci", &copy("small")]));
+    assert!(by_name.iter().any(|event| event["accessor"] != by_name[0]["accessor"]));
+}
+
+#[test]
+fn a_restore_brings_a_job_back() {
+    let (_dir, db) = ledger_of(&["before-restore", "after-restore", "after-restore"]);
+    assert_eq!(lines(&["one", &db]).last().unwrap(), "92 | one | brought back by a snapshot restore: version 0");
+    assert_eq!(history(&[&db]), history(&[&copy("after-restore")]));
+    for (job, is_removed) in [("one", false), ("default/web", false), ("late", true)] {
+        let spec = run_to(0, &["spec", job, &db]);
+        assert_eq!(spec.stdout, run_to(0, &["spec", job, &copy("after-restore")]).stdout);
+        assert_eq!(spec.stderr.contains("was removed"), is_removed, "{job}: {}", spec.stderr);
+    }
+}
+
+#[test]
+fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
+    let (_dir, db) = ledger_of(&[]);
+    let packed = File::open(fixture("ledgers/schema-7.db.xz")).unwrap();
+    std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&db).unwrap()).unwrap();
+    let number = |sql: &str| Connection::open(&db).unwrap().query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap();
+    let rows =
+        || ["entry", "event", "count_row", "job_row", "fault"].map(|t| number(&format!("SELECT count(*) FROM {t}")));
+    let (bytes, counts) = (fs::read(&db).unwrap(), rows());
+    let events = history(&["--by", "Bootstrap Token", "--until", "292", &db]);
+    assert!(events.len() > 10 && events.iter().all(|event| event["accessor"] == "" && event["term"] != 0));
+    // A run that fails migrates nothing.
+    run_to(2, &["audit", "--db", &db, &copy("run-4")]);
+    assert!(fs::read(&db).unwrap() == bytes);
+
+    run_to(0, &["audit", "--exit-zero", "--db", &db, &fixture("real-2.0.5/s2.tar.gz")]);
+    assert_eq!((number("PRAGMA user_version"), rows()), (8, counts));
+    assert_eq!(history(&["--by", "Bootstrap Token", "--until", "292", &db]), events);
+}

@@ -1,6 +1,10 @@
 //! The one writer: listens to a replay and inserts what is new.
 
-use std::collections::{BTreeMap, HashMap};
+mod entries;
+mod events;
+mod specs;
+
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use rusqlite::{Connection, OptionalExtension, Result as Sqlite, ToSql, params};
@@ -9,16 +13,16 @@ use super::file::NewLedger;
 use super::{Ledger, LedgerError, LedgerProblem, findings};
 use crate::audit::Audited;
 use crate::entry::message_type::MessageTypes;
-use crate::entry::split;
-use crate::evidence::{Damage, LogType};
+use crate::evidence::{Damage, Record};
 use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
 use crate::history::Event;
-use crate::questions::spec::SpecKeeper;
+use crate::questions::spec::JobPasts;
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, IndexSpan, JobKey, Position, Term};
+use entries::EntryRow;
 
 /// Writes what a replay shows. Entries that the ledger has already are compared and not written again. From the first one
 /// on that the ledger lacks, or has in another form, everything is. [`LedgerWriter::finish`] returns the first error of all
@@ -45,6 +49,12 @@ pub struct LedgerWriter<'b> {
     replaced: IndexSpan,
     /// The log's, if the ledger also keeps specifications.
     specs: Option<&'b dyn Bodies>,
+    /// The specifications in entries without a state, until the next snapshot.
+    pasts: JobPasts,
+    /// The entries before the base wait here until the base shows whose they are; `None` after that.
+    before_base: Option<Vec<EntryRow>>,
+    /// Those of them that were new to the ledger.
+    added_before_base: HashSet<Index>,
     error: Option<LedgerProblem>,
 }
 
@@ -67,6 +77,9 @@ impl Ledger {
             is_damaged: false,
             replaced: None,
             specs: None,
+            pasts: JobPasts::default(),
+            before_base: Some(Vec::new()),
+            added_before_base: HashSet::new(),
             error: None,
             ledger: self,
             types,
@@ -90,7 +103,20 @@ impl<'b> LedgerWriter<'b> {
 
     /// Saves what people did.
     pub fn write_events(&mut self, events: &[Event]) {
-        self.attempt(|writer| Ok(findings::write_events(&writer.ledger.conn, events, writer.range.0)?));
+        self.attempt(|writer| writer.replace_events(events));
+    }
+
+    /// Why [`LedgerWriter::finish`] will leave the ledger as it was, after a replay without an error.
+    pub fn unsaved(&self) -> Option<String> {
+        let (end, last) = (int(self.range.1.0), self.last);
+        match self.replaced {
+            _ if self.error.is_some() => None,
+            _ if self.is_damaged => Some("this log has lost entries that the ledger has".into()),
+            None if end < last => Some(format!("this run ends at entry {end}, and the ledger at {last}")),
+            // Other rules without a new entry are only somebody's question.
+            None if end == last && self.has_other_rules => Some("it has these entries under other rules".into()),
+            _ => None,
+        }
     }
 
     /// Saves what an audit of the same replay found, adds to it what only the ledger knows, and ends the transaction.
@@ -111,12 +137,10 @@ impl<'b> LedgerWriter<'b> {
 
     fn end(&mut self, state: &State, audited: &mut Audited) -> Written {
         self.compare_cluster(state)?;
-        let (conn, end) = (&self.ledger.conn, int(self.range.1.0));
+        self.write_past_specs()?;
+        let conn = &self.ledger.conn;
         findings::recall(conn, &mut audited.faults)?;
-        let ended_early = end < self.last && self.replaced.is_none();
-        // Other rules without a new entry are only somebody's question.
-        let is_question = self.has_other_rules && end <= self.last && self.replaced.is_none();
-        if self.is_damaged || ended_early || is_question {
+        if self.unsaved().is_some() {
             conn.execute_batch("ROLLBACK")?;
             self.replaced = None;
         } else {
@@ -140,7 +164,7 @@ impl<'b> LedgerWriter<'b> {
         let here = state.cluster_id().map(|id| &**id);
         let known: Option<String> = meta(&self.ledger.conn, "cluster_id")?;
         match (known, here) {
-            (Some(known), Some(here)) if known == here => self.is_same = true,
+            (Some(known), Some(here)) if known == here || self.had_cluster_id(here)? => self.is_same = true,
             (Some(known), Some(here)) => return other(format!("its ID is {known}, this log's is {here}")),
             (Some(known), None) if self.replaced.is_some() => return other(format!("its ID is {known}")),
             (None, Some(here)) => put_meta(&self.ledger.conn, "cluster_id", here)?,
@@ -149,11 +173,31 @@ impl<'b> LedgerWriter<'b> {
         Ok(())
     }
 
+    fn had_cluster_id(&self, id: &str) -> Sqlite<bool> {
+        let sql = "SELECT EXISTS (SELECT 1 FROM meta WHERE key GLOB 'cluster_id_before_*' AND value = ?)";
+        self.ledger.conn.query_row(sql, [id], |row| row.get(0))
+    }
+
+    /// The backup of another cluster brings its ID along.
+    fn follow_cluster_id(&mut self, restored: Rebased<'_>) -> Written {
+        let (Some(before), Some(after)) = (restored.before.cluster_id(), restored.state.cluster_id()) else {
+            return Ok(());
+        };
+        let conn = &self.ledger.conn;
+        if before != after && meta(conn, "cluster_id")?.is_none_or(|known| *known == **before) {
+            put_meta(conn, &format!("cluster_id_before_{}", restored.index), before)?;
+            put_meta(conn, "cluster_id", after)?;
+        }
+        Ok(())
+    }
+
     fn begin(&mut self, state: &State, index: Index, term: Term) -> Written {
         self.range = (index, index);
         let idx = int(index.0);
         self.compare_cluster(state)?;
-        if idx <= self.last && !(self.is_same && self.is_unsure(idx)?) {
+        let before_base = self.before_base.take().unwrap_or_default();
+        self.write_before_base(&before_base)?;
+        if idx <= self.known && !(self.is_same && self.is_unsure(idx)?) {
             return Ok(());
         }
         if !self.is_same {
@@ -163,9 +207,10 @@ impl<'b> LedgerWriter<'b> {
         self.write_state(if self.last < 0 { "base" } else { "gap" }, (index, term), state, None)
     }
 
-    /// Whether the ledger lacks an entry between its last snapshot and this one, and so does not know the state here.
+    /// Whether the ledger lacks the outcome of an entry between its last snapshot and this one, and so does not know the state here.
     fn is_unsure(&self, idx: i64) -> Sqlite<bool> {
-        let sql = "SELECT (SELECT count(*) FROM entry WHERE idx > s.idx AND idx <= ?1) < ?1 - s.idx
+        let sql = "SELECT (SELECT count(*) FROM entry WHERE idx > s.idx AND idx <= ?1 AND outcome != 'unknown')
+                          < ?1 - s.idx
                      FROM (SELECT max(idx) AS idx FROM snapshot WHERE idx <= ?1) s";
         self.ledger.conn.query_row(sql, [idx], |row| Ok(row.get::<_, Option<bool>>(0)?.unwrap_or_default()))
     }
@@ -174,32 +219,15 @@ impl<'b> LedgerWriter<'b> {
         let record = entry.record;
         self.range.1 = record.index;
         let idx = int(record.index.0);
-        let hash = format!("{:016x}", record.hash());
-        if idx <= self.known && !self.differs(entry, &hash)? {
+        let row = EntryRow::of(record);
+        if idx <= self.known && !self.differs(entry, &row)? {
             return Ok(());
         }
         if !self.is_same {
             return other("no entry is in both".to_owned());
         }
-        let kind = match record.kind {
-            LogType::Command => split(record.data).map(|command| self.types.name(command.kind)),
-            _ => None,
-        };
         let outcome = &entry.step.outcome;
-        self.insert(
-            "INSERT INTO entry VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            params![
-                idx,
-                int(record.term.0),
-                record.kind.name(),
-                kind,
-                int(record.data.len() as u64),
-                record.appended_at.map(|time| format!("{time:.9}")),
-                outcome.word(),
-                outcome.detail(entry.rules),
-                hash,
-            ],
-        )?;
+        self.insert_entry(&row, outcome.word(), outcome.detail(entry.rules))?;
         self.write_changes(idx, entry)?;
         if self.has_other_rules && !std::mem::replace(&mut self.has_new_section, true) {
             self.write_state("rules", (record.index, record.term), entry.state, None)?;
@@ -210,18 +238,18 @@ impl<'b> LedgerWriter<'b> {
     /// Compares an entry with the one that the ledger has at its index, and forgets what the ledger has from there on if
     /// they differ. A follower gives up the end of its log if a new leader has other entries there; the ledger does the
     /// same. If the leader is the same, one of two copies is damaged or lacks the entry.
-    fn differs(&mut self, entry: &Replayed<'_>, hash: &str) -> Result<bool, LedgerProblem> {
+    fn differs(&mut self, entry: &Replayed<'_>, row: &EntryRow) -> Result<bool, LedgerProblem> {
         let record = entry.record;
         let (index, term) = (record.index, int(record.term.0));
         let known = {
-            let mut known = self.ledger.conn.prepare_cached("SELECT term, hash FROM entry WHERE idx = ?")?;
+            let sql = "SELECT term, hash FROM entry WHERE idx = ? AND outcome != 'unknown'";
+            let mut known = self.ledger.conn.prepare_cached(sql)?;
             let row = known.query_row([int(index.0)], |row| Ok((row.get::<_, i64>(0)?, row.get::<_, String>(1)?)));
             row.optional()?
         };
         match known {
-            Some((known_term, known_hash)) if known_term == term && known_hash == hash => {
-                // The first entries of all clusters are alike: a leader begins with an empty one.
-                self.is_same |= record.data.len() > 16;
+            Some((known_term, known_hash)) if known_term == term && known_hash == row.hash => {
+                self.is_same |= row.identifies_cluster();
                 return Ok(false);
             }
             // Each server writes the first configuration by itself.
@@ -245,7 +273,7 @@ impl<'b> LedgerWriter<'b> {
     }
 
     fn begins_after(&self, index: Index) -> Sqlite<bool> {
-        let sql = "SELECT NOT EXISTS (SELECT 1 FROM entry WHERE idx < ?)";
+        let sql = "SELECT NOT EXISTS (SELECT 1 FROM entry WHERE idx < ? AND outcome != 'unknown')";
         self.ledger.conn.query_row(sql, [int(index.0)], |row| row.get(0))
     }
 
@@ -257,11 +285,11 @@ impl<'b> LedgerWriter<'b> {
         Ok(())
     }
 
-    /// The server's own snapshot is right where the replay is not.
-    fn write_correction(&mut self, rebased: Rebased<'_>) -> Written {
+    /// Continues from a snapshot, which is what the server had.
+    fn write_correction(&mut self, rebased: Rebased<'_>, role: &str) -> Written {
         let idx = int(rebased.index.0);
         if idx <= self.known {
-            let known = "SELECT count(*) FROM snapshot WHERE idx = ? AND role IN ('differs', 'gap')";
+            let known = "SELECT count(*) FROM snapshot WHERE idx = ? AND role IN ('differs', 'gap', 'restored')";
             let is_known: bool = self.ledger.conn.query_row(known, [idx], |row| row.get(0))?;
             if is_known || self.has_other_rules {
                 return Ok(());
@@ -270,7 +298,6 @@ impl<'b> LedgerWriter<'b> {
             self.forget_after(rebased.index)?;
         }
         let differences = Some(int(rebased.differences.len() as u64)).filter(|differences| *differences > 0);
-        let role = if differences.is_some() { "differs" } else { "gap" };
         self.write_state(role, (rebased.index, rebased.term), rebased.state, differences)
     }
 
@@ -341,33 +368,6 @@ impl<'b> LedgerWriter<'b> {
             if before.shown() != after.shown() {
                 self.insert_job(idx, key, &after, false)?;
             }
-        }
-        Ok(())
-    }
-
-    /// Children are left out: nobody submitted them.
-    fn write_specs<'j>(&self, jobs: impl Iterator<Item = &'j Arc<Job>>, state: &State) -> Written {
-        let Some(bodies) = self.specs else { return Ok(()) };
-        for job in jobs.filter(|job| job.parent_id.is_empty()) {
-            let spec = SpecKeeper::new(job.key.clone()).spec(Some(job.version), state, bodies);
-            // A job whose entry cannot be read has none.
-            let Ok(Some(spec)) = spec else { continue };
-            let file = spec.file.as_ref();
-            self.insert(
-                "INSERT OR IGNORE INTO spec VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-                params![
-                    int(job.job_modify_index.0),
-                    job.key.namespace,
-                    job.key.id,
-                    int(job.version),
-                    String::from_utf8_lossy(&spec.json),
-                    file.map(|file| &file.source),
-                    file.map(|file| &file.format),
-                    file.map(|file| file.is_own),
-                    file.map(|file| file.has_variables),
-                    spec.has_secrets,
-                ],
-            )?;
         }
         Ok(())
     }
@@ -451,10 +451,23 @@ impl<'a> JobPair<'a> {
 }
 
 impl Subscriber for LedgerWriter<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        true
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        if let Some(rows) = &mut self.before_base {
+            rows.push(EntryRow::of(record));
+        }
+        if self.specs.is_some() {
+            self.pasts.unreplayed(record);
+        }
+    }
+
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.attempt(|writer| {
             writer.begin(state, index, term)?;
-            writer.write_specs(state.all_versions().map(|(_, job)| job), state)
+            writer.write_snapshot_specs(state, index)
         });
     }
 
@@ -462,15 +475,22 @@ impl Subscriber for LedgerWriter<'_> {
         self.attempt(|writer| {
             writer.write_entry(&entry)?;
             let jobs = entry.net.jobs.iter().filter_map(|row| row.after);
-            writer.write_specs(jobs.filter(|job| job.job_modify_index == entry.record.index), entry.state)
+            writer.write_specs(jobs.filter(|job| job.job_modify_index == entry.record.index), entry.state, None)
         });
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.attempt(|writer| {
-            let state = rebased.state;
-            writer.write_correction(rebased)?;
-            writer.write_specs(state.all_versions().map(|(_, job)| job), state)
+            writer.write_correction(rebased, if rebased.differences.is_empty() { "gap" } else { "differs" })?;
+            writer.write_snapshot_specs(rebased.state, rebased.index)
+        });
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.attempt(|writer| {
+            writer.follow_cluster_id(restored)?;
+            writer.write_correction(restored, "restored")?;
+            writer.write_snapshot_specs(restored.state, restored.index)
         });
     }
 

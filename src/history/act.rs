@@ -1,0 +1,341 @@
+//! An act: what happened, to which object, by which sender. `words.rs` renders it as an [`Event`](super::Event).
+
+use super::Scope;
+use super::object::{ClusterObject, ObjectKind};
+use super::senders::Sender;
+use crate::fsm::id::{Id, Word};
+use crate::replay::clock::EntryTime;
+use crate::types::{Index, JobKey, Term};
+
+#[derive(Clone, Debug)]
+pub(super) struct Act {
+    pub at: Stamp,
+    pub sender: Sender,
+    pub action: Action,
+    pub effect: Effect,
+}
+
+/// When an act happened.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Stamp {
+    pub index: Index,
+    /// 0 if the entry is not in the log.
+    pub term: Term,
+    pub time: Option<EntryTime>,
+}
+
+/// What the evidence says about the outcome of an act.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    Applied,
+    Nothing,
+    /// The outcome depends on a state that is not in the evidence.
+    Unknown,
+    /// Only a snapshot shows the act; its entry is older than the log.
+    BeforeLog,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Action {
+    Cluster(ClusterAction),
+    Job(JobTarget, JobAction),
+    Alloc(JobPart, AllocAction),
+    Eval(JobPart, EvalAction),
+    Deployment(JobPart, DeploymentAction),
+    Node(NodeTarget, NodeAction),
+    Object(ClusterObject, ObjectAction),
+    Refused(RefusedRequest),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct JobTarget {
+    pub key: JobKey,
+    pub parent: Option<JobKey>,
+}
+
+/// An allocation, evaluation or deployment, with its job if that is known.
+#[derive(Clone, Debug)]
+pub(super) struct JobPart {
+    pub id: Id,
+    pub job: Option<JobKey>,
+}
+
+impl JobPart {
+    pub fn of(id: &Id, job: &JobKey) -> Self {
+        JobPart { id: id.clone(), job: Some(job.clone()) }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct NodeTarget {
+    pub id: Id,
+    /// The short ID if the name is unknown.
+    pub name: String,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct RefusedRequest {
+    pub error: String,
+    pub job: Option<JobKey>,
+    pub object: Option<ClusterObject>,
+    pub is_by_user: bool,
+    /// A scaling that carried an outdated copy of its job.
+    pub is_stale_scaling: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum ClusterAction {
+    Elected,
+    /// The addresses of all servers.
+    Servers(Vec<String>),
+    ServersChanged {
+        added: Vec<String>,
+        removed: Vec<String>,
+    },
+    Recovered(Vec<String>),
+    Restored {
+        backup: Option<Index>,
+        undone: Vec<Undone>,
+    },
+    /// The state before or after a restore is not in the evidence.
+    RestoreUnexplained,
+    /// After an election in the gap, the cluster may have discarded the last entries before it.
+    Missing {
+        first: Index,
+        spans_election: bool,
+    },
+    Reconciled,
+    EvalsDeleted,
+}
+
+/// A job or object that a restore changed.
+#[derive(Clone, Debug)]
+pub(super) struct Undone {
+    pub name: String,
+    pub how: Rollback,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Rollback {
+    BroughtBack,
+    Removed,
+    RolledBack,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct GroupCount {
+    pub name: String,
+    pub count: i64,
+}
+
+/// What changed, a phrase each; `None` if the earlier version is not in the evidence.
+pub(super) type Phrases = Option<Vec<String>>;
+
+#[derive(Clone, Debug)]
+pub(super) enum JobAction {
+    Registered(Vec<GroupCount>),
+    /// Nothing shows whether the job existed before.
+    RegisteredOrUpdated(Vec<GroupCount>),
+    Changed(JobEdit, Phrases),
+    /// The earlier counts are unknown.
+    ScaledTo(Vec<GroupCount>),
+    Resubmitted,
+    Evaluated,
+    Launched,
+    Dispatched,
+    Stopped,
+    Purged,
+    Collected,
+    Stability {
+        version: u64,
+        is_stable: bool,
+    },
+    /// Without a version, the latest one.
+    Tagged {
+        version: Option<u64>,
+        name: String,
+    },
+    Untagged(String),
+    Restored {
+        how: Rollback,
+        version: Option<u64>,
+    },
+    /// A version in a snapshot.
+    Version {
+        number: u64,
+        made_by: VersionSource,
+        changes: Phrases,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum JobEdit {
+    Updated,
+    Scaled,
+    Stopped,
+    Started,
+    Reverted { to: u64 },
+    RevertedByScaling { to: u64 },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum VersionSource {
+    Submission,
+    Stop,
+    Unknown,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum AllocAction {
+    Placed {
+        name: String,
+        node: String,
+        trigger: Option<Word>,
+        replaces: Id,
+    },
+    Stopped,
+    Rescheduled,
+    Restarted,
+    ToldToStop {
+        reason: String,
+    },
+    Replaced {
+        by: Id,
+    },
+    Status {
+        status: Word,
+        failure: Option<String>,
+    },
+    /// The same where the earlier status is unknown.
+    Reported {
+        status: Word,
+        failure: Option<String>,
+    },
+    Health {
+        is_healthy: bool,
+    },
+    TaskEvent {
+        task: String,
+        event: String,
+    },
+    Collected,
+    Purged,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct EvalAction {
+    /// Set for a new evaluation.
+    pub trigger: Option<Word>,
+    pub status: Word,
+    pub unplaced: Vec<UnplacedGroup>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct UnplacedGroup {
+    pub name: String,
+    pub reasons: Vec<String>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum DeploymentAction {
+    Started { version: u64 },
+    Ended { status: Word, description: String },
+    Paused,
+    Resumed,
+    MarkedFailed,
+    Promoted,
+    AutoPromoted,
+    Health { healthy: usize, unhealthy: usize },
+    Reverted { to: u64 },
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum NodeAction {
+    Joined,
+    Rejoined,
+    /// One of those two.
+    Registered,
+    Status(Word),
+    DrainStarted,
+    DrainDisabled {
+        is_eligible: bool,
+    },
+    DrainFinished,
+    Eligibility(Word),
+    Purged,
+    Collected,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum ObjectAction {
+    Created,
+    Changed(Phrases),
+    /// One of those two.
+    Written,
+    Deleted,
+    /// A write or deletion that had no effect, with the reason if it is known.
+    Unchanged(Option<String>),
+    /// The servers copied the action from the authoritative region.
+    Replicated(Box<ObjectAction>),
+    Locked {
+        is_new: bool,
+    },
+    Unlocked,
+    LoggedIn,
+    Rotated {
+        is_full: bool,
+        is_prepublished: bool,
+    },
+    /// With the paths of the variables that are still encrypted with the key.
+    KeyRemoved {
+        unreadable: Vec<String>,
+    },
+    Serving {
+        alloc: JobPart,
+        address: String,
+    },
+    NotServing {
+        alloc: JobPart,
+    },
+    Claimed {
+        alloc: JobPart,
+        is_release: bool,
+    },
+    Restored(Rollback),
+}
+
+impl Act {
+    pub fn scope(&self) -> Scope {
+        use {AllocAction as A, DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
+        match &self.action {
+            Action::Job(_, J::Launched | J::Collected | J::Restored { .. })
+            | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
+            | Action::Object(_, O::Restored(_)) => Scope::Job,
+            Action::Deployment(_, D::Started { .. }) | Action::Object(_, O::Serving { .. } | O::Claimed { .. }) => {
+                Scope::Object
+            }
+            Action::Object(object, action) if self.is_housekeeping(object.kind, action) => Scope::Object,
+            Action::Cluster(_)
+            | Action::Job(..)
+            | Action::Deployment(..)
+            | Action::Object(..)
+            | Action::Alloc(_, A::Stopped | A::Rescheduled | A::Restarted)
+            | Action::Node(_, N::DrainStarted | N::DrainDisabled { .. } | N::Eligibility(_) | N::Purged)
+            | Action::Refused(RefusedRequest { is_by_user: true, .. }) => Scope::Cluster,
+            Action::Alloc(..) | Action::Eval(..) | Action::Node(..) | Action::Refused(_) => Scope::Object,
+        }
+    }
+
+    /// Servers write the first settings and look after the keyring, and clients keep their services up to date.
+    fn is_housekeeping(&self, kind: ObjectKind, action: &ObjectAction) -> bool {
+        let is_server = self.sender == Sender::Server;
+        match kind {
+            ObjectKind::SchedulerConfig | ObjectKind::AutopilotConfig => is_server,
+            ObjectKind::RootKey => {
+                is_server && !matches!(action, ObjectAction::Rotated { .. } | ObjectAction::KeyRemoved { .. })
+            }
+            ObjectKind::Service => !self.sender.is_user(),
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! What became of allocations and evaluations, from what a request without a state carries.
+
+use super::act::{Action, AllocAction, Effect, EvalAction, JobPart};
+use super::requests::Request;
+use super::senders::Sender;
+use super::{History, Scope, job_key, lives};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
+use crate::entry::body::eval::{CarriedEvals, EvalBody};
+use crate::entry::body::task_events;
+use crate::entry::json::write_body;
+use crate::entry::message::Message;
+use crate::entry::redact::Redactor;
+use crate::entry::wire::Wire;
+use crate::evidence::Record;
+use crate::evidence::msgpack::Reader;
+use crate::fsm::id::{Id, Word};
+use crate::rows::Row;
+
+impl History<'_> {
+    pub(super) fn carried_lives(&mut self, request: &Request<'_>) {
+        if self.effect == Effect::Nothing {
+            self.effect = Effect::Applied;
+        }
+        self.carried_deployments(request);
+        if self.scope == Scope::Object {
+            evals(request.record).iter().for_each(|eval| self.carried_eval(eval, request));
+        }
+        match request.message {
+            Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
+            Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.reported(alloc, request)),
+            Message::EvalDelete(delete) => {
+                for id in &delete.allocs {
+                    self.add(Sender::Server, Action::Alloc(self.alloc(id, request), AllocAction::Collected));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn carried_eval(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
+        let (id, status, trigger) = (Id::new(&eval.id), Word::new(&eval.status), Word::new(&eval.triggered_by));
+        self.recall.triggers.insert(id.clone(), trigger.clone());
+        let before = self.recall.statuses.insert(id.clone(), status.clone());
+        if before.as_ref() == Some(&status) {
+            return;
+        }
+        let is_new = before.is_none() && ["pending", "blocked"].contains(&status.as_str());
+        let row = eval.failed_groups.0.then(|| eval_row(eval, request.record)).flatten();
+        let unplaced = row.map(|row| lives::unplaced(&row)).unwrap_or_default();
+        let action = EvalAction { trigger: is_new.then_some(trigger), status, unplaced };
+        self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job_key(&eval.namespace, &eval.job_id)), action));
+    }
+
+    fn carried_plan(&mut self, plan: &ApplyPlanResults<'_>, request: &Request<'_>) {
+        for body in plan.stopped.iter().chain(&plan.preempted) {
+            let reason = if body.preempted_by.is_empty() { &*body.desired_description } else { "preempted" };
+            let action = AllocAction::ToldToStop { reason: reason.to_owned() };
+            self.add(Sender::Server, Action::Alloc(self.alloc(&body.id, request), action));
+        }
+        for body in plan.updated.iter().chain(&plan.allocs) {
+            let (id, job) = (Id::new(&body.id), job_key(&body.namespace, &body.job_id));
+            self.recall.owners.insert(id.clone(), job.clone());
+            if !is_placement(body) {
+                continue;
+            }
+            self.recall.statuses.insert(id.clone(), Word::new(&body.client_status));
+            let replaces = Id::new(&body.previous_allocation);
+            let action = AllocAction::Placed {
+                name: request.text_at(body.at, "Name"),
+                node: self.node(&Id::new(&body.node_id)).name,
+                trigger: self.recall.triggers.get(&Id::new(&body.eval_id)).cloned(),
+                replaces: replaces.clone(),
+            };
+            self.add(Sender::Server, Action::Alloc(JobPart::of(&id, &job), action));
+            if !replaces.is_empty() {
+                self.add(Sender::Server, Action::Alloc(JobPart::of(&replaces, &job), AllocAction::Replaced { by: id }));
+            }
+        }
+    }
+
+    fn reported(&mut self, body: &AllocBody<'_>, request: &Request<'_>) {
+        let alloc = self.alloc(&body.id, request);
+        if self.is_new_restart(&alloc.id, body, request) {
+            self.add(Sender::Unnamed, Action::Alloc(alloc.clone(), AllocAction::Restarted));
+        }
+        let (status, failure) = (Word::new(&body.client_status), lives::failure(&alloc.id, request));
+        let before = self.recall.statuses.insert(alloc.id.clone(), status.clone());
+        let action = match &before {
+            None => Some(AllocAction::Reported { status, failure }),
+            Some(before) => (*before != status).then_some(AllocAction::Status { status, failure }),
+        };
+        action.into_iter().for_each(|action| self.add(Sender::Client, Action::Alloc(alloc.clone(), action)));
+        if let Some(is_healthy) = body.deployment_status.and_then(|health| health.healthy)
+            && self.recall.health.insert(alloc.id.clone(), is_healthy) != Some(is_healthy)
+            && before.is_some()
+        {
+            self.add(Sender::Client, Action::Alloc(alloc, AllocAction::Health { is_healthy }));
+        }
+    }
+
+    /// Clients repeat the last events of each task, so only a later time shows a new restart.
+    fn is_new_restart(&mut self, id: &Id, body: &AllocBody<'_>, request: &Request<'_>) -> bool {
+        let Some(time) = last_restart(body, request.record) else { return false };
+        let is_in_log = self.recall.began.is_none_or(|began| i128::from(time) >= began);
+        self.recall.restarts.insert(id.clone(), time).map_or(is_in_log, |known| time > known)
+    }
+
+    /// Whether a replayed report only repeats a restart from before the snapshot.
+    pub(super) fn is_restart_listed(&self, id: &Id, request: &Request<'_>) -> bool {
+        let (Message::AllocClientUpdate(update), Some(known)) = (request.message, self.recall.restarts.get(id)) else {
+            return false;
+        };
+        update.allocs.iter().any(|body| Id::new(&body.id) == *id && last_restart(body, request.record) == Some(*known))
+    }
+}
+
+/// When somebody last asked to restart a task of the allocation, by the client's clock.
+fn last_restart(body: &AllocBody<'_>, record: &Record<'_>) -> Option<i64> {
+    let tasks = task_events::read(record.data, body.at).ok()?.tasks.0;
+    let events = tasks.iter().flat_map(|(_, task)| &task.events);
+    events.filter(|e| e.kind == "Restart Signaled" && e.reason().starts_with("User")).map(|event| event.time).max()
+}
+
+/// An allocation that a plan updates in place was stored before, and has indexes.
+pub(super) fn is_placement(alloc: &AllocBody<'_>) -> bool {
+    alloc.alloc_modify_index == 0 && alloc.desired_status == "run"
+}
+
+/// The evaluations that any command carries.
+pub(super) fn evals<'a>(record: &Record<'a>) -> Vec<EvalBody<'a>> {
+    let carried = CarriedEvals::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
+    carried.eval.into_iter().chain(carried.evals).chain(carried.preemptions).collect()
+}
+
+fn eval_row(eval: &EvalBody<'_>, record: &Record<'_>) -> Option<Row> {
+    let mut json = Vec::new();
+    write_body(record.kind, record.data, &mut Redactor::hiding(), &mut json).ok()?;
+    let body = Row::from(serde_json::from_slice::<serde_json::Value>(&json).ok()?);
+    body.list("Evals").iter().find(|row| row.text("ID") == eval.id).cloned()
+}

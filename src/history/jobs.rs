@@ -1,0 +1,182 @@
+//! The acts of requests about jobs.
+
+use std::sync::Arc;
+
+use super::act::{Action, AllocAction, Effect, GroupCount, JobAction, JobEdit, JobTarget, Phrases};
+use super::recall::{Prior, RecalledJob, VersionPair};
+use super::requests::Request;
+use super::senders::Sender;
+use super::{History, job_key, job_words};
+use crate::entry::body::alloc::DesiredTransitions;
+use crate::entry::body::eval::EvalBody;
+use crate::entry::body::job::{JobBody, JobRegister};
+use crate::fsm::row::{Job, Origin, Source};
+use crate::rows::{StateRow, canonical};
+use crate::types::JobKey;
+
+impl History<'_> {
+    pub(super) fn job_act(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
+        let row = request.replayed.and_then(|entry| entry.net.jobs.iter().find(|row| *row.key == key));
+        let parent = match row.and_then(|row| row.after.or(row.before)) {
+            Some(job) => job.parent(),
+            None => parent_by_name(&key),
+        };
+        // The leader launches children, also when somebody forces it.
+        let sender = if matches!(action, JobAction::Launched) { Sender::Server } else { self.sender(request) };
+        self.add(sender, Action::Job(JobTarget { key, parent }, action));
+    }
+
+    pub(super) fn deregister(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
+        if request.replayed.is_none() {
+            let before = self.recall.job_before(&key, self.at.index);
+            let after = match (&before, &action) {
+                (Prior::Absent, _) => {
+                    self.effect = Effect::Nothing;
+                    Prior::Absent
+                }
+                (_, JobAction::Stopped) => {
+                    let spec = before.value().and_then(|job| job.spec);
+                    Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: true }))
+                }
+                _ => Prior::Absent,
+            };
+            self.recall.jobs.insert(key.clone(), after);
+        }
+        self.job_act(key, action, request);
+    }
+
+    pub(super) fn register(&mut self, register: &JobRegister<'_>, request: &Request<'_>) {
+        let Some(body) = &register.job else { return };
+        let key = job_key(&body.namespace, &body.id);
+        let stored = match request.replayed {
+            Some(entry) => {
+                let row = entry.net.jobs.iter().find(|row| *row.key == key);
+                let Some((row, after)) = row.and_then(|row| Some((row, row.after?))) else { return };
+                Some(VersionPair { before: row.before.cloned(), after: after.clone() })
+            }
+            None => self.recall.version_made(&key, self.at.index).cloned(),
+        };
+        let is_parent = body.periodic.is_some() || (body.parameterized.0.is_some() && !body.dispatched);
+        if register.eval.is_none() && !is_scaling(register) && !is_parent {
+            self.without_eval.insert(key.clone());
+        }
+        if stored.is_none() && register.enforce_index && self.checks_job_index {
+            self.effect = Effect::Unknown;
+        }
+        let is_new_child = !body.parent_id.is_empty() && !is_scaling(register);
+        let action = match stored {
+            // A periodic job that was dispatched hands `dispatched` down to its launches.
+            _ if is_new_child && key.id.rsplit('/').next().is_some_and(|name| name.starts_with("periodic-")) => {
+                JobAction::Launched
+            }
+            _ if body.dispatched && !is_scaling(register) => JobAction::Dispatched,
+            Some(VersionPair { before: Some(before), after }) => {
+                let edit = match is_stale_scaling(register, &before) {
+                    true => JobEdit::RevertedByScaling { to: body.version },
+                    false => edit(register, body, before.stop),
+                };
+                JobAction::Changed(edit, self.job_changes(&before, &after))
+            }
+            Some(VersionPair { after, .. }) if after.indexes.create == self.at.index => {
+                let groups = after.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count });
+                JobAction::Registered(groups.collect())
+            }
+            _ => self.recalled_register(&key, register, body),
+        };
+        if request.replayed.is_none() {
+            let spec = self.carried_spec(register, body).filter(|_| self.effect == Effect::Applied);
+            self.recall.jobs.insert(
+                key.clone(),
+                Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: body.stop })),
+            );
+        }
+        self.job_act(key, action, request);
+    }
+
+    /// Where the request has the job as it was stored; `None` if the server kept parts of the earlier version.
+    fn carried_spec(&self, register: &JobRegister<'_>, body: &JobBody<'_>) -> Option<Origin> {
+        let is_whole = !register.preserve_counts && !register.preserve_resources;
+        is_whole.then_some(Origin { source: Source::Entry(self.at.index), offset: body.at })
+    }
+
+    fn recalled_register(&self, key: &JobKey, register: &JobRegister<'_>, body: &JobBody<'_>) -> JobAction {
+        let before = self.recall.job_before(key, self.at.index);
+        let groups = body.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count }).collect();
+        let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
+        let row = |origin: Option<Origin>| canonical::job_of(origin?, None, self.bodies).ok();
+        let changes =
+            || Some(job_words::changes(&row(before.value()?.spec)?, &row(self.carried_spec(register, body))?));
+        match (&before, edit, changes()) {
+            (Prior::Absent, ..) => JobAction::Registered(groups),
+            (_, JobEdit::Scaled, None) => JobAction::ScaledTo(groups),
+            (Prior::Unknown, JobEdit::Updated, _) => {
+                JobAction::RegisteredOrUpdated(if register.preserve_counts { Vec::new() } else { groups })
+            }
+            (_, edit, changes) => JobAction::Changed(edit, changes),
+        }
+    }
+
+    pub(super) fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>) -> Phrases {
+        let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
+        Some(job_words::changes(&row(before)?, &row(after)?))
+    }
+
+    /// A job that is submitted without a change gets an evaluation and no register. Old servers write both for every
+    /// submission and dispatch, the register first.
+    pub(super) fn resubmitted(&mut self, eval: &EvalBody<'_>, request: &Request<'_>) {
+        if eval.triggered_by != "job-register" || eval.status != "pending" {
+            return;
+        }
+        let key = job_key(&eval.namespace, &eval.job_id);
+        if !self.without_eval.remove(&key) && parent_by_name(&key).is_none() {
+            self.job_act(key, JobAction::Resubmitted, request);
+        }
+    }
+
+    /// People stop allocations and ask for evaluations; drains and deployments give other reasons.
+    pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>, request: &Request<'_>) {
+        let triggered = |trigger: &str| transitions.evals.iter().find(|eval| eval.triggered_by == trigger);
+        let (eval, action) = match (triggered("alloc-stop"), triggered("job-register")) {
+            (Some(eval), _) => (eval, AllocAction::Stopped),
+            (_, Some(eval)) => (eval, AllocAction::Rescheduled),
+            _ => return,
+        };
+        let job = job_key(&eval.namespace, &eval.job_id);
+        for (id, _) in &transitions.allocs.0 {
+            let mut alloc = self.alloc(id, request);
+            alloc.job.get_or_insert_with(|| job.clone());
+            self.sent(request, Action::Alloc(alloc, action.clone()));
+        }
+        if matches!(action, AllocAction::Rescheduled) && transitions.allocs.0.is_empty() {
+            self.job_act(job, JobAction::Evaluated, request);
+        }
+    }
+}
+
+fn edit(register: &JobRegister<'_>, body: &JobBody<'_>, was_stopped: bool) -> JobEdit {
+    match (was_stopped, body.stop) {
+        _ if is_scaling(register) => JobEdit::Scaled,
+        _ if body.modify_index > 0 => JobEdit::Reverted { to: body.version },
+        (false, true) => JobEdit::Stopped,
+        (true, false) => JobEdit::Started,
+        _ => JobEdit::Updated,
+    }
+}
+
+/// Scalings and reverts copy the job from the state, with its indexes. A scaling enforces an index of that copy. A
+/// revert enforces none, or the index of the later version that it replaces.
+fn is_scaling(register: &JobRegister<'_>) -> bool {
+    let is_own = |job: &JobBody<'_>| [job.modify_index, job.job_modify_index].contains(&register.job_modify_index);
+    register.enforce_index && register.job.as_ref().is_some_and(|job| job.modify_index > 0 && is_own(job))
+}
+
+/// Whether a scaling carries the job as it was before the stored one.
+pub(super) fn is_stale_scaling(register: &JobRegister<'_>, stored: &Job) -> bool {
+    is_scaling(register) && register.job.as_ref().is_some_and(|body| body.modify_index < stored.job_modify_index.0)
+}
+
+/// Servers name children `PARENT/periodic-TIME` and `PARENT/dispatch-…`.
+pub(super) fn parent_by_name(key: &JobKey) -> Option<JobKey> {
+    let (parent, child) = key.id.rsplit_once('/')?;
+    (child.starts_with("periodic-") || child.starts_with("dispatch-")).then(|| job_key(&key.namespace, parent))
+}

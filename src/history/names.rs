@@ -1,0 +1,60 @@
+//! The names of tokens and nodes, from states and from snapshots that the replay does not read.
+
+use std::ops::ControlFlow;
+
+use super::act::NodeTarget;
+use super::senders::{self, Senders};
+use super::{History, short};
+use crate::entry::body::acl::NamedToken;
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Node, Origin};
+use crate::fsm::state::State;
+use crate::replay::Replay;
+
+/// The type of a snapshot's records of ACL tokens (`docs/nomad/storage.md` 6.3).
+const TOKEN_RECORD: u8 = 12;
+
+impl Senders<'_> {
+    /// Learns the tokens of the base, and of older snapshots. Those can have a token that sent one of the first entries
+    /// and was deleted before the base.
+    pub(super) fn up_to_base(&mut self, replay: &Replay) {
+        self.base(replay.state());
+        let snapshots = replay.evidence.snapshots.iter().rev();
+        for snapshot in snapshots.filter(|s| s.info().index < replay.base.index() && s.is_usable()) {
+            // Tokens that cannot be read stay unknown.
+            let _ = snapshot.records(&mut |record| {
+                if record.kind == TOKEN_RECORD
+                    && let Ok(token) = NamedToken::read(&mut Reader::new(record.value))
+                    && self.by_accessor(&token.accessor).is_none()
+                {
+                    self.learn(&token);
+                }
+                ControlFlow::Continue(())
+            });
+        }
+    }
+}
+
+impl History<'_> {
+    pub(super) fn learn_names(&mut self, state: &State) {
+        self.senders.base(state);
+        state.nodes().for_each(|node| self.learn_node(node));
+    }
+
+    pub(super) fn learn_node(&mut self, node: &Node) {
+        self.nodes.insert(node.id.clone(), self.name_at(node.origin));
+    }
+
+    /// The field `Name` of a stored value; empty if it cannot be read.
+    pub(super) fn name_at(&self, origin: Origin) -> String {
+        let Ok(body) = self.bodies.body(origin) else { return String::new() };
+        senders::text_at(&body.bytes, body.offset as u64, b"Name").unwrap_or_default().into_owned()
+    }
+
+    pub(super) fn node(&self, id: &Id) -> NodeTarget {
+        let name = self.nodes.get(id).filter(|name| !name.is_empty());
+        NodeTarget { id: id.clone(), name: name.cloned().unwrap_or_else(|| short(id)) }
+    }
+}

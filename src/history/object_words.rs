@@ -1,0 +1,104 @@
+//! What a request changed in a policy, a configuration or the like. Secrets stay hidden.
+
+use std::collections::VecDeque;
+
+use serde_json::Value;
+
+use super::act::Phrases;
+use super::object::ObjectKind;
+use crate::entry::redact::{Redactor, Secrecy};
+use crate::rows::Row;
+use crate::rows::delta::{self, FieldChange};
+
+/// Fields that servers write by themselves.
+const BOOKKEEPING: &[&str] =
+    &["CreateIndex", "ModifyIndex", "CreateTime", "ModifyTime", "Hash", "SecretID", "WrappedKeys"];
+
+/// The most characters of a value in one line of history. `why` prints all of them.
+const LONGEST: usize = 160;
+
+/// `None` for a variable, whose content is encrypted.
+pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Phrases {
+    if kind == ObjectKind::Variable {
+        return None;
+    }
+    let mut changes = delta::changes(before, after, kind.table().secrecy());
+    changes.retain(|change| {
+        let is_blank = [change.before, change.after].into_iter().flatten().all(Row::is_empty);
+        !is_blank && !BOOKKEEPING.contains(&change.path.split('/').nth(1).unwrap_or_default())
+    });
+    Some(changes.iter().map(phrase).collect())
+}
+
+fn phrase(change: &FieldChange<'_>) -> String {
+    let field = change.path.trim_start_matches('/').replace('/', ".");
+    let [before, after] = [change.before, change.after].map(|row| text(row.unwrap_or(&Row::Null), change.secrecy));
+    match before.zip(after) {
+        None => field,
+        Some((before, after)) if field == "Rules" => format!("rules {}", changed_lines(&before, &after)),
+        Some((before, after)) => format!("{field} {} → {}", one_line(&before), one_line(&after)),
+    }
+}
+
+/// `None` if the value is a secret or contains one.
+fn text(value: &Row, secrecy: Secrecy) -> Option<String> {
+    let [hidden, shown] = [Redactor::hiding(), Redactor::showing()].map(|mut redactor| {
+        let mut json = Vec::new();
+        value.write(secrecy, &mut redactor, &mut json);
+        json
+    });
+    match serde_json::from_slice(&hidden).ok().filter(|_| hidden == shown)? {
+        _ if value.is_empty() => Some("none".to_owned()),
+        Value::String(text) => Some(text),
+        other => Some(other.to_string()),
+    }
+}
+
+/// The stretch of lines in which two texts differ.
+fn changed_lines(before: &str, after: &str) -> String {
+    let [mut old, mut new] = [before, after].map(|text| text.lines().map(str::trim).collect::<VecDeque<_>>());
+    while !old.is_empty() && old.front() == new.front() {
+        old.pop_front();
+        new.pop_front();
+    }
+    while !old.is_empty() && old.back() == new.back() {
+        old.pop_back();
+        new.pop_back();
+    }
+    match [old, new].map(|lines| one_line(&Vec::from(lines).join(" "))) {
+        [old, new] if old.is_empty() && new.is_empty() => "reformatted".to_owned(),
+        [old, new] if old.is_empty() => format!("extended by `{new}`"),
+        [old, new] if new.is_empty() => format!("reduced by `{old}`"),
+        [old, new] => format!("`{old}` → `{new}`"),
+    }
+}
+
+fn one_line(text: &str) -> String {
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    match line.char_indices().nth(LONGEST) {
+        Some((end, _)) => format!("{}…", line.split_at(end).0),
+        None => line,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_changed_secret_is_named_without_its_value() {
+        let method =
+            |secret, id| Row::from(json!({"Config": {"OIDCClientSecret": secret}, "Default": id, "Hash": secret}));
+        let said = changes(ObjectKind::AuthMethod, &method("old", false), &method("new", true));
+        assert_eq!(said.unwrap(), ["Config.OIDCClientSecret", "Default false → true"]);
+    }
+
+    #[test]
+    fn rules_show_the_lines_that_changed() {
+        assert_eq!(changed_lines("a {\n p = 1\n}", "a {\n p = 2\n}"), "`p = 1` → `p = 2`");
+        assert_eq!(changed_lines("a {\n p = 1\n}\n", "a {\n p = 1\n}\nb {\n p = 1\n}"), "extended by `b { p = 1 }`");
+        assert_eq!(changed_lines("a {}\nb {}", "b {}"), "reduced by `a {}`");
+    }
+}

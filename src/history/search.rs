@@ -1,0 +1,225 @@
+//! Looks through a log or a ledger for everything that a name or ID can mean.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::object::{self, ClusterObject, ObjectKind};
+use super::senders::{self, Senders};
+use super::subject::{Haystack, Subject};
+use super::{Event, decode, job_key};
+use crate::entry::message::Message;
+use crate::error::Error;
+use crate::evidence::Record;
+use crate::filter::{JobFact, carried};
+use crate::fsm::id::Id;
+use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableName};
+use crate::replay::Replay;
+use crate::rows::{self, LogBodies};
+use crate::types::{Index, suggest};
+
+/// How well a subject fits the text, the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    Whole,
+    WholeObject,
+    Beginning,
+    BeginningOfObject,
+}
+
+pub(super) struct Search<'t> {
+    text: &'t str,
+    /// `None` searches all namespaces.
+    namespace: Option<&'t str>,
+    found: BTreeMap<Fit, BTreeSet<Subject>>,
+    /// For the hint.
+    names: BTreeSet<String>,
+}
+
+impl<'t> Search<'t> {
+    pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
+        let namespace = namespace.filter(|namespace| *namespace != "*");
+        let mut search = Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new() };
+        match haystack {
+            Haystack::Log(replay) => search.log(replay)?,
+            Haystack::Ledger(events) => events.iter().for_each(|event| search.event(event)),
+        }
+        Ok(search)
+    }
+
+    fn log(&mut self, replay: &Replay) -> Result<(), Error> {
+        let bodies = LogBodies::of(&replay.evidence);
+        let mut senders = Senders::out_of(&bodies);
+        senders.up_to_base(replay);
+        self.state(replay.state(), &bodies)?;
+        // The first snapshot after a restore or a hole can have rows that no entry wrote.
+        let holdings = &replay.holdings;
+        let resumed = holdings.holes.iter().filter_map(|hole| holdings.snapshots.iter().find(|at| **at >= hole.last));
+        for index in resumed.filter(|index| **index > replay.base.index()).collect::<BTreeSet<_>>() {
+            let (fsm, _) = replay.again(Some(*index))?;
+            senders.base(fsm.state());
+            self.state(fsm.state(), &bodies)?;
+        }
+        replay.evidence.log.entries(Index(1)..=replay.range.1, &mut |record| self.entry(&record, &bodies))?;
+        senders.owners().for_each(|owner| self.token(&owner.accessor, &owner.name));
+        Ok(())
+    }
+
+    fn state(&mut self, state: &State, bodies: &LogBodies<'_>) -> Result<(), Error> {
+        state.jobs().for_each(|job| self.job(&job.key.namespace, &job.key.id));
+        state.allocs().for_each(|alloc| self.id(&alloc.id.to_string(), Subject::Alloc));
+        state.evals().for_each(|eval| self.id(&eval.id.to_string(), Subject::Eval));
+        state.deployments().for_each(|deployment| self.id(&deployment.id.to_string(), Subject::Deployment));
+        for (id, row) in rows::all(TableName::Nodes, state) {
+            self.node(&id.key.id, row.build(bodies)?.text("Name"));
+        }
+        for &kind in ObjectKind::ALL {
+            for (id, row) in rows::all(kind.table(), state) {
+                self.object(ClusterObject::new(kind, &id.key, Some(&row.build(bodies)?)));
+            }
+        }
+        Ok(())
+    }
+
+    fn entry(&mut self, record: &Record<'_>, bodies: &LogBodies<'_>) {
+        let facts = carried::facts(record).0;
+        for JobFact { namespace, job, .. } in &facts.jobs {
+            self.job(namespace.as_deref().unwrap_or_default(), job.as_deref().unwrap_or_default());
+        }
+        facts.allocs.iter().for_each(|id| self.id(id, Subject::Alloc));
+        facts.evals.iter().for_each(|id| self.id(id, Subject::Eval));
+        facts.deployments.iter().for_each(|id| self.id(id, Subject::Deployment));
+        // Most entries carry an evaluation and none of the following, so they are not decoded again.
+        let Some(message) = facts.evals.is_empty().then(|| decode(record)).flatten() else { return };
+        if let Message::NodeRegister(register) = &message
+            && let Some(node) = &register.node
+        {
+            self.node(&node.id, &senders::text_at(record.data, node.at, b"Name").unwrap_or_default());
+        }
+        for write in object::writes(&message, record.index) {
+            self.object(ClusterObject::new(write.id.kind, &write.id.key, write.row(bodies).as_ref()));
+        }
+    }
+
+    fn event(&mut self, event: &Event) {
+        self.job(&event.namespace, &event.job);
+        match ObjectKind::of_event(event) {
+            Some(kind) => self.object(ClusterObject::new(kind, &RowKey::new(&*event.namespace, &*event.object), None)),
+            None if event.kind == super::kind::REFUSED => {}
+            None if event.object.contains('/') => self.job(&event.namespace, &event.object),
+            None => self.id(&event.object, Subject::Alloc),
+        }
+        if !event.accessor.is_empty() || !(event.by.is_empty() || senders::RESERVED.contains(&&*event.by)) {
+            self.token(&event.accessor, &event.by);
+        }
+    }
+
+    /// Whether the text is `name`, with or without its namespace and the `prefix` of its kind.
+    fn is_named(&self, prefix: &str, namespace: &str, name: &str) -> bool {
+        let is =
+            |text: &str| text == name || text.strip_prefix(namespace).and_then(|t| t.strip_prefix('/')) == Some(name);
+        is(self.text) || self.text.strip_prefix(prefix).and_then(|rest| rest.strip_prefix(':')).is_some_and(is)
+    }
+
+    /// IDs are hexadecimal, so their case does not matter.
+    fn id_fit(&self, id: &str) -> Option<Fit> {
+        let begins = !id.is_empty() && id.get(..self.text.len())?.eq_ignore_ascii_case(self.text);
+        begins.then_some(if id.len() == self.text.len() { Fit::Whole } else { Fit::Beginning })
+    }
+
+    fn is_elsewhere(&self, namespace: &str) -> bool {
+        !namespace.is_empty() && self.namespace.is_some_and(|wanted| wanted != namespace)
+    }
+
+    fn job(&mut self, namespace: &str, id: &str) {
+        let namespace = if namespace.is_empty() { "default" } else { namespace };
+        if id.is_empty() || self.is_elsewhere(namespace) {
+            return;
+        }
+        let is_child_of_text = id.strip_prefix(self.text).is_some_and(|rest| rest.starts_with('/'));
+        let is_partial = !is_child_of_text && (id.starts_with(self.text) || id.rsplit('/').next() == Some(self.text));
+        let fit =
+            if self.is_named("job", namespace, id) { Some(Fit::Whole) } else { is_partial.then_some(Fit::Beginning) };
+        self.add(fit, || Subject::Job(job_key(namespace, id)));
+        if !id.contains('/') {
+            self.suggest(id);
+        }
+    }
+
+    fn node(&mut self, id: &str, name: &str) {
+        let fit = if self.is_named("node", "", name) { Some(Fit::Whole) } else { self.id_fit(id) };
+        self.add(fit, || Subject::Node(Id::new(id), name.to_owned()));
+        self.suggest(name);
+    }
+
+    fn token(&mut self, accessor: &str, name: &str) {
+        let fit = if self.is_named("token", "", name) { Some(Fit::Whole) } else { self.id_fit(accessor) };
+        self.add(fit, || Subject::Token(accessor.to_owned(), name.to_owned()));
+        self.suggest(name);
+    }
+
+    fn object(&mut self, object: ClusterObject) {
+        let ClusterObject { kind, key, name } = &object;
+        if *kind == ObjectKind::Token {
+            return self.token(&key.id, name);
+        }
+        if name.is_empty() || self.is_elsewhere(&key.namespace) {
+            return;
+        }
+        self.suggest(name);
+        let fit = match [name, &*key.id].iter().any(|name| self.is_named(kind.prefix(), &key.namespace, name)) {
+            true => Some(Fit::WholeObject),
+            false => self.id_fit(&key.id).map(|_| Fit::BeginningOfObject),
+        };
+        self.add(fit, || Subject::Object(object));
+    }
+
+    fn id(&mut self, id: &str, subject: fn(Id) -> Subject) {
+        self.add(self.id_fit(id), || subject(Id::new(id)));
+    }
+
+    fn add(&mut self, fit: Option<Fit>, subject: impl FnOnce() -> Subject) {
+        if let Some(fit) = fit {
+            self.found.entry(fit).or_default().insert(subject());
+        }
+    }
+
+    fn suggest(&mut self, name: &str) {
+        if !self.names.contains(name) {
+            self.names.insert(name.to_owned());
+        }
+    }
+
+    /// The one subject that fits best, among those that `is_wanted`.
+    pub fn best(&self, is_wanted: impl Fn(&Subject) -> bool) -> Result<Subject, Error> {
+        let wanted = self.found.values().map(|found| found.iter().filter(|s| is_wanted(s)).collect::<Vec<_>>());
+        let mut found = wanted.into_iter().find(|found| !found.is_empty()).unwrap_or_default();
+        found.dedup_by(|a, b| is_renamed(a, b));
+        let text = self.text;
+        let is_namesake = |s: &&Subject| matches!(s, Subject::Token(_, name) if self.is_named("token", "", name));
+        match found.as_slice() {
+            [] => {
+                let hint = suggest::hint(text, self.names.iter().map(String::as_str).filter(|name| *name != text));
+                let place = self.namespace.map_or("this log".to_owned(), |namespace| format!("namespace {namespace}"));
+                Err(Error::Usage(format!("nothing in {place} has the name or ID `{text}`{hint}")))
+            }
+            [only] => Ok((*only).clone()),
+            [Subject::Token(_, name), ..] if found.iter().all(is_namesake) => {
+                Ok(Subject::Token(String::new(), name.clone()))
+            }
+            _ => {
+                let names: Vec<String> = found.iter().map(ToString::to_string).collect();
+                Err(Error::Usage(format!("`{text}` can be {}; write more of it", super::words::first_few(&names))))
+            }
+        }
+    }
+}
+
+/// Whether two subjects are one thing under two names.
+fn is_renamed(a: &Subject, b: &Subject) -> bool {
+    match (a, b) {
+        (Subject::Node(a, _), Subject::Node(b, _)) => a == b,
+        (Subject::Token(a, _), Subject::Token(b, _)) => a == b,
+        (Subject::Object(a), Subject::Object(b)) => a.kind == b.kind && a.key == b.key,
+        _ => false,
+    }
+}

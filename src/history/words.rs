@@ -1,0 +1,360 @@
+//! Renders an [`Act`] as an [`Event`].
+
+use super::act::{
+    Act, Action, AllocAction, ClusterAction, DeploymentAction, Effect, EvalAction, GroupCount, JobAction, JobEdit,
+    JobPart, JobTarget, NodeAction, ObjectAction, Phrases, RefusedRequest, Rollback, Stamp, Undone, VersionSource,
+};
+use super::object::ClusterObject;
+use super::senders::Sender;
+use super::{Event, short};
+use crate::types::JobKey;
+
+/// Kinds of events that readers of a ledger need to recognise.
+pub(crate) mod kind {
+    pub const GAP: &str = "gap";
+    pub const OLDER: &str = "older";
+    pub const REFUSED: &str = "refused";
+    pub const PURGED: &str = "purged";
+    pub const COLLECTED: &str = "collected";
+    pub const RESTORED: &str = "restored";
+    /// A restore removed the job or object.
+    pub const UNDONE: &str = "undone";
+}
+
+impl From<&Act> for Event {
+    fn from(act: &Act) -> Self {
+        let mut event = match &act.action {
+            Action::Cluster(action) => cluster(action, act.at),
+            Action::Job(target, action) => job(action).about_job(target),
+            Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))).about(part),
+            Action::Eval(part, action) => eval(action).after(&format!("evaluation {}", short(&part.id))).about(part),
+            Action::Deployment(part, action) => deployment(&short(&part.id), action).about(part),
+            Action::Node(target, action) => {
+                Event { object: target.id.to_string(), ..node(action).after(&format!("node {}", target.name)) }
+            }
+            Action::Object(target, action) => object(action).after(&target.title()).about_object(target),
+            Action::Refused(request) => refused(request),
+        };
+        match act.effect {
+            Effect::Applied => {}
+            Effect::Nothing => event.text += ", which changed nothing",
+            Effect::Unknown => event.text += " (requested; the outcome is unknown)",
+            Effect::BeforeLog => {
+                event.kind = kind::OLDER.into();
+                if matches!(act.action, Action::Job(..) | Action::Object(..)) {
+                    event.text += ", before the log begins";
+                }
+            }
+        }
+        Event { scope: act.scope(), ..event.stamped(act.at, &act.sender) }
+    }
+}
+
+pub(super) fn line(kind: &'static str, text: impl Into<String>) -> Event {
+    Event { kind: kind.into(), text: text.into(), ..Event::default() }
+}
+
+impl Event {
+    pub(super) fn stamped(self, Stamp { index, term, time }: Stamp, sender: &Sender) -> Self {
+        Event { index, term, time, by: sender.to_string(), accessor: sender.accessor().to_owned(), ..self }
+    }
+
+    pub(super) fn of_job(self, key: Option<&JobKey>) -> Self {
+        let Some(key) = key else { return self };
+        let namespace = if key.namespace.is_empty() { "default" } else { &*key.namespace };
+        Event { namespace: namespace.to_owned(), job: key.id.to_string(), ..self }
+    }
+
+    fn after(self, subject: &str) -> Self {
+        Event { text: format!("{subject} {}", self.text), ..self }
+    }
+
+    fn about(self, part: &JobPart) -> Self {
+        Event { object: part.id.to_string(), ..self.of_job(part.job.as_ref()) }
+    }
+
+    /// The event of a child belongs to its parent, and the text names the child.
+    fn about_job(self, JobTarget { key, parent }: &JobTarget) -> Self {
+        let Some(parent) = parent else { return self.of_job(Some(key)) };
+        let child = key.id.strip_prefix(&*parent.id).and_then(|id| id.strip_prefix('/')).unwrap_or(&key.id);
+        Event { text: format!("{} {child}", self.text), object: key.id.to_string(), ..self.of_job(Some(parent)) }
+    }
+
+    fn about_object(self, object: &ClusterObject) -> Self {
+        Event { namespace: object.key.namespace.to_string(), object: object.key.id.to_string(), ..self }
+    }
+}
+
+fn cluster(action: &ClusterAction, at: Stamp) -> Event {
+    match action {
+        ClusterAction::Elected => line("elected", format!("new leader elected, term {}", at.term)),
+        ClusterAction::Servers(servers) => line("servers", format!("the servers are {}", servers.join(", "))),
+        ClusterAction::ServersChanged { added, removed } => {
+            let removed = removed.iter().map(|server| format!("server {server} removed"));
+            let changes: Vec<String> = removed.chain(added.iter().map(|s| format!("server {s} added"))).collect();
+            line("servers", if changes.is_empty() { "a server changed".to_owned() } else { changes.join(", ") })
+        }
+        ClusterAction::Recovered(servers) => line(
+            "servers",
+            format!("the log starts over, as after a peers.json recovery; the servers are {}", servers.join(", ")),
+        ),
+        ClusterAction::Restored { backup, undone } => {
+            let backup = backup.map(|index| format!(", with the state of entry {index}")).unwrap_or_default();
+            line(kind::RESTORED, format!("snapshot restored{backup}{}", rollbacks(undone)))
+        }
+        ClusterAction::RestoreUnexplained => {
+            line(kind::GAP, "the evidence does not show everything that a snapshot restore changed here")
+        }
+        ClusterAction::Missing { first, spans_election } => {
+            let last = at.index;
+            let entries =
+                if *first == last { format!("entry {first} is") } else { format!("entries {first} to {last} are") };
+            let doubt =
+                if *spans_election { "; the last entries before the gap may not have been committed" } else { "" };
+            line(kind::GAP, format!("{entries} not in this log{doubt}"))
+        }
+        ClusterAction::Reconciled => line("reconciled", "job summaries reconciled"),
+        ClusterAction::EvalsDeleted => line("deleted", "evaluations deleted"),
+    }
+}
+
+fn rollbacks(undone: &[Undone]) -> String {
+    let clause = |how: Rollback| {
+        let names: Vec<String> = undone.iter().filter(|item| item.how == how).map(|item| item.name.clone()).collect();
+        (!names.is_empty()).then(|| format!("; {} {}", rollback_verb(how), first_few(&names)))
+    };
+    [Rollback::BroughtBack, Rollback::Removed, Rollback::RolledBack].into_iter().filter_map(clause).collect()
+}
+
+fn rollback_verb(how: Rollback) -> &'static str {
+    match how {
+        Rollback::BroughtBack => "brought back",
+        Rollback::Removed => "removed",
+        Rollback::RolledBack => "rolled back",
+    }
+}
+
+fn rollback(how: Rollback, detail: &str) -> Event {
+    let kind = if how == Rollback::Removed { kind::UNDONE } else { kind::RESTORED };
+    line(kind, format!("{} by a snapshot restore{detail}", rollback_verb(how)))
+}
+
+/// `a, b, c and 4 more`.
+pub(super) fn first_few(items: &[String]) -> String {
+    const SHOWN: usize = 8;
+    match items.split_at_checked(SHOWN) {
+        Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
+}
+
+fn job(action: &JobAction) -> Event {
+    let counts = |groups: &[GroupCount]| {
+        groups.iter().map(|group| format!("{} ×{}", group.name, group.count)).collect::<Vec<_>>().join(", ")
+    };
+    match action {
+        JobAction::Registered(groups) => line("registered", format!("registered: {}", counts(groups))),
+        JobAction::RegisteredOrUpdated(groups) => {
+            line("registered", format!("registered or updated{}", colon(Some(&counts(groups)))))
+        }
+        JobAction::Changed(edit, changes) => with_changes(job_edit(*edit), changes),
+        JobAction::ScaledTo(groups) => line("scaled", format!("scaled: {}", counts(groups))),
+        JobAction::Resubmitted => line("submitted", "submitted again without a change"),
+        JobAction::Evaluated => line("evaluated", "evaluated by request"),
+        JobAction::Launched => line("launched", "launched"),
+        JobAction::Dispatched => line("dispatched", "dispatched"),
+        JobAction::Stopped => line("stopped", "stopped"),
+        JobAction::Purged => line(kind::PURGED, "purged"),
+        JobAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
+        JobAction::Stability { version, is_stable } => {
+            line("stability", format!("version {version} marked as {}stable", if *is_stable { "" } else { "not " }))
+        }
+        JobAction::Tagged { version: None, name } => line("tagged", format!("latest version tagged {name}")),
+        JobAction::Tagged { version: Some(version), name } => {
+            line("tagged", format!("version {version} tagged {name}"))
+        }
+        JobAction::Untagged(name) => line("tagged", format!("tag {name} removed")),
+        JobAction::Restored { how, version } => {
+            rollback(*how, &version.map(|version| format!(": version {version}")).unwrap_or_default())
+        }
+        JobAction::Version { number, made_by, changes } => {
+            let verb = match made_by {
+                VersionSource::Submission => "submitted",
+                VersionSource::Stop => "stopped the job",
+                VersionSource::Unknown => "created",
+            };
+            let changes = changes.as_ref().filter(|changes| !changes.is_empty());
+            let changes = changes.map(|changes| format!(" ({})", changes.join(", "))).unwrap_or_default();
+            line(kind::OLDER, format!("version {number} {verb}{changes}"))
+        }
+    }
+}
+
+fn job_edit(edit: JobEdit) -> Event {
+    match edit {
+        JobEdit::Updated => line("updated", "updated"),
+        JobEdit::Scaled => line("scaled", "scaled"),
+        JobEdit::Stopped => line("stopped", "stopped"),
+        JobEdit::Started => line("started", "started again"),
+        JobEdit::Reverted { to } => line("reverted", format!("reverted to version {to}")),
+        JobEdit::RevertedByScaling { to } => {
+            line("reverted", format!("put back to version {to} by a scaling with an old copy (nomad#27832)"))
+        }
+    }
+}
+
+fn with_changes(mut event: Event, changes: &Phrases) -> Event {
+    match changes {
+        Some(changes) if changes.is_empty() => event.text += ", without a change",
+        Some(changes) => event.text += &format!(": {}", changes.join(", ")),
+        None => {}
+    }
+    event
+}
+
+/// `: reason`, or nothing.
+fn colon(reason: Option<&str>) -> String {
+    reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()
+}
+
+fn alloc(action: &AllocAction) -> Event {
+    match action {
+        AllocAction::Placed { name, node, trigger, replaces } => {
+            let name = if name.is_empty() { String::new() } else { format!(" as {name}") };
+            let trigger = trigger.as_ref().map(|word| format!(" because of {}", cause(word.as_str())));
+            let replaces = if replaces.is_empty() { String::new() } else { format!(", replaces {}", short(replaces)) };
+            line("placed", format!("placed on {node}{name}{}{replaces}", trigger.unwrap_or_default()))
+        }
+        AllocAction::Stopped => line("alloc_stopped", "stopped"),
+        AllocAction::Rescheduled => line("rescheduled", "rescheduled by force"),
+        AllocAction::Restarted => line("alloc_restarted", "restarted"),
+        AllocAction::ToldToStop { reason } => line("stop", format!("told to stop{}", colon(Some(reason)))),
+        AllocAction::Replaced { by } => line("replaced", format!("replaced by {}", short(by))),
+        AllocAction::Status { status, failure } => {
+            line("status", format!("{}{}", status.as_str(), colon(failure.as_deref())))
+        }
+        AllocAction::Reported { status, failure } => {
+            line("status", format!("reported as {}{}", status.as_str(), colon(failure.as_deref())))
+        }
+        AllocAction::Health { is_healthy } => line("health", if *is_healthy { "healthy" } else { "unhealthy" }),
+        AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {event}")),
+        AllocAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
+        AllocAction::Purged => line("deleted", "deleted by the purge of its job"),
+    }
+}
+
+fn eval(EvalAction { trigger, status, unplaced }: &EvalAction) -> Event {
+    let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", cause(trigger.as_str())));
+    let mut text = made.unwrap_or_default() + status.as_str();
+    for group in unplaced {
+        let reasons = if group.reasons.is_empty() { "no node was available".into() } else { group.reasons.join(", ") };
+        text += &format!("; {} not placed: {reasons}", group.name);
+    }
+    line("evaluation", text)
+}
+
+/// What made a server evaluate a job.
+fn cause(trigger: &str) -> &str {
+    match trigger {
+        "job-register" => "a change of the job",
+        "job-deregister" => "the stop of the job",
+        "job-scaling" => "scaling",
+        "periodic-job" => "a launch",
+        "node-update" => "a change of a node",
+        "node-drain" => "a drain",
+        "alloc-stop" => "a request to stop an allocation",
+        "alloc-failure" => "a failed allocation",
+        "deployment-watcher" => "a deployment",
+        "queued-allocs" => "allocations that wait for room",
+        other => other,
+    }
+}
+
+fn deployment(id: &str, action: &DeploymentAction) -> Event {
+    let said = |kind, what: &str| line(kind, format!("deployment {id} {what}"));
+    match action {
+        DeploymentAction::Started { version } => said("deployment", &format!("started for version {version}")),
+        DeploymentAction::Ended { status, description } => {
+            let prefixes = ["Failed due to ", "Cancelled due to ", "Cancelled because "];
+            let reason = prefixes.iter().find_map(|prefix| description.strip_prefix(prefix));
+            said("deployment", &format!("{}{}", status.as_str(), colon(reason)))
+        }
+        DeploymentAction::Paused => said("deployment", "paused"),
+        DeploymentAction::Resumed => said("deployment", "resumed"),
+        DeploymentAction::MarkedFailed => said("deployment", "marked as failed"),
+        DeploymentAction::Promoted => said("promoted", "promoted"),
+        DeploymentAction::AutoPromoted => said("promoted", "promoted automatically"),
+        DeploymentAction::Health { healthy, unhealthy } => line(
+            "health",
+            format!("{healthy} allocations of deployment {id} marked as healthy, {unhealthy} as unhealthy"),
+        ),
+        DeploymentAction::Reverted { to } => {
+            line("reverted", format!("reverted to version {to} by the failed deployment {id}"))
+        }
+    }
+}
+
+fn node(action: &NodeAction) -> Event {
+    match action {
+        NodeAction::Joined => line("node", "joined"),
+        NodeAction::Rejoined => line("node", "registered again"),
+        NodeAction::Registered => line("node", "registered"),
+        NodeAction::Status(status) => line("node", status.as_str()),
+        NodeAction::DrainStarted => line("drained", "began draining"),
+        NodeAction::DrainDisabled { is_eligible: true } => line("drained", "made eligible again"),
+        NodeAction::DrainDisabled { is_eligible: false } => line("drained", "no longer draining"),
+        NodeAction::DrainFinished => line("drained", "finished draining"),
+        NodeAction::Eligibility(eligibility) => line("eligibility", format!("made {}", eligibility.as_str())),
+        NodeAction::Purged => line(kind::PURGED, "purged"),
+        NodeAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
+    }
+}
+
+fn object(action: &ObjectAction) -> Event {
+    let for_alloc = |kind, what: &str, alloc: &JobPart| {
+        line(kind, format!("{what} for allocation {}", short(&alloc.id))).of_job(alloc.job.as_ref())
+    };
+    match action {
+        ObjectAction::Created => line("created", "created"),
+        ObjectAction::Changed(None) => line("changed", "changed"),
+        ObjectAction::Changed(Some(changes)) if changes.is_empty() => line("changed", "written again without a change"),
+        ObjectAction::Changed(Some(changes)) => line("changed", format!("changed: {}", first_few(changes))),
+        ObjectAction::Written => line("written", "created or changed"),
+        ObjectAction::Deleted => line("deleted", "deleted"),
+        ObjectAction::Unchanged(reason) => {
+            line("unchanged", format!("left unchanged by a request{}", colon(reason.as_deref())))
+        }
+        ObjectAction::Replicated(action) => {
+            let event = object(action);
+            Event { text: format!("{}, by replication", event.text), ..event }
+        }
+        ObjectAction::Locked { is_new: true } => line("created", "created and locked"),
+        ObjectAction::Locked { is_new: false } => line("changed", "locked"),
+        ObjectAction::Unlocked => line("changed", "unlocked"),
+        ObjectAction::LoggedIn => line("login", "created by a login"),
+        ObjectAction::Rotated { is_prepublished: true, .. } => line("rotated", "prepublished for a key rotation"),
+        ObjectAction::Rotated { is_full: true, .. } => line("rotated", "activated by a full key rotation"),
+        ObjectAction::Rotated { .. } => line("rotated", "activated by a key rotation"),
+        ObjectAction::KeyRemoved { unreadable } if unreadable.is_empty() => line("deleted", "removed"),
+        ObjectAction::KeyRemoved { unreadable } => {
+            line("deleted", format!("removed; these variables can no longer be read: {}", first_few(unreadable)))
+        }
+        ObjectAction::Serving { alloc, address } => for_alloc("service", &format!("registered at {address}"), alloc),
+        ObjectAction::NotServing { alloc } => for_alloc("service", "deregistered", alloc),
+        ObjectAction::Claimed { alloc, is_release } => {
+            for_alloc("claim", if *is_release { "released" } else { "claimed" }, alloc)
+        }
+        ObjectAction::Restored(how) => rollback(*how, ""),
+    }
+}
+
+fn refused(request: &RefusedRequest) -> Event {
+    let mut event = line(kind::REFUSED, format!("request refused: {}", request.error)).of_job(request.job.as_ref());
+    if request.is_stale_scaling {
+        event.text += "; Nomad 2.0.0 and older put the old version of the job back instead (nomad#27832)";
+    }
+    match &request.object {
+        Some(object) => event.about_object(object),
+        None => event,
+    }
+}
