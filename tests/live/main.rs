@@ -1,0 +1,49 @@
+//! raftscope, without options, against real Nomad servers.
+//!
+//! A seeded script performs acts with named tokens while the server compacts its log. Copies of the raft directory,
+//! backups and a ledger must agree with the script and with the server's API. `.ci/tools` installs the servers.
+#![cfg(unix)]
+
+mod agent;
+mod checks;
+#[path = "../suite/support/dice.rs"]
+mod dice;
+mod identities;
+mod script;
+
+use agent::Agent;
+use checks::Checks;
+use script::Script;
+
+const ROUNDS: usize = 16;
+const ACTS_PER_ROUND: usize = 14;
+
+fn agrees_with(version: &str, seed: u64) {
+    let agent = Agent::start(version);
+    let mut script = Script::new(&agent, dice::Dice(dice::seed(seed)));
+    let mut checks = Checks::new(&agent);
+    for round in 1..=ROUNDS {
+        (0..ACTS_PER_ROUND).for_each(|_| script.step());
+        let copy = checks.log(&script.acts);
+        if round % 4 == 0 {
+            let backup = checks.backup(&script.acts);
+            checks.specs(&[&copy, &backup, &checks.ledger()]);
+        }
+    }
+    checks.coverage(&script.acts);
+    let backup = checks.backup(&script.acts);
+    script.swap_jobs();
+    checks.restore(&backup, &script.acts);
+}
+
+#[test]
+#[ignore = "needs Nomad 1.7.7, curl and openssl"]
+fn nomad_1_7_7() {
+    agrees_with("1.7.7", 0x5eed_0177);
+}
+
+#[test]
+#[ignore = "needs Nomad 1.11.3, curl and openssl"]
+fn nomad_1_11_3() {
+    agrees_with("1.11.3", 0x5eed_1113);
+}
