@@ -11,7 +11,9 @@ permissions:
 jobs:
   run:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run
+      - uses: mamba-org/setup-micromamba@v2
+      # Nomad's clients need root.
+      - run: sudo -E env "PATH=$PATH" .ci/run

@@ -72,31 +72,26 @@ fn every_deployment_mounts_the_evidence_read_only() {
     assert!(read("systemd/raftscope-audit.service").contains("\nProtectSystem=strict\n"));
 }
 
-/// Runs a validator, or says that it is not here; its tests are then left to a machine that has it.
 fn validate(command: &mut Command) {
-    match command.output() {
-        Ok(output) => {
-            let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-            assert!(output.status.success(), "{command:?}: {stdout}{stderr}");
-        }
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            println!("SKIPPED: {} is not installed", command.get_program().display());
-        }
-        Err(error) => panic!("{command:?}: {error}"),
-    }
+    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{command:?}: {stdout}{stderr}");
 }
 
 #[test]
+#[ignore = "needs kubernetes-validate"]
 fn kubernetes_accepts_the_cron_job() {
     validate(Command::new("kubernetes-validate").arg("--strict").arg(deploy("kubernetes/raftscope-audit.yaml")));
 }
 
 #[test]
+#[ignore = "needs hadolint"]
 fn the_container_file_passes_the_linter() {
     validate(Command::new("hadolint").arg(deploy("Containerfile")));
 }
 
 #[test]
+#[ignore = "needs systemd-analyze"]
 fn systemd_accepts_the_units() {
     // The units name the installed program; systemd wants it to be there.
     let dir = tempfile::tempdir().unwrap();

@@ -45,7 +45,6 @@ mod evidence_tail;
 mod evidence_timelines;
 mod evidence_untouched;
 mod evidence_wal_damage;
-mod frozen;
 #[path = "../../fuzz/src/lib.rs"]
 mod fuzz_targets;
 mod fuzzed;
@@ -59,6 +58,7 @@ mod ledger_kept;
 mod ledger_killed;
 mod ledger_rows;
 mod never_clean;
+mod outputs;
 #[cfg(feature = "parquet")]
 mod parquet_fleet;
 mod production;

@@ -221,33 +221,23 @@ fn parquet_takes_less_than_a_fifth_of_the_log_and_bounded_memory() {
     assert!(cost.most_memory < 256 << 20, "{} MiB", cost.most_memory >> 20);
 }
 
-/// What DuckDB answers in a folder, a row a line; `None` where there is no DuckDB.
-fn duckdb(folder: &Path, sql: &str) -> Option<String> {
-    let python = |code: &str| {
-        let mut command = Command::new("python3");
-        command.args(["-c", code, sql]).current_dir(folder);
-        command
-    };
-    if !python("import duckdb").output().is_ok_and(|output| output.status.success()) {
-        println!(
-            "SKIPPED: there is no python3 with duckdb; `pip install duckdb` into the one that comes first in PATH"
-        );
-        return None;
-    }
+/// What DuckDB answers in a folder, a row a line.
+fn duckdb(folder: &Path, sql: &str) -> String {
     let code = "import duckdb, sys
 for row in duckdb.sql(sys.argv[1]).fetchall():
     print('|'.join('' if cell is None else str(cell) for cell in row))";
-    let output = python(code).output().unwrap();
+    let output = Command::new("python3").args(["-c", code, sql]).current_dir(folder).output().unwrap();
     assert!(output.status.success(), "{sql}\n{}", String::from_utf8_lossy(&output.stderr));
-    Some(String::from_utf8(output.stdout).unwrap())
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
+#[ignore = "needs python3 with duckdb"]
 fn duckdb_reads_two_clusters_of_parquet_as_one_table_and_names_the_first_negative_entry_of_each() {
     let (dir, _) = two_clusters();
     let sql = "SELECT cluster, min(idx), min_by(entry, idx) FROM 'fleet/finding/*.parquet'
                 WHERE kind = 'negative' GROUP BY cluster ORDER BY cluster";
-    let Some(answer) = duckdb(dir.path(), sql) else { return };
+    let answer = duckdb(dir.path(), sql);
     assert_eq!(answer, "prod-eu|1609|JobRegisterRequestType\nprod-us|15|JobRegisterRequestType\n");
     // The same from the counters themselves, as the log's own entries are named.
     let sql = "SELECT cluster, min(idx), min_by(type, idx)
@@ -258,6 +248,7 @@ fn duckdb_reads_two_clusters_of_parquet_as_one_table_and_names_the_first_negativ
 }
 
 #[test]
+#[ignore = "needs python3 with duckdb"]
 fn every_query_of_the_parquet_page_gives_what_it_says() {
     let (dir, fleet) = two_clusters();
     let third = ["--cluster", "prod-ap", "--server", "s1", "-o", path(&fleet)];
@@ -270,7 +261,7 @@ fn every_query_of_the_parquet_page_gives_what_it_says() {
     for part in parts {
         let (sql, rest) = part.split_once("```\n```text\n").expect("a query without its rows");
         let (expected, rest) = rest.split_once("```\n").unwrap();
-        let Some(ours) = duckdb(dir.path(), sql) else { return };
+        let ours = duckdb(dir.path(), sql);
         after += &format!("```sql\n{sql}```\n```text\n{ours}```\n{rest}");
         if std::env::var_os("BLESS").is_none() {
             assert_eq!(ours, expected, "{sql}");

@@ -53,8 +53,9 @@ fn no_complaints(browser: &mut Browser, file: &Path) {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_investigation_is_seen_without_scrolling() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let (_dir, file) = page_of(0, &fixture("horizontal_hey"), &[]);
     browser.resize(1280, 800);
     for scripts in [true, false] {
@@ -79,8 +80,9 @@ fn the_investigation_is_seen_without_scrolling() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn no_label_lies_over_another_at_any_width_and_in_any_light() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let mut cases =
         vec![("horizontal_hey", 0), ("real-2.0.5/s1", 0), ("compacted_mismatch", 0), ("reconcile_namesakes", 0)];
     cases.extend([("snapshot_already_drifted", 0), ("rejected_entries", 0), ("unknown_types", 3)]);
@@ -109,8 +111,9 @@ fn no_label_lies_over_another_at_any_width_and_in_any_light() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_mouse_tells_index_term_and_entry_and_zooms() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let (_dir, file) = page_of(0, &fixture("horizontal_hey"), &[]);
     browser.resize(1280, 800);
     browser.open(&file);
@@ -152,8 +155,9 @@ fn the_mouse_tells_index_term_and_entry_and_zooms() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn the_keyboard_reaches_everything() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let (_dir, file) = page_of(0, &fixture("horizontal_hey"), &[]);
     browser.resize(1280, 800);
     browser.open(&file);
@@ -179,8 +183,9 @@ fn the_keyboard_reaches_everything() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_hostile_name_does_nothing_in_a_browser() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let name = "</script><script>window.owned=1</script><img src=x onerror='window.owned=2'>\"'&\u{202e}evil";
     let (_log, path) = log_of(name);
     let (_dir, file) = page_of(0, &path, &["--rules", "1.0.4"]);
@@ -198,8 +203,9 @@ fn a_hostile_name_does_nothing_in_a_browser() {
 }
 
 #[test]
+#[ignore = "needs Chromium"]
 fn a_printed_page_is_light_and_without_buttons() {
-    let Some(mut browser) = Browser::start() else { return };
+    let mut browser = Browser::start();
     let (_dir, file) = page_of(0, &fixture("horizontal_hey"), &[]);
     browser.resize(1280, 800);
     browser.prefer("dark");

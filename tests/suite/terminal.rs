@@ -7,8 +7,8 @@ use unicode_width::UnicodeWidthStr;
 use crate::common::{fixture, run};
 use crate::report_page::log_of;
 
-/// What a terminal of that size shows of a command line; `None`, with a word, where no terminal can be made.
-fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> Option<String> {
+/// What a terminal of that size shows of a command line.
+fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str]) -> String {
     let quoted: Vec<String> = arguments.iter().map(|word| format!("'{}'", word.replace('\'', "'\\''"))).collect();
     // A busy machine would show a progress bar between the output.
     let program = format!("'{}' --progress never", env!("CARGO_BIN_EXE_raftscope"));
@@ -19,16 +19,9 @@ fn shown(columns: u32, rows: u32, settings: &[(&str, &str)], arguments: &[&str])
         command.env_remove(setting);
     }
     command.env("TERM", "xterm-256color").env("SHELL", "/bin/sh").env("PAGER", "cat").envs(settings.iter().copied());
-    match command.output() {
-        // What it says itself, which is all there is on its stderr: no /dev/pts, as in a bare root directory.
-        Ok(output) if cfg!(target_os = "linux") && !output.stderr.starts_with(b"script: ") => {
-            Some(String::from_utf8(output.stdout).unwrap().replace("\r\n", "\n"))
-        }
-        _ => {
-            eprintln!("SKIPPED: no terminal can be made here (`script` of util-linux)");
-            None
-        }
-    }
+    let output = command.output().expect("script is missing");
+    assert!(output.stderr.is_empty(), "no terminal: {}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap().replace("\r\n", "\n")
 }
 
 /// The text without escape codes.
@@ -65,13 +58,14 @@ fn tables() -> Vec<Vec<String>> {
 }
 
 #[test]
+#[ignore = "needs script from util-linux"]
 fn tables_fit_at_80_and_at_200_columns() {
     let mut wide = Vec::new();
     for columns in [80, 200] {
         for words in tables() {
             // Notes are sentences, which the terminal breaks.
             let words: Vec<&str> = words.iter().map(String::as_str).chain(["--quiet"]).collect();
-            let Some(text) = shown(columns, 50, &[], &words) else { return };
+            let text = shown(columns, 50, &[], &words);
             assert!(text.lines().count() > 2, "{words:?}: {text}");
             for line in plain(&text).lines() {
                 // A path that is longer than the terminal is not broken, so that it can be copied.
@@ -85,17 +79,18 @@ fn tables_fit_at_80_and_at_200_columns() {
 }
 
 #[test]
+#[ignore = "needs script from util-linux"]
 fn colour_says_nothing_alone_and_can_be_had_or_not() {
     let path = fixture("horizontal_hey");
     for words in [&["audit", &path][..], &["timeline", "--filter", "index=1600..1620", &path], &["why", "1609", &path]]
     {
-        let Some(coloured) = shown(100, 60, &[], words) else { return };
+        let coloured = shown(100, 60, &[], words);
         assert!(coloured.contains("\x1b["), "{words:?}");
-        let without = shown(100, 60, &[("NO_COLOR", "1")], words).unwrap();
+        let without = shown(100, 60, &[("NO_COLOR", "1")], words);
         assert!(!without.contains('\x1b'), "{words:?}");
         assert_eq!(plain(&coloured), without, "{words:?}: the same words with and without");
-        assert!(!shown(100, 60, &[("TERM", "dumb")], words).unwrap().contains('\x1b'));
-        assert!(!shown(100, 60, &[], &[&["--color", "never"][..], words].concat()).unwrap().contains("\x1b[1;31"));
+        assert!(!shown(100, 60, &[("TERM", "dumb")], words).contains('\x1b'));
+        assert!(!shown(100, 60, &[], &[&["--color", "never"][..], words].concat()).contains("\x1b[1;31"));
     }
     let piped = |settings: &[(&str, &str)], more: &[&str]| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
@@ -112,14 +107,15 @@ fn colour_says_nothing_alone_and_can_be_had_or_not() {
 }
 
 #[test]
+#[ignore = "needs script from util-linux"]
 fn only_what_is_longer_than_the_terminal_goes_through_the_pager() {
     let path = fixture("horizontal_hey");
     let long = ["timeline", "--quiet", "--filter", "job=horizontal_hey", &path];
     let pager = [("PAGER", "sed 's/^/paged: /'")];
-    let Some(text) = shown(120, 24, &pager, &long) else { return };
+    let text = shown(120, 24, &pager, &long);
     assert!(text.lines().count() > 80 && text.lines().all(|line| line.starts_with("paged: ")), "{text}");
     let straight = |rows: u32, settings: &[(&str, &str)], words: &[&str]| {
-        let text = shown(120, rows, settings, words).unwrap();
+        let text = shown(120, rows, settings, words);
         assert!(!text.is_empty() && !text.contains("paged: "), "{words:?}: {text}");
     };
     straight(100, &pager, &long);
@@ -128,10 +124,10 @@ fn only_what_is_longer_than_the_terminal_goes_through_the_pager() {
     straight(24, &[("PAGER", "cat")], &long);
     straight(24, &pager, &["why", "1561", &path]);
     // A pager that is left early ends the program quietly, and what was to be said comes behind it.
-    let text = shown(120, 24, &[("PAGER", "head -n 3; echo left")], &["logs", &path]).unwrap();
+    let text = shown(120, 24, &[("PAGER", "head -n 3; echo left")], &["logs", &path]);
     assert!(text.lines().count() <= 5 && text.trim_end().ends_with("left"), "{text}");
     let altered = ["timeline", "--filter", "job=horizontal_hey", "--skip", "1609", "--allow-incomplete", &path];
-    let text = shown(120, 24, &pager, &altered).unwrap();
+    let text = shown(120, 24, &pager, &altered);
     assert!(
         plain(&text).lines().skip_while(|line| line.starts_with("paged: ")).any(|line| line.starts_with("warning: ")),
         "{text}"
@@ -172,11 +168,12 @@ fn a_hostile_name_is_made_visible_by_every_command() {
 }
 
 #[test]
+#[ignore = "needs script from util-linux"]
 fn json_on_a_terminal_has_no_control_character_either() {
     let (_dir, path) = log_of("report\u{9b}2J");
     for words in [&["state", "--json", &path][..], &["logs", "--format", "json", &path], &["logs", "--jq", ".", &path]]
     {
-        let Some(text) = shown(100, 60, &[], words) else { return };
+        let text = shown(100, 60, &[], words);
         assert!(text.contains("report\\u009b2J") && !text.contains('\u{9b}'), "{words:?}: {text}");
         assert!(run(words).stdout.contains("report\u{9b}2J"), "{words:?}: elsewhere the text is as it is");
     }

@@ -34,12 +34,8 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Starts one; `None`, with a word on stderr, where no Chromium is installed.
-    pub fn start() -> Option<Self> {
-        let Some(program) = installed() else {
-            eprintln!("SKIPPED: no Chromium is installed, so the page was not looked at in one (Debian: chromium)");
-            return None;
-        };
+    pub fn start() -> Self {
+        let program = installed().expect("Chromium is missing");
         let profile = tempfile::tempdir().unwrap();
         // A shell hands the pipes on as the descriptors that the browser wants, which is beyond std.
         let mut command = Command::new("sh");
@@ -67,7 +63,7 @@ impl Browser {
         for domain in ["Page", "Runtime", "Log", "Network"] {
             browser.call(&format!("{domain}.enable"), json!({}));
         }
-        Some(browser)
+        browser
     }
 
     fn next(&mut self) -> Value {
