@@ -25,9 +25,8 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
     let mut given = open(paths, reporter)?;
     // As in an election; of equal logs the one that reaches back furthest.
     given.sort_by_cached_key(|server| {
-        let window = &server.evidence.window;
-        let last = window.terms.last().map(|span| (span.term, span.last_index));
-        (Reverse(last), window.first_index, server.name.clone())
+        let first = server.evidence.window.first_index;
+        (Reverse(server.position()), first.is_none(), first, server.name.clone())
     });
     let comparison = compare::compare(&given)?;
     if comparison.verdict == ComparisonVerdict::DifferentClusters {

@@ -34,7 +34,7 @@ pub struct CompareCommand {
     /// The log of each server. Each counts as another voter.
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// The Nomad version that the servers will start with, such as 2.0.5. By default the newest that fits their logs.
+    /// The Nomad version that the servers will start with, such as 2.0.5. By default the one that their logs show.
     #[arg(long, value_name = "VERSION", default_value = "auto", hide_default_value = true)]
     rules: RulesName,
     /// Continue with a warning when part of the log is missing.

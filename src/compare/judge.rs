@@ -215,7 +215,9 @@ fn missing(server: &ComparedServer<'_>, (first, last): (Index, Index)) -> Vec<Mi
     // Without a log, a server goes on after its snapshot.
     let own = server.given.evidence.log.bounds().unwrap_or((server.applied.next(), server.applied));
     let compacted = (own.0 > first).then(|| run(first, own.0.prev().min(last), Why::Compacted));
-    let why = |last: Index| if server.applied >= last { Why::Snapshot } else { Why::Hole };
+    // A restore skips an index, whether or not its snapshot was copied.
+    let is_covered = |last: Index| server.applied >= last || server.given.evidence.restored_at(last);
+    let why = |last: Index| if is_covered(last) { Why::Snapshot } else { Why::Hole };
     let holes = server.holes.iter().map(|(first, last)| run(*first, *last, why(*last)));
     let behind = (own.1 < last).then(|| run(own.1.next().max(first), last, Why::Behind));
     compacted.into_iter().chain(holes).chain(behind).collect()

@@ -33,7 +33,7 @@ impl ServerLog {
 
     /// Where the server stands in an election: the term and index of its last entry, or of its newest
     /// snapshot where that reaches further (docs/nomad/storage.md 7, 4).
-    pub(super) fn position(&self) -> Option<(Term, Index)> {
+    pub fn position(&self) -> Option<(Term, Index)> {
         let log = last_entry_of(&*self.evidence.log);
         let snapshot = self.snapshot().map(|info| (info.index, info.term));
         log.into_iter().chain(snapshot).max_by_key(|(index, _)| *index).map(|(index, term)| (term, index))

@@ -1,6 +1,8 @@
 //! The states that servers load at their next start: their newest snapshot, then their log. Servers with the same log can
 //! load different ones: an upgrade changes what an old entry does, and a snapshot keeps what it had done.
 
+use std::cell::RefCell;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Comparison, ComparisonVerdict, Difference, DifferenceKind, Holders, ServerLog};
@@ -8,6 +10,7 @@ use crate::entry::message_type::{MessageTypes, short};
 use crate::entry::redact::Redactor;
 use crate::error::Error;
 use crate::evidence::window::StoreKind;
+use crate::fsm::Fsm;
 use crate::fsm::row::Origin;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
@@ -17,7 +20,8 @@ use crate::questions::timeline::JobView;
 use crate::replay::base::{Base, Holdings};
 use crate::replay::clock::EntryRef;
 use crate::replay::notes::Notes;
-use crate::replay::rules::possible_at;
+use crate::replay::rules::{VersionStretch, choose, possible_at};
+use crate::replay::snapshots::SnapshotCache;
 use crate::replay::{Replayed, Subscriber, replay, start};
 use crate::rows::{self, LogBodies, RowId, StateRow};
 use crate::types::{Index, JobKey, Version};
@@ -30,13 +34,15 @@ struct Starter<'g> {
     number: usize,
     log: &'g ServerLog,
     base: Base,
+    holdings: Holdings,
+    snapshots: RefCell<SnapshotCache>,
 }
 
 /// What differs in a job: a field, and its text on either side.
 type JobFields = Vec<(String, [String; 2])>;
 
-/// Adds the jobs in which the states differ to the comparison. By default, the servers start with the newest Nomad that
-/// their logs allow.
+/// Adds the jobs in which the states differ to the comparison. By default, the servers start with the Nomad that
+/// their logs show.
 pub fn compare_states(
     given: &[ServerLog],
     comparison: &mut Comparison,
@@ -55,23 +61,45 @@ pub fn compare_states(
     if others.is_empty() {
         return Ok(());
     }
-    let rules = match rules {
-        Some(rules) => rules,
-        None => {
-            let mut newest = None;
-            for server in &starters {
-                newest = newest.max(possible_at(&server.log.evidence, Index(u64::MAX))?.first().copied());
-            }
-            Rules::for_version(newest.unwrap_or(Version::NEWEST))
-        }
+    let candidates = match rules {
+        Some(rules) => vec![rules],
+        None => current_rules(&starters)?,
     };
-    let mine = first.load(at, &rules, &mut [])?;
-    for other in others {
-        let theirs = other.load(at, &rules, &mut [])?;
-        let jobs = differing([(first, &mine), (other, &theirs)], redactor)?;
-        if jobs.is_empty() {
-            continue;
+    // A difference is only real if no version that fits the evidence avoids it.
+    let mut closest: Option<(Rules, Vec<BTreeMap<JobKey, JobFields>>)> = None;
+    let size = |found: &[BTreeMap<JobKey, JobFields>]| found.iter().map(BTreeMap::len).sum::<usize>();
+    for rules in candidates {
+        let mine = first.load(at, &rules, &mut [])?;
+        let mut found = Vec::new();
+        for other in &others {
+            let theirs = other.load(at, &rules, &mut [])?;
+            let is_whole = first.damage().is_none() && other.damage().is_none();
+            found.push(if is_whole {
+                differing([(first, &mine), (other, &theirs)], redactor)?
+            } else {
+                BTreeMap::new()
+            });
         }
+        let count = size(&found);
+        if let Some((other, _)) = closest.as_ref().filter(|_| count == 0) {
+            let (agree, differ) = (rules.version, other.version);
+            notes.note(format!("the states agree under Nomad {agree}, but would differ under {differ}; see --rules"));
+        }
+        if closest.as_ref().is_none_or(|(_, fewest)| count < size(fewest)) {
+            closest = Some((rules, found));
+        }
+        if count == 0 {
+            break;
+        }
+    }
+    for server in &starters {
+        if let (Some(damage), Some(summary)) = (server.damage(), comparison.servers.get_mut(server.number)) {
+            summary.damage.push(damage);
+            comparison.complete = false;
+        }
+    }
+    let Some((rules, found)) = closest else { return Ok(()) };
+    for (other, jobs) in others.into_iter().zip(found).filter(|(_, jobs)| !jobs.is_empty()) {
         let why = Upgrade::between(first, other, &rules, jobs.keys())?;
         for (job, fields) in jobs {
             comparison.differences.push(difference([first, other], at, &job, &fields, &rules, why.as_ref()));
@@ -79,6 +107,14 @@ pub fn compare_states(
         comparison.verdict = ComparisonVerdict::Differ;
     }
     Ok(())
+}
+
+/// The rules that fit the end of the most up-to-date log, the likeliest first.
+fn current_rules(servers: &[Starter<'_>]) -> Result<Vec<Rules>, Error> {
+    let newest = servers.iter().max_by_key(|server| (server.log.position(), Reverse(server.base)));
+    let Some(server) = newest else { return Ok(Vec::new()) };
+    let chosen = choose(&server.log.evidence, &server.holdings, &MessageTypes::new())?;
+    Ok(chosen.stretches.last().into_iter().flat_map(VersionStretch::alternatives).map(Rules::for_version).collect())
 }
 
 /// The last index at which states can be compared, and the servers that reach it, the oldest base first. `apart` is the
@@ -99,7 +135,7 @@ fn starters<'g>(
     for (number, log, held) in held {
         let newest = held.snapshots.last().is_none_or(|snapshot| *snapshot <= at);
         match held.newest_for(at).filter(|_| newest) {
-            Some(base) => starters.push(Starter { number, log, base }),
+            Some(base) => starters.push(Starter { number, log, base, holdings: held, snapshots: RefCell::default() }),
             None => {
                 notes.note(format!("{}: the state that it would load cannot be compared with the others", log.name))
             }
@@ -112,9 +148,15 @@ fn starters<'g>(
 impl Starter<'_> {
     fn load(&self, at: Index, rules: &Rules, subscribers: &mut [&mut dyn Subscriber]) -> Result<State, Error> {
         let evidence = &self.log.evidence;
-        let (mut fsm, base) = start::at(evidence, self.base, rules, ())?;
+        let mut fsm = Fsm::from_state(rules.clone(), self.snapshots.borrow_mut().state(evidence, self.base, rules)?);
+        let base = (self.base.index(), self.base.term(evidence));
         replay(&*evidence.log, &mut fsm, base, at, &mut (), subscribers)?;
         Ok(fsm.into_state())
+    }
+
+    /// Why the state that was loaded lacks rows.
+    fn damage(&self) -> Option<String> {
+        self.snapshots.borrow().damage().next().cloned()
     }
 }
 
@@ -196,7 +238,7 @@ impl Upgrade {
         let mut now = JobTrace { jobs: &jobs, steps: Vec::new() };
         replayed.load(snapshot, rules, &mut [&mut now])?;
         let theirs = kept.load(snapshot, rules, &mut [])?;
-        for from in possible_at(&replayed.log.evidence, snapshot)? {
+        for from in possible_at(&replayed.log.evidence, snapshot)?.into_iter().filter(|from| *from < rules.version) {
             let mut then = JobTrace { jobs: &jobs, steps: Vec::new() };
             let state = replayed.load(snapshot, &Rules::for_version(from), &mut [&mut then])?;
             let left = differing([(replayed, &state), (kept, &theirs)], &mut Redactor::showing())?;
@@ -277,7 +319,9 @@ fn difference(
             why.snapshot,
             why.from
         )),
-        None => detail.push_str(". The logs do not explain it"),
+        None => detail.push_str(&why.map_or(". The logs do not explain it".into(), |why| {
+format!(". An upgrade came in between: the snapshot of {b} holds what Nomad {} made of the log", why.from)
+})),
     }
     let holders = |server: &Starter<'_>| Holders {
         servers: vec![server.log.name.clone()],

@@ -42,7 +42,8 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
     let hey = fixture("horizontal_hey");
     for command in ["timeline", "state"] {
         let told = run_to(0, &[command, &hey]).stderr;
-        assert!(told.contains("replaying as Nomad 1.0.5 (detected); 1.0.3 would count differently"), "{told}");
+        let note = "replaying as Nomad 1.0.5 (1.0.0 to 1.0.5 fit); 1.0.0 to 1.0.3 would count differently at entry 15";
+        assert!(told.contains(note), "{told}");
         for case in ["healthy", "compacted_mismatch", "compacted_old_rules"] {
             let told = run_to(0, &[command, &fixture(case)]).stderr;
             assert!(!told.contains("replaying as"), "{case}: {told}");

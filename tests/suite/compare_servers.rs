@@ -208,7 +208,7 @@ fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_a
     let replays = dir.path().join("raft.db");
     std::fs::copy(fixture("compacted_old_rules/raft.db"), &replays).unwrap();
     let (replays, keeps) = (replays.to_str().unwrap(), fixture("compacted_old_rules"));
-    let document = compare(1, &[replays, &keeps]);
+    let document = compare(1, &["--rules", "1.0.5", replays, &keeps]);
     assert_eq!(document["verdict"], "differ");
     let difference = document["differences"].as_array().unwrap().iter().find(|d| d["kind"] == "state").unwrap();
     let detail = difference["detail"].as_str().unwrap();
@@ -217,11 +217,14 @@ fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_a
     {
         assert!(detail.contains(words), "{detail}");
     }
-    let table = run_to(1, &["compare", replays, &keeps]).stdout;
+    let table = run_to(1, &["compare", "--rules", "1.0.5", replays, &keeps]).stdout;
     assert!(table.starts_with("The logs are the same where they overlap, but the servers would load"), "{table}");
     assert_eq!(told(&document)[0].2, 160);
     // With the old version, both come to the same.
     run_to(0, &["compare", "--rules", "1.0.3", replays, &keeps]);
+    // Nothing in the log shows an upgrade.
+    let notes = run_to(0, &["compare", replays, &keeps]).stderr;
+    assert!(notes.contains("the states agree under Nomad 1.0.3, but would differ under 1.0.18"), "{notes}");
 }
 
 /// A server's folder: this log, and a snapshot of the state that a Nomad version makes of it up to entry `index`.
@@ -253,7 +256,7 @@ fn with_snapshot(dir: &Path, log: &str, version: &str, index: u64) -> String {
 fn an_upgrade_that_refuses_an_old_scaling_entry_is_named_with_the_entry() {
     let (dir, log) = (tempdir().unwrap(), fixture("corners/scale_reverts/raft.db"));
     let keeps = with_snapshot(dir.path(), &log, "2.0.0", 3);
-    let document = compare(1, &[&log, &keeps]);
+    let document = compare(1, &["--rules", "2.0.5", &log, &keeps]);
     assert_eq!(told(&document), [("state".into(), 3, 3)]);
     let detail = document["differences"][0]["detail"].as_str().unwrap();
     for words in [

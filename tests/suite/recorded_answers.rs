@@ -19,11 +19,24 @@ fn timeline_equals_the_recorded_answers() {
     compare_all(cases::all());
 }
 
+#[test]
+fn real_clusters_get_the_answers_of_their_own_version_without_rules() {
+    let mut compared = 0;
+    for case in cases::all() {
+        let Some(version) = case.name.strip_prefix("real-") else { continue };
+        for recording in case.recordings().iter().filter(|recording| recording.rules == version) {
+            assert_eq!(compare(recording, &[]), Vec::<String>::new(), "{}", recording.label);
+            compared += 1;
+        }
+    }
+    assert!(compared >= 6 || std::env::var_os("RAFTSCOPE_CASE").is_some(), "only {compared} were compared");
+}
+
 fn compare_all(cases: Vec<Case>) {
     let mut compared = 0;
     let mut failures = Vec::new();
     for recording in cases.iter().flat_map(Case::recordings).filter(Recording::is_due) {
-        let told = compare(&recording);
+        let told = compare(&recording, &["--rules", &recording.rules]);
         compared += 1;
         if !told.is_empty() {
             let more = told.len().saturating_sub(SHOWN);
@@ -35,9 +48,9 @@ fn compare_all(cases: Vec<Case>) {
     assert!(compared > 0 || std::env::var_os("RAFTSCOPE_CASE").is_some(), "nothing was compared");
 }
 
-fn compare(recording: &Recording) -> Vec<String> {
+fn compare(recording: &Recording, options: &[&str]) -> Vec<String> {
     let evidence = recording.evidence.to_str().unwrap();
-    let timeline = raftscope(["timeline", evidence, "--rules", &recording.rules, "--format", "ndjson"]);
+    let timeline = raftscope(["timeline", evidence, "--format", "ndjson"].iter().chain(options));
     // 3: an entry that no rules understand makes the evidence incomplete, and the rest is printed all the same.
     if timeline.code != 0 && timeline.code != 3 {
         return vec![format!("  {} ended with {}: {}", timeline.line, timeline.code, timeline.stderr)];

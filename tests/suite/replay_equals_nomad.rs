@@ -1,5 +1,7 @@
 //! The replay loop, without the program around it, equals what real Nomad state machines answered: every row and every
-//! refusal, for every recorded version, on the built cases, the real clusters and the random histories.
+//! refusal with its text, for every recorded version, on the built cases, the real clusters and the random histories.
+
+use std::collections::BTreeMap;
 
 use crate::support::answers::{Bounds, Row, differences, printed, recorded, recorded_refusal};
 use crate::support::cases::{self, Case, Recording, Store};
@@ -19,6 +21,7 @@ const RECONCILE: u8 = 10;
 struct Watch {
     rows: Vec<Row>,
     refusals: Vec<(u64, &'static str)>,
+    reasons: BTreeMap<u64, String>,
     first_reconcile: Option<u64>,
 }
 
@@ -39,6 +42,7 @@ impl Subscriber for Watch {
             _ => return,
         };
         self.refusals.push((index.0, kind));
+        self.reasons.extend(entry.detail().map(|reason| (index.0, reason)));
     }
 }
 
@@ -84,6 +88,14 @@ fn compare(recording: &Recording) -> Vec<String> {
         let missing: Vec<_> = refusals.iter().filter(|refusal| !watch.refusals.contains(refusal)).collect();
         let extra: Vec<_> = watch.refusals.iter().filter(|refusal| !refusals.contains(refusal)).collect();
         told.push(format!("  refusals not met: {missing:?}\n  refusals not expected: {extra:?}"));
+    }
+    for result in recording.results().iter().filter(|result| recorded_refusal(result).is_some()) {
+        let Some(error) = result["error"].as_str() else { continue };
+        let error = error.split_whitespace().collect::<Vec<_>>().join(" ");
+        let reason = watch.reasons.get(&result["i"].as_u64().unwrap());
+        if !reason.is_some_and(|reason| reason.starts_with(&error)) {
+            told.push(format!("  entry {}: the server said {error:?}, not {reason:?}", result["i"]));
+        }
     }
     told
 }

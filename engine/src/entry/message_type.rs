@@ -9,6 +9,27 @@ use crate::types::Version;
 /// The largest message type: the byte's top bit is the ignore flag.
 pub const MAX_NUMBER: u8 = 127;
 
+/// Types that are recognised without decoding the message.
+pub(crate) mod numbers {
+    pub const NODE_REGISTER: u8 = 0;
+    pub const NODE_STATUS: u8 = 2;
+    pub const JOB_REGISTER: u8 = 4;
+    pub const JOB_DEREGISTER: u8 = 5;
+    pub const EVAL_UPDATE: u8 = 6;
+    pub const EVAL_DELETE: u8 = 7;
+    pub const CLIENT_UPDATE: u8 = 9;
+    pub const PLAN: u8 = 13;
+    pub const SCHEDULER_CONFIG: u8 = 30;
+    pub const SCALING_EVENT: u8 = 38;
+    pub const ROOT_KEY_META: u8 = 51;
+    pub const VERSION_TAG: u8 = 61;
+}
+
+/// Whether a number is reserved for Nomad Enterprise.
+pub fn is_enterprise(number: u8) -> bool {
+    matches!(number, 66..=74 | 78)
+}
+
 /// The table's row of a number; `None` for a number that no community release has named.
 pub fn known_type(number: u8) -> Option<&'static MessageType> {
     KNOWN.binary_search_by_key(&number, |k| k.number).ok().and_then(|i| KNOWN.get(i))

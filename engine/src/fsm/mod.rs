@@ -21,6 +21,7 @@ pub mod state;
 pub mod table;
 
 mod apply;
+mod rivals;
 mod status;
 mod summary;
 #[cfg(test)]
@@ -36,6 +37,7 @@ use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
 use crate::types::{Index, JobKey};
 use outcome::{Done, FsmStep, Outcome, Refusal};
+use rivals::Rival;
 use row::{Alloc, Eval, Indexes, Node, Origin, Source, Summary};
 use rules::Rules;
 use state::State;
@@ -48,21 +50,39 @@ pub struct Fsm {
     rules: Rules,
     /// For a replay without a snapshot: what an entry refers to may have existed before the log begins.
     pub(crate) blind: bool,
+    /// Later rules with the first entry of each, the next ones last.
+    pub(crate) upgrades: Vec<(Index, Rules)>,
+    rivals: Vec<Rival>,
 }
 
 impl Fsm {
     /// A server before its first entry.
     pub fn new(rules: Rules) -> Self {
-        Fsm { state: State::new(rules.node_pools), rules, blind: false }
+        let state = State::new(rules.node_pools);
+        Fsm::from_state(rules, state)
     }
 
     pub fn from_state(rules: Rules, state: State) -> Self {
-        Fsm { state, rules, blind: false }
+        Fsm { state, rules, blind: false, upgrades: Vec::new(), rivals: Vec::new() }
     }
 
     /// Goes on from another state, and returns the old one.
     pub(crate) fn go_on_from(&mut self, state: State) -> State {
         std::mem::replace(&mut self.state, state)
+    }
+
+    /// Takes the state that a restarted server loads. What differs in it counts among the changes of the next entry.
+    pub(crate) fn reload(&mut self, state: State) {
+        let before = self.go_on_from(state);
+        self.state.journal_changes_since(&before);
+    }
+
+    /// Switches to the rules that hold at an index.
+    pub(crate) fn upgrade_to(&mut self, index: Index) {
+        while let Some((_, rules)) = self.upgrades.pop_if(|(first, _)| *first <= index) {
+            self.state.add_built_ins(rules.node_pools);
+            self.rules = rules;
+        }
     }
 
     pub fn state(&self) -> &State {
@@ -79,6 +99,7 @@ impl Fsm {
 
     /// Applies one log entry. The caller decodes the `message` with [`Rules::decode`], if it likes on another thread.
     pub fn apply(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>) -> FsmStep {
+        self.upgrade_to(record.index);
         let outcome = match (record.kind, split(record.data), message) {
             (LogType::Command, Some(command), Some(message)) => self.command(record.index, command, message),
             (LogType::Command, ..) => Outcome::Empty,
@@ -95,9 +116,8 @@ impl Fsm {
         match message {
             Ok(message) => {
                 let source = Source::Entry(index);
-                let state = &mut self.state;
-                Txn { state, rules: &self.rules, index, source, start: 0, blind: self.blind, crash: None }
-                    .message(message)
+                let (state, rules, rivals) = (&mut self.state, &self.rules, &*self.rivals);
+                Txn { state, rules, rivals, index, source, start: 0, blind: self.blind, crash: None }.message(message)
             }
             // Servers do not decode these, so a damaged one does no harm.
             Err(_) if self.rules.ignores_type(command.kind) => Outcome::NoEffect("servers ignore this type".into()),
@@ -117,6 +137,7 @@ fn by_name<V, T>(map: &Pairs<WireText<'_>, V>, value: impl Fn(&V) -> T) -> Vec<(
 struct Txn<'s> {
     state: &'s mut State,
     rules: &'s Rules,
+    rivals: &'s [Rival],
     index: Index,
     source: Source,
     /// Offset in the source of the bytes that the message was read from.

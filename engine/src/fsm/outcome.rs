@@ -10,7 +10,8 @@ use super::table::{RowKey, TableName, TableRow};
 use crate::evidence::msgpack::DecodeError;
 use crate::types::{Index, JobKey};
 
-/// Why Nomad refuses an entry or a part of it, in our words.
+/// Why Nomad refuses an entry or a part of it. Where a recording has the server's error, the text begins with it, so
+/// that a line from a server's log finds the entry.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Refusal(pub String);

@@ -54,7 +54,8 @@ impl Restore {
     pub fn record(&mut self, kind: u8, offset: u64, value: &[u8]) {
         let source = Source::Snapshot(self.index);
         let (state, rules, index) = (&mut self.state, &self.rules, self.index);
-        let known = Txn { state, rules, index, source, start: offset, blind: false, crash: None }.restore(kind, value);
+        let mut txn = Txn { state, rules, rivals: &[], index, source, start: offset, blind: false, crash: None };
+        let known = txn.restore(kind, value);
         self.state.take_journal();
         match known {
             Ok(true) if self.rules.knows_record(kind) => {}
@@ -79,6 +80,14 @@ impl Restore {
         }
         state.take_journal();
         self
+    }
+}
+
+impl Rules {
+    /// Whether both make the same state of any snapshot.
+    pub(crate) fn restores_like(&self, other: &Rules) -> bool {
+        let used = |r: &Rules| [r.node_pools, r.default_identity, r.fills_system_counts(), r.accessors_ignored];
+        used(self) == used(other)
     }
 }
 

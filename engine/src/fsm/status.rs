@@ -6,6 +6,7 @@ use super::Txn;
 use super::id::Word;
 use super::outcome::Done;
 use super::row::Job;
+use super::rules::Rules;
 use super::state::{JobSlot, fold};
 use crate::types::JobKey;
 
@@ -22,19 +23,20 @@ impl Txn<'_> {
             return if job.stop { Word::DEAD } else { Word::RUNNING };
         }
         let own = self.state.slot(&job.key);
-        let keeps_running = self.rules.deployment_keeps_running;
-        if own.is_some_and(|own| own.allocs.live > 0 || (keeps_running && own.deployments.live > 0)) {
+        let is_deploying = |own: &JobSlot| own.deployments.live > 0 && self.switch(|r| r.deployment_keeps_running);
+        if own.is_some_and(|own| own.allocs.live > 0 || is_deploying(own)) {
             return Word::RUNNING;
         }
-        let has = |what: fn(&JobSlot) -> bool| match self.rules.finds_evals_by_prefix() {
-            true => self.state.names_by_prefix(&job.key).filter_map(|name| self.state.slot(name)).any(what),
-            false => own.is_some_and(what),
+        let has = |what: fn(&JobSlot) -> bool| {
+            let by_prefix = || self.state.names_by_prefix(&job.key).filter_map(|name| self.state.slot(name)).any(what);
+            own.is_some_and(what) || self.switch_and(Rules::finds_evals_by_prefix, by_prefix)
         };
         if has(|slot| slot.evals.live > 0) {
             return Word::PENDING;
         }
-        let ended = if self.rules.stop_is_dead { job.stop } else { own.is_some_and(|own| !own.allocs.ids.is_empty()) };
-        if eval_delete || ended || has(|slot| !slot.evals.ids.is_empty()) { Word::DEAD } else { Word::PENDING }
+        let has_allocs = own.is_some_and(|own| !own.allocs.ids.is_empty());
+        let has_ended = || self.switch(|r| if r.stop_is_dead { job.stop } else { has_allocs });
+        if eval_delete || has(|slot| !slot.evals.ids.is_empty()) || has_ended() { Word::DEAD } else { Word::PENDING }
     }
 
     pub(super) fn set_job_statuses(&mut self, mut due: Due, eval_delete: bool) -> Done {
@@ -56,7 +58,7 @@ impl Txn<'_> {
         eval_delete: bool,
         force: Option<Word>,
     ) -> Done<Option<Arc<Job>>> {
-        let forget = !self.rules.new_job_status_kept && job.indexes.create == self.index;
+        let forget = job.indexes.create == self.index && !self.switch(|r| r.new_job_status_kept);
         let old = if forget { Word::EMPTY } else { job.status.clone() };
         let new = force.unwrap_or_else(|| self.job_status(job, eval_delete));
         if old == new {
@@ -69,7 +71,7 @@ impl Txn<'_> {
         self.state.put_job(&row.key, Some(row.clone()));
         self.bump("jobs");
         self.move_child(&row, &old, &new)?;
-        if self.rules.version_row_follows_status {
+        if self.switch(|r| r.version_row_follows_status) {
             self.put_version(&row);
         }
         Ok(Some(row))
@@ -80,7 +82,7 @@ impl Txn<'_> {
         let folded = fold(&job.key);
         self.state.put_version(&folded, job.version, Some(job.clone()));
         self.bump("job_version");
-        let tags_count = self.rules.version_tags;
+        let tags_count = self.switch(|r| r.version_tags);
         let versions = self.state.versions(&folded).iter().rev();
         let mut rows: Vec<&Arc<Job>> =
             versions.filter(|row| row.key.id == job.key.id && !(tags_count && row.tag.is_some())).collect();

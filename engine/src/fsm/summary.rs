@@ -14,7 +14,7 @@ impl Txn<'_> {
             match children.counter_mut(status) {
                 Some(counter) => *counter += change,
                 None if which == "old" && *status == "" => {}
-                None => refuse!("unknown {which} job status {:?}", status.as_str()),
+                None => refuse!("job summary update failed unknown {which} job status {:?}", status.as_str()),
             }
         }
         self.put_children(child, old, new, false, children);
@@ -77,9 +77,10 @@ impl Txn<'_> {
         }
         let mut row = Summary::clone(summary);
         let Some(group) = row.group_mut(&alloc.task_group) else {
-            refuse!("task group {:?} is not in the job summary", alloc.task_group);
+            refuse!("error updating job summary: unable to find task group in the job summary: {}", alloc.task_group);
         };
-        let unknown = self.rules.unknown_client_status;
+        let is_unknown = |alloc: &Alloc| alloc.client_status == "unknown";
+        let unknown = (is_unknown(alloc) || before.is_some_and(is_unknown)) && self.switch(|r| r.unknown_client_status);
         match before {
             None if alloc.client_status == "pending" => {
                 group.starting += 1;

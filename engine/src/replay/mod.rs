@@ -12,6 +12,8 @@
 //! }
 //! ```
 
+use std::borrow::Cow;
+use std::mem;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -28,11 +30,13 @@ mod ahead;
 pub mod base;
 pub mod clock;
 pub mod committed;
+mod infer;
 pub mod job_view;
 pub mod net;
 pub mod notes;
 pub mod range;
 pub mod rules;
+pub mod snapshots;
 pub mod start;
 mod steps;
 mod unreplayed;
@@ -42,6 +46,7 @@ use base::{Base, Holdings};
 use notes::Notes;
 use range::Range;
 use rules::{Chosen, RulesFrom, RulesName};
+use snapshots::SnapshotCache;
 use start::Later;
 use whatif::Altered;
 
@@ -118,7 +123,7 @@ impl ReplaySource {
             notes.note(format!(
                 "{path}: entries {next} to {last} ({n}) are left out: nothing proves that they were committed"
             ));
-            let log = std::mem::replace(&mut evidence.log, Box::new(NoLog));
+            let log = mem::replace(&mut evidence.log, Box::new(NoLog));
             evidence.log = Box::new(Altered::up_to(log, proven));
         }
         Ok(())
@@ -148,15 +153,10 @@ impl ReplaySource {
             notes.note(format!("{path}: the log is empty"));
             return Ok(None);
         };
+        let mut snapshots = SnapshotCache::default();
         let mut chosen = match plan.rules.rules(&mut notes) {
             Some(rules) => Chosen::new(rules, RulesFrom::Flag),
-            None => {
-                let chosen = rules::choose(&evidence, &holdings, &plan.types)?;
-                if !chosen.also_possible.is_empty() {
-                    notes.note(chosen.to_string());
-                }
-                chosen
-            }
+            None => infer::infer(&evidence, &holdings, &plan.types, &mut snapshots)?,
         };
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);
         let oldest = match holdings.oldest_in(&evidence) {
@@ -186,13 +186,16 @@ impl ReplaySource {
             (Base::Empty | Base::Snapshot(_), Purpose::State) => holdings.base_for(range.1)?,
             _ => oldest,
         };
+        chosen.keep_dissents_in(base.index().next()..=range.1);
+        chosen.explain(&mut notes);
+        snapshots.forget_before(base.index());
         if let Base::Snapshot(index) = base {
             let earlier =
                 if extent == Extent::Entries && range.0 < index { "; earlier entries show less detail" } else { "" };
             notes.note(format!("the replay starts from the snapshot at index {index}{earlier}"));
         }
-        let (fsm, (index, term)) = start::at(&evidence, base, &chosen.rules, &mut notes)?;
-        Ok(Some(Replay {
+        let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
+        let mut replay = Replay {
             fsm,
             reached: Reached { index, term, ..Reached::default() },
             evidence: Arc::new(evidence),
@@ -204,7 +207,10 @@ impl ReplaySource {
             range,
             asked: plan.range,
             extent,
-        }))
+            snapshots,
+        };
+        replay.note_damaged_snapshots();
+        Ok(Some(replay))
     }
 }
 
@@ -223,6 +229,7 @@ pub struct Replay {
     /// How far the replay has come, and what makes its answers unsure.
     pub reached: Reached,
     fsm: Fsm,
+    snapshots: SnapshotCache,
 }
 
 impl Replay {
@@ -245,6 +252,9 @@ impl Replay {
     /// Replays up to the end of the range.
     pub fn run(&mut self, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
         self.run_to(self.range.1, subscribers)?;
+        for damage in self.snapshots.damage().cloned().map(Damage::somewhere) {
+            subscribers.iter_mut().for_each(|subscriber| subscriber.damage(&damage));
+        }
         for why in self.evidence.snapshots.iter().filter_map(|snapshot| snapshot.damage()) {
             let damage = Damage::somewhere(format!("a snapshot cannot be compared with the replay: {why}"));
             subscribers.iter_mut().for_each(|subscriber| subscriber.damage(&damage));
@@ -270,15 +280,25 @@ impl Replay {
 
     /// Replays up to and with `to`; a further run goes on from there.
     pub fn run_to(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
-        let rules = self.fsm.rules().clone();
         let at = (self.reached.index, self.reached.term);
         if at.0 == self.base.index() {
             self.read_up_to_base(to, subscribers)?;
         }
-        let mut later = Later::than(at.0, &self.evidence, &rules);
+        let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
         let reached = replay(&*self.evidence.log, &mut self.fsm, at, to, &mut later, subscribers)?;
+        self.snapshots = later.cache;
+        self.fsm.upgrade_to(reached.index);
         self.reached.go_on_to(reached);
+        self.note_damaged_snapshots();
         Ok(())
+    }
+
+    fn note_damaged_snapshots(&mut self) {
+        for detail in self.snapshots.damage() {
+            if self.reached.passed.iter().all(|known| known.detail != *detail) {
+                self.reached.passed.push(Damage::somewhere(detail.clone()));
+            }
+        }
     }
 
     fn read_up_to_base(&mut self, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), EvidenceError> {
@@ -305,8 +325,9 @@ impl Replay {
 
     /// Another state machine for the same log, at the base or at a snapshot along the log, and where it stands.
     pub fn again(&self, snapshot: Option<Index>) -> Result<(Fsm, Position), EvidenceError> {
+        let base = snapshot.map_or(self.base, Base::Snapshot);
         // What is to be said of the snapshot was said when it was read first.
-        start::at(&self.evidence, snapshot.map_or(self.base, Base::Snapshot), self.fsm.rules(), ())
+        start::under(&self.chosen, &self.evidence, base, &mut SnapshotCache::default(), ())
     }
 
     pub fn state(&self) -> &State {

@@ -1,31 +1,21 @@
-//! The rules to replay by. Where nobody names them, they are those of the newest Nomad that the evidence allows.
-//!
-//! The keys of the newest register show which releases can have written it. A snapshot inside the log narrows that
-//! down where only some of them reproduce it.
+//! The rules to replay by: those that somebody names, or those that the evidence shows (docs/rules.md).
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::RangeInclusive;
 use std::str::FromStr;
 
-use crate::entry::body::restart;
+use serde::ser::{Serialize, SerializeStruct, Serializer};
+
 use crate::entry::message_type::MessageTypes;
-use crate::entry::split;
-use crate::entry::writer::{self, WriterRelease};
-use crate::evidence::{Evidence, EvidenceError, LogType};
+use crate::evidence::{Evidence, EvidenceError};
 use crate::fsm::rules::Rules;
-use crate::fsm::state::differences;
-use crate::replay::base::{Base, Holdings};
-use crate::replay::job_view::changed_jobs;
+use crate::replay::base::Holdings;
+use crate::replay::infer;
 use crate::replay::notes::Notes;
-use crate::replay::start::{self, Later};
-use crate::replay::{Replayed, Subscriber, replay};
+use crate::replay::snapshots::SnapshotCache;
 use crate::types::{Index, Version};
-
-/// The entries at the end of the log that show its writer, and the types it knows.
-const LOOKED_AT: u64 = 4096;
-
-/// Longer logs are not replayed several times to learn which rules answer alike. Servers mostly keep fewer entries.
-const SMALL: u64 = 20_000;
 
 /// The last release of each line, from 0.8 on. Later ones change no rules.
 const LINES: &[Version] = &[
@@ -52,7 +42,7 @@ const LINES: &[Version] = &[
 /// The rules to replay by, as people name them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum RulesName {
-    /// The newest that the evidence allows.
+    /// Inferred from the evidence.
     #[default]
     Auto,
     Version(Version),
@@ -93,9 +83,9 @@ pub fn of_version(version: Version, mut notes: impl Notes) -> Rules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RulesFrom {
     Flag,
-    /// A snapshot inside the log, which not all candidates reproduce.
+    /// A snapshot that not all candidates reproduce, or the keys of a snapshot without a log.
     Snapshot,
-    /// The keys of the newest register.
+    /// The entries: their keys, and what they show of earlier ones.
     Writer,
     /// Nothing in the evidence: the newest version that is known.
     Default,
@@ -113,187 +103,224 @@ impl RulesFrom {
     }
 }
 
+/// A part of the log that one version of Nomad wrote. It ends where the next begins.
+#[derive(Clone, Debug)]
+pub struct VersionStretch {
+    /// 0 for the first stretch.
+    pub first_index: Index,
+    /// The version whose rules are used.
+    pub version: Version,
+    /// Every release that the evidence allows, oldest first.
+    pub fitting: Vec<Version>,
+    pub(super) from: RulesFrom,
+    pub(super) dissents: Vec<Dissent>,
+}
+
+impl VersionStretch {
+    pub fn oldest(&self) -> Version {
+        self.fitting.first().copied().unwrap_or(self.version)
+    }
+
+    pub fn newest(&self) -> Version {
+        self.fitting.last().copied().unwrap_or(self.version)
+    }
+
+    /// One version for each set of rules that fits, beginning with the one in use.
+    pub fn alternatives(&self) -> Vec<Version> {
+        let others = distinct(&self.fitting).into_iter().filter(|other| !has_same_rules(*other, self.version));
+        [self.version].into_iter().chain(others).collect()
+    }
+
+    /// What to say if other fitting versions would answer differently.
+    fn doubt(&self) -> Option<String> {
+        let mut camps: BTreeMap<(Index, DissentKind), Vec<Version>> = BTreeMap::new();
+        for dissent in &self.dissents {
+            let refusal = dissent.entries.iter().find(|(_, kind)| *kind != DissentKind::Counts);
+            camps.entry(*refusal.or(dissent.entries.first())?).or_default().extend(&dissent.versions);
+        }
+        let clause = |((index, kind), versions): ((Index, DissentKind), Vec<Version>)| {
+            let verb = match kind {
+                DissentKind::Refuses => "refuse",
+                DissentKind::Accepts => "accept",
+                DissentKind::Counts => "count differently at",
+            };
+            format!("{} would {verb} entry {index}", ranges(&versions))
+        };
+        let clauses = camps.into_iter().map(clause).collect::<Vec<_>>().join("; ");
+        (!clauses.is_empty()).then(|| format!("replaying as Nomad {self}; {clauses}, see --rules"))
+    }
+}
+
+/// `1.7.7 (1.7.3 to 1.7.7 fit)`, or the version alone if no other fits.
+impl fmt::Display for VersionStretch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.fitting.len() {
+            0 | 1 => write!(f, "{}", self.version),
+            _ => write!(f, "{} ({} fit)", self.version, ranges(&self.fitting)),
+        }
+    }
+}
+
+impl Serialize for VersionStretch {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("VersionStretch", 4)?;
+        fields.serialize_field("first_index", &self.first_index)?;
+        fields.serialize_field("rules", &self.version)?;
+        fields.serialize_field("oldest", &self.oldest())?;
+        fields.serialize_field("newest", &self.newest())?;
+        fields.end()
+    }
+}
+
+/// Versions that fit the evidence, and the entries that they treat differently from the version in use.
+#[derive(Clone, Debug)]
+pub(super) struct Dissent {
+    pub versions: Vec<Version>,
+    pub entries: Vec<(Index, DissentKind)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum DissentKind {
+    Refuses,
+    Accepts,
+    /// Another status, version or count.
+    Counts,
+}
+
 /// The rules in force, and why.
 #[derive(Clone, Debug)]
 pub struct Chosen {
+    /// Those at the end of the log.
     pub rules: Rules,
     pub from: RulesFrom,
     /// Other versions that the evidence allows and that would answer differently, newest first.
     pub also_possible: Vec<Version>,
+    /// In order; more than one after an upgrade.
+    pub stretches: Vec<VersionStretch>,
+    /// Snapshots that another release wrote than the leader's.
+    pub(super) foreign_snapshots: Vec<Index>,
 }
 
 impl Chosen {
     pub fn new(rules: Rules, from: RulesFrom) -> Self {
-        Chosen { rules, from, also_possible: Vec::new() }
+        let version = rules.version;
+        let all = VersionStretch { first_index: Index(0), version, fitting: vec![version], from, dissents: Vec::new() };
+        Chosen { rules, from, also_possible: Vec::new(), stretches: vec![all], foreign_snapshots: Vec::new() }
+    }
+
+    pub(super) fn inferred(stretches: Vec<VersionStretch>, foreign_snapshots: Vec<Index>) -> Self {
+        let last = stretches.last().map(|last| (last.version, last.from));
+        let (version, from) = last.unwrap_or((Version::NEWEST, RulesFrom::Default));
+        let mut chosen = Chosen { stretches, foreign_snapshots, ..Chosen::new(Rules::for_version(version), from) };
+        chosen.keep_dissents_in(Index(0)..=Index(u64::MAX));
+        chosen
+    }
+
+    /// The versions in words, to follow "Nomad": `1.7.7 (1.7.3 to 1.7.7 fit), then 1.11.3 from entry 80`.
+    pub fn versions(&self) -> String {
+        let words = self.stretches.iter().enumerate().map(|(place, stretch)| match place {
+            0 => stretch.to_string(),
+            _ => format!(", then {stretch} from entry {}", stretch.first_index),
+        });
+        words.collect()
+    }
+
+    pub fn rules_at(&self, index: Index) -> Rules {
+        match self.stretches.iter().rfind(|stretch| stretch.first_index <= index) {
+            Some(stretch) if stretch.version != self.rules.version => {
+                Rules { restart_type: self.rules.restart_type, ..Rules::for_version(stretch.version) }
+            }
+            _ => self.rules.clone(),
+        }
+    }
+
+    /// The first index of each stretch but the first.
+    pub(super) fn upgrades(&self) -> impl DoubleEndedIterator<Item = Index> {
+        self.stretches.iter().skip(1).map(|stretch| stretch.first_index)
+    }
+
+    /// Forgets disagreements on entries that the answer does not depend on.
+    pub(super) fn keep_dissents_in(&mut self, replayed: RangeInclusive<Index>) {
+        self.also_possible.clear();
+        for stretch in &mut self.stretches {
+            stretch.dissents.retain_mut(|dissent| {
+                dissent.entries.retain(|(index, _)| replayed.contains(index));
+                !dissent.entries.is_empty()
+            });
+            self.also_possible.extend(stretch.dissents.iter().filter_map(|dissent| dissent.versions.last()));
+        }
+        self.also_possible.sort_unstable_by_key(|version| Reverse(*version));
+        self.also_possible.dedup();
+    }
+
+    pub(super) fn explain(&self, mut notes: impl Notes) {
+        if self.stretches.len() > 1 {
+            notes.note(format!("the servers changed their version: Nomad {}", self.versions()));
+        }
+        self.stretches.iter().filter_map(VersionStretch::doubt).for_each(|doubt| notes.note(doubt));
     }
 }
 
-/// What to say if other rules would answer differently.
+/// The rules in use, and which others would answer differently.
 impl fmt::Display for Chosen {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let others = self.also_possible.iter().map(Version::to_string).collect::<Vec<_>>().join(" and ");
-        let version = self.rules.version;
-        write!(f, "replaying as Nomad {version} (detected); {others} would count differently, see --rules")
+        let doubts: Vec<String> = self.stretches.iter().filter_map(VersionStretch::doubt).collect();
+        match doubts.as_slice() {
+            [] => write!(f, "replaying as Nomad {}", self.versions()),
+            _ => f.write_str(&doubts.join("; ")),
+        }
     }
 }
 
-/// Chooses the rules by the evidence. Replays of all but long logs tell which others would answer differently.
+/// Infers the rules from the evidence, as a replay does. This decodes the snapshots.
 pub fn choose(evidence: &Evidence, held: &Holdings, types: &MessageTypes) -> Result<Chosen, EvidenceError> {
-    let (oldest, range) = writer(evidence, types, Index(u64::MAX))?;
-    let mut candidates = candidates(range);
-    let mut from = if range.is_some() { RulesFrom::Writer } else { RulesFrom::Default };
-    let trial = Trial { evidence, held, restart_type: types.lookup(restart::NAME) };
-    let small = held.bounds.is_none_or(|(first, last)| last.0 - first.0 <= SMALL);
-    if let Some(check) = held.first_check() {
-        let mut asked = candidates.len();
-        let mut agreeing = trial.agreeing(check, &candidates)?;
-        if agreeing.is_empty() && small {
-            // The server that took it may not have been of the version that wrote the last register.
-            let all = self::candidates(Some((oldest, None)));
-            (asked, agreeing) = (all.len(), trial.agreeing(check, &all)?);
-        }
-        if !agreeing.is_empty() {
-            from = if agreeing.len() < asked { RulesFrom::Snapshot } else { from };
-            candidates = agreeing;
-        }
-    }
-    let Some((newest, others)) = candidates.split_first() else {
-        return Ok(Chosen::new(Rules::for_version(Version::NEWEST), RulesFrom::Default));
-    };
-    let also_possible = if small { trial.answering_differently(*newest, others)? } else { Vec::new() };
-    Ok(Chosen { also_possible, ..Chosen::new(Rules::for_version(*newest), from) })
+    infer::infer(evidence, held, types, &mut SnapshotCache::default())
 }
 
-/// The releases that can have written the newest register: the oldest one, and the first that cannot.
-type Range = Option<(Version, Option<Version>)>;
-
-/// The newest version of each set of rules that can have been in force at an entry; empty if no register near it tells.
+/// The newest version of each set of rules that the keys around an entry allow; empty if they show nothing.
 pub fn possible_at(evidence: &Evidence, index: Index) -> Result<Vec<Version>, EvidenceError> {
-    let (_, range) = writer(evidence, &MessageTypes::new(), index)?;
-    Ok(range.map(|range| candidates(Some(range))).unwrap_or_default())
+    Ok(distinct(&infer::writers_at(evidence, index)?))
 }
 
-/// The oldest release that knows all types near `end`, and those that can have written the newest register there.
-fn writer(evidence: &Evidence, types: &MessageTypes, end: Index) -> Result<(Version, Range), EvidenceError> {
-    let Some((first, last)) = evidence.log.bounds().map(|(first, last)| (first, last.min(end))) else {
-        return Ok((Version::OLDEST, None));
-    };
-    let from = first.max(Index(last.0.saturating_sub(LOOKED_AT)));
-    let mut newest: Option<WriterRelease> = None;
-    let mut least = Version::OLDEST;
-    evidence.log.entries(from..=last, &mut |record| {
-        if record.kind == LogType::Command
-            && let Some(command) = split(record.data)
-        {
-            least = least.max(types.since(command.kind).unwrap_or(Version::OLDEST));
-            let register = if command.kind == 4 { writer::of_register(command.body) } else { None };
-            newest = register.map(|register| register.after(newest)).or(newest);
-        }
-    })?;
-    let range = newest.map(|writer| {
-        let at_least = writer.at_least.unwrap_or(Version::OLDEST).max(least);
-        (at_least, writer.before.filter(|before| *before > at_least))
+/// Every community release whose rules are known, oldest first.
+pub(super) fn releases() -> impl Iterator<Item = Version> {
+    LINES.iter().flat_map(|line| (0..=line.patch).map(|patch| Version { patch, ..*line }))
+}
+
+/// The newest of each run of sorted versions with the same rules, newest first.
+pub(super) fn distinct(versions: &[Version]) -> Vec<Version> {
+    versions.chunk_by(|a, b| has_same_rules(*a, *b)).rev().filter_map(|run| run.last().copied()).collect()
+}
+
+fn has_same_rules(a: Version, b: Version) -> bool {
+    Rules::for_version(a) == Rules { version: a, ..Rules::for_version(b) }
+}
+
+/// `1.6.6 to 1.6.10 and 1.7.3`
+fn ranges(versions: &[Version]) -> String {
+    let mut versions = versions.to_vec();
+    versions.sort_unstable();
+    let runs = versions.chunk_by(|a, b| !releases().any(|between| *a < between && between < *b));
+    let words = runs.map(|run| match run {
+        [first, .., last] => format!("{first} to {last}"),
+        _ => run.iter().map(Version::to_string).collect(),
     });
-    Ok((least, range))
-}
-
-/// The newest version of each set of rules within the range, newest first.
-fn candidates(range: Range) -> Vec<Version> {
-    let Some((at_least, before)) = range else { return vec![Version::NEWEST] };
-    let within = |v: &Version| *v >= at_least && before.is_none_or(|before| *v < before);
-    let releases = LINES.iter().flat_map(|line| (0..=line.patch).map(|patch| Version { patch, ..*line }));
-    let mut found: Vec<(Version, Rules)> = Vec::new();
-    for version in releases.filter(within) {
-        let mut rules = Rules::for_version(version);
-        rules.version = Version::NEWEST;
-        match found.last_mut() {
-            Some((last, same)) if *same == rules => *last = version,
-            _ => found.push((version, rules)),
-        }
-    }
-    found.into_iter().rev().map(|(version, _)| version).collect()
-}
-
-/// Replays to learn what rules make of the evidence.
-struct Trial<'e> {
-    evidence: &'e Evidence,
-    held: &'e Holdings,
-    restart_type: Option<u8>,
-}
-
-impl Trial<'_> {
-    fn rules(&self, version: Version) -> Rules {
-        Rules { restart_type: self.restart_type, ..Rules::for_version(version) }
-    }
-
-    /// The candidates that reproduce a snapshot from a base.
-    fn agreeing(&self, (base, snapshot): (Base, Index), candidates: &[Version]) -> Result<Vec<Version>, EvidenceError> {
-        let mut found = Vec::new();
-        for version in candidates {
-            let rules = self.rules(*version);
-            let (mut fsm, at) = start::at(self.evidence, base, &rules, ())?;
-            let reached = replay(&*self.evidence.log, &mut fsm, at, snapshot, &mut (), &mut [])?;
-            let (kept, _) = start::at(self.evidence, Base::Snapshot(snapshot), &rules, ())?;
-            if reached.index == snapshot && differences(fsm.state(), kept.state()).is_empty() {
-                found.push(*version);
-            }
-        }
-        Ok(found)
-    }
-
-    /// Those of the others that do not answer as `version` does.
-    fn answering_differently(&self, version: Version, others: &[Version]) -> Result<Vec<Version>, EvidenceError> {
-        let mut found = Vec::new();
-        let answer = if others.is_empty() { 0 } else { self.answers(version)? };
-        for other in others {
-            if self.answers(*other)? != answer {
-                found.push(*other);
-            }
-        }
-        Ok(found)
-    }
-
-    /// A digest of what every entry does to the statuses and counts of jobs, under a version's rules.
-    fn answers(&self, version: Version) -> Result<u64, EvidenceError> {
-        let Some(base) = self.held.oldest() else { return Ok(0) };
-        let rules = self.rules(version);
-        let (mut fsm, at) = start::at(self.evidence, base, &rules, ())?;
-        let mut digest = Digest(DefaultHasher::new());
-        let mut later = Later::than(base.index(), self.evidence, &rules);
-        let last = self.held.last().unwrap_or_default();
-        replay(&*self.evidence.log, &mut fsm, at, last, &mut later, &mut [&mut digest])?;
-        Ok(digest.0.finish())
-    }
-}
-
-struct Digest(DefaultHasher);
-
-impl Subscriber for Digest {
-    fn entry(&mut self, entry: Replayed<'_>) {
-        for (job, view) in changed_jobs(&entry) {
-            entry.record.index.hash(&mut self.0);
-            job.hash(&mut self.0);
-            format!("{view:?}").hash(&mut self.0);
-        }
-    }
+    words.collect::<Vec<_>>().join(" and ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn range(at_least: &str, before: Option<&str>) -> Range {
-        Some((at_least.parse().unwrap(), before.map(|v| v.parse().unwrap())))
+    #[test]
+    fn no_line_is_missing_before_the_newest() {
+        assert!(LINES.windows(2).all(|two| two[1].minor == two[0].minor + 1 || two[1].minor == 0));
     }
 
     #[test]
-    fn the_newest_candidate_is_the_last_release_before_the_first_that_cannot_be() {
-        assert_eq!(candidates(range("0.12.1", Some("1.1.3"))).first(), Some(&Version::new(1, 1, 2)));
-        assert_eq!(candidates(range("1.11.0", None)).first(), Some(&Version::NEWEST));
-        assert_eq!(candidates(range("1.9.0", Some("1.10.0"))).first(), Some(&Version::new(1, 9, 7)));
-        assert_eq!(candidates(None), [Version::NEWEST]);
-        // No line is missing before the newest.
-        assert!(LINES.windows(2).all(|two| two[1].minor == two[0].minor + 1 || two[1].minor == 0));
+    fn a_range_leaves_out_releases_that_do_not_fit() {
+        let versions = ["1.7.3", "1.6.9", "1.6.10", "1.7.0"].map(|text| text.parse().unwrap());
+        assert_eq!(ranges(&versions), "1.6.9 to 1.7.0 and 1.7.3");
     }
 
     #[test]
@@ -304,7 +331,8 @@ mod tests {
 
     #[test]
     fn each_set_of_rules_stands_once() {
-        let found = candidates(range("1.0.0", Some("1.1.3")));
+        let range = Version::new(1, 0, 0)..Version::new(1, 1, 3);
+        let found = distinct(&releases().filter(|version| range.contains(version)).collect::<Vec<_>>());
         assert_eq!(found, [Version::new(1, 1, 2), Version::new(1, 0, 18), Version::new(1, 0, 3)]);
     }
 }

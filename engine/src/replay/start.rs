@@ -1,19 +1,23 @@
 //! Brings a replay to its base: reads what the evidence holds, restores the snapshot that
 //! [`crate::replay::base`] chose, and keeps the later ones to hold the replay against.
 
-use std::collections::VecDeque;
+use std::borrow::Cow;
 use std::ops::ControlFlow;
 
-use crate::evidence::snapshot::{Integrity, Snapshot};
+use crate::evidence::snapshot::Integrity;
 use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
-use crate::fsm::restore::Restore;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::State;
-use crate::replay::Checkpoints;
 use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::notes::Notes;
-use crate::types::{Index, Position, Term};
+use crate::replay::rules::{Chosen, RulesFrom};
+use crate::replay::snapshots::SnapshotCache;
+use crate::replay::{Checkpoints, replay};
+use crate::types::{Index, Position, Term, Version};
+
+/// A server deletes all but its newest snapshots.
+const SNAPSHOTS_KEPT: usize = 2;
 
 /// Checks each snapshot's checksum; where there are snapshots, looks through the log for holes.
 pub fn holdings(evidence: &Evidence, mut notes: impl Notes) -> Result<Holdings, EvidenceError> {
@@ -39,86 +43,106 @@ pub fn holdings(evidence: &Evidence, mut notes: impl Notes) -> Result<Holdings, 
 }
 
 /// A state machine at `base`, and the index and term where it stands.
-pub fn at(evidence: &Evidence, base: Base, rules: &Rules, notes: impl Notes) -> Result<(Fsm, Position), EvidenceError> {
-    let position = (base.index(), base.term(evidence));
-    let Base::Snapshot(index) = base else {
-        let mut fsm = Fsm::new(rules.clone());
-        fsm.blind = base != Base::Empty;
-        return Ok((fsm, position));
-    };
-    let is_wanted = |snapshot: &&Snapshot| snapshot.info().index == index && snapshot.is_usable();
-    let Some(snapshot) = evidence.snapshots.iter().find(is_wanted) else {
-        let detail = format!("there is no usable snapshot at index {index}");
-        return Err(EvidenceError::Unreadable { path: evidence.window.path.clone(), detail });
-    };
-    let restored = restore(snapshot, rules)?;
-    tell(snapshot, &restored, rules, notes);
-    Ok((Fsm::from_state(rules.clone(), restored.state), position))
+pub fn at(
+    evidence: &Evidence,
+    base: Base,
+    rules: &Rules,
+    mut notes: impl Notes,
+) -> Result<(Fsm, Position), EvidenceError> {
+    let mut cache = SnapshotCache::default();
+    let started = under(&Chosen::new(rules.clone(), RulesFrom::Flag), evidence, base, &mut cache, &mut notes)?;
+    cache.damage().for_each(|damage| notes.warn(damage));
+    Ok(started)
 }
 
-fn restore(snapshot: &Snapshot, rules: &Rules) -> Result<Restore, EvidenceError> {
-    let mut restore = Restore::new(rules, snapshot.info().index);
-    snapshot.records(&mut |record| {
-        restore.record(record.kind, record.offset, record.value);
-        ControlFlow::Continue(())
-    })?;
-    Ok(restore.finish())
-}
-
-/// Says what a server of these rules would not have taken.
-fn tell(snapshot: &Snapshot, restored: &Restore, rules: &Rules, mut notes: impl Notes) {
-    let path = &snapshot.info().path;
-    let listed = |counts: &std::collections::BTreeMap<u8, u64>| {
-        counts.iter().map(|(kind, n)| format!("{n} of type {kind}")).collect::<Vec<_>>().join(", ")
+/// The same with the rules of every stretch.
+pub(super) fn under(
+    chosen: &Chosen,
+    evidence: &Evidence,
+    base: Base,
+    cache: &mut SnapshotCache,
+    notes: impl Notes,
+) -> Result<(Fsm, Position), EvidenceError> {
+    let rules = chosen.rules_at(base.index());
+    let mut fsm = match base {
+        Base::Snapshot(index) => {
+            let snapshot = cache.take(evidence, index, &rules)?;
+            let is_foreign = chosen.foreign_snapshots.contains(&index);
+            snapshot.warn(&Rules::for_version(if is_foreign { Version::NEWEST } else { rules.version }), notes);
+            Fsm::from_state(rules, snapshot.state)
+        }
+        Base::Empty | Base::Nothing(_) => Fsm::new(rules),
     };
-    if !restored.unknown.is_empty() {
-        let listed = listed(&restored.unknown);
-        notes.warn(format!("{path}: records that no community release writes are left out: {listed}"));
-    }
-    if !restored.too_new.is_empty() {
-        let (listed, version) = (listed(&restored.too_new), rules.version);
-        notes.warn(format!(
-            "{path}: Nomad {version} would refuse this snapshot, which has records it does not know: {listed}"
-        ));
-    }
-    if let Some((kind, offset, error)) = restored.undecodable.first() {
-        let n = restored.undecodable.len();
-        notes.warn(format!(
-            "{path}: {n} records cannot be decoded and are left out; the first, of type {kind}, is at byte {offset}: {error}"
-        ));
-    }
+    fsm.blind = matches!(base, Base::Nothing(_));
+    let upgrades = chosen.upgrades().rev().filter(|first| *first > base.index());
+    fsm.upgrades = upgrades.map(|first| (first, chosen.rules_at(first))).collect();
+    Ok((fsm, (base.index(), base.term(evidence))))
 }
 
 /// The snapshots above a base, to hold the replay against.
 pub struct Later<'e> {
     evidence: &'e Evidence,
-    rules: &'e Rules,
-    snapshots: VecDeque<&'e Snapshot>,
+    chosen: Cow<'e, Chosen>,
+    /// The indexes of all usable snapshots, in order.
+    usable: Vec<Index>,
+    /// The last one that was loaded, or the base.
+    passed: Index,
+    pub(super) cache: SnapshotCache,
 }
 
 impl<'e> Later<'e> {
     /// The usable snapshots above `base`, in order.
     pub fn than(base: Index, evidence: &'e Evidence, rules: &'e Rules) -> Self {
-        let mut snapshots: Vec<&Snapshot> =
-            evidence.snapshots.iter().filter(|s| s.info().index > base && s.is_usable()).collect();
-        snapshots.sort_by_key(|s| s.info().index);
-        Later { evidence, rules, snapshots: snapshots.into() }
+        Later::new(base, evidence, Cow::Owned(Chosen::new(rules.clone(), RulesFrom::Flag)), SnapshotCache::default())
+    }
+
+    pub(super) fn new(base: Index, evidence: &'e Evidence, chosen: Cow<'e, Chosen>, cache: SnapshotCache) -> Self {
+        let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
+        let mut usable: Vec<Index> = usable.map(|snapshot| snapshot.info().index).collect();
+        usable.sort_unstable();
+        Later { evidence, chosen, usable, passed: base, cache }
+    }
+
+    fn snapshot_before(&self, index: Index) -> Option<Index> {
+        self.usable.iter().copied().rfind(|snapshot| *snapshot < index)
     }
 }
 
 impl Checkpoints for Later<'_> {
     fn next(&self) -> Option<Index> {
-        self.snapshots.front().map(|s| s.info().index)
+        self.usable.iter().copied().find(|index| *index > self.passed)
     }
 
     fn load(&mut self, needed: bool) -> Option<(State, Term)> {
-        let snapshot = self.snapshots.pop_front()?;
-        let restored = restore(snapshot, self.rules).ok()?;
-        // A server of other rules than those in force wrote what these do not know: no fault of the replay.
-        (needed || restored.is_accepted()).then_some((restored.state, snapshot.info().term))
+        let index = self.next()?;
+        self.passed = index;
+        let rules = self.chosen.rules_at(index);
+        let snapshot = self.cache.take(self.evidence, index, &rules).ok()?;
+        // Records that these rules do not know are no fault of the replay.
+        let is_comparable = snapshot.damage.is_none() && (snapshot.is_known_to(&rules) || self.spans_upgrade(index));
+        (needed || is_comparable).then(|| (snapshot.state, Base::Snapshot(index).term(self.evidence)))
     }
 
     fn is_restore(&self, hole: &Damage) -> bool {
         self.evidence.is_restore(hole)
+    }
+
+    fn spans_upgrade(&self, snapshot: Index) -> bool {
+        let since = self.snapshot_before(snapshot).unwrap_or_default();
+        self.chosen.foreign_snapshots.contains(&snapshot)
+            || self.chosen.upgrades().any(|first| since < first && first <= snapshot)
+    }
+
+    fn upgraded_state(&mut self, entry: Index) -> Option<State> {
+        self.chosen.upgrades().find(|first| *first == entry)?;
+        let base = match self.snapshot_before(entry) {
+            Some(index) => Base::Snapshot(index),
+            // The server may have started from a snapshot that it has deleted since.
+            None if self.usable.len() >= SNAPSHOTS_KEPT => return None,
+            None => Base::Empty,
+        };
+        let (mut fsm, start) = at(self.evidence, base, &self.chosen.rules_at(entry), ()).ok()?;
+        let reached = replay(&*self.evidence.log, &mut fsm, start, entry.prev(), &mut (), &mut []).ok()?;
+        reached.stopped_by.is_none().then(|| fsm.into_state())
     }
 }

@@ -3,6 +3,8 @@
 use std::ops::ControlFlow;
 
 use crate::entry::message::Message;
+use crate::entry::message_type::is_enterprise;
+use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{Damage, DamageKind, EvidenceError, Log, Record, Scanned};
 use crate::fsm::Fsm;
@@ -25,6 +27,26 @@ pub struct Replayed<'a> {
     pub rules: &'a Rules,
 }
 
+impl Replayed<'_> {
+    /// The reason for the outcome. Unlike [`Outcome::detail`], it recognises entries of Nomad Enterprise.
+    pub fn detail(&self) -> Option<String> {
+        match (&self.step.outcome, enterprise_type(self.record)) {
+            (Outcome::UnknownType { ignored }, Some(number)) => {
+                let reaction = if *ignored { "ignores" } else { "crashes on" };
+                Some(format!(
+                    "a Nomad Enterprise entry (type {number}), which raftscope cannot replay; \
+                     a community server {reaction} it"
+                ))
+            }
+            (outcome, _) => outcome.detail(self.rules),
+        }
+    }
+}
+
+fn enterprise_type(command: &Record<'_>) -> Option<u8> {
+    split(command.data).map(|command| command.kind).filter(|number| is_enterprise(*number))
+}
+
 /// A snapshot that the replay goes on from, since the two disagree or entries before it are lost.
 #[derive(Clone, Copy)]
 pub struct Rebased<'a> {
@@ -34,7 +56,7 @@ pub struct Rebased<'a> {
     pub state: &'a State,
     pub index: Index,
     pub term: Term,
-    /// Where the two disagree; empty after a hole.
+    /// Where the two disagree; empty after a hole or an upgrade.
     pub differences: &'a [String],
 }
 
@@ -87,6 +109,18 @@ pub trait Checkpoints {
     fn is_restore(&self, _hole: &Damage) -> bool {
         false
     }
+
+    /// Whether the server changed its version since the snapshot before this one. The log does not show exactly when,
+    /// so the replay need not reproduce this snapshot.
+    fn spans_upgrade(&self, _snapshot: Index) -> bool {
+        false
+    }
+
+    /// If this is the first entry after an upgrade, the state that the server loaded: its newest snapshot, with the
+    /// later entries applied again under the new rules.
+    fn upgraded_state(&mut self, _entry: Index) -> Option<State> {
+        None
+    }
 }
 
 impl Checkpoints for () {}
@@ -99,12 +133,14 @@ pub struct Reached {
     pub term: Term,
     /// The hole that ended the replay early.
     pub stopped_by: Option<Damage>,
-    /// Holes behind which it went on from a snapshot.
+    /// Holes after which it went on from a snapshot, and damaged snapshots.
     pub passed: Vec<Damage>,
     /// Entries whose body cannot be decoded, and commands without a byte.
     pub undecodable: Vec<Index>,
     /// Entries of a type that the rules do not know and that has no ignore flag.
     pub unknown_type: Vec<Index>,
+    /// Those of them that belong to Nomad Enterprise.
+    pub enterprise: Vec<Index>,
 }
 
 impl Reached {
@@ -115,11 +151,12 @@ impl Reached {
 
     /// Adds what a further run came to.
     pub(super) fn go_on_to(&mut self, next: Reached) {
-        let Reached { index, term, stopped_by, passed, undecodable, unknown_type } = next;
+        let Reached { index, term, stopped_by, passed, undecodable, unknown_type, enterprise } = next;
         (self.index, self.term, self.stopped_by) = (index, term, stopped_by);
         self.passed.extend(passed);
         self.undecodable.extend(undecodable);
         self.unknown_type.extend(unknown_type);
+        self.enterprise.extend(enterprise);
     }
 
     /// The reasons for which the answer is not sure, a sentence each.
@@ -134,11 +171,13 @@ impl Reached {
                 .then(|| format!("entries {what}, at index {shown}{more}: what they did is not in the answer"))
         };
         let undecodable = entries(&self.undecodable, "that cannot be decoded");
-        let unknown = entries(&self.unknown_type, "of a type that these rules do not know");
+        let enterprise = entries(&self.enterprise, "of Nomad Enterprise");
+        let others = self.unknown_type.iter().copied().filter(|index| self.enterprise.binary_search(index).is_err());
+        let unknown = entries(&others.collect::<Vec<_>>(), "of a type that these rules do not know");
         let hole = self.stopped_by.as_ref();
         let hole = hole.map(|hole| format!("the replay ends at index {}: {}", self.index, hole.detail));
         let passed = self.passed.iter().map(|hole| hole.detail.clone());
-        undecodable.into_iter().chain(unknown).chain(passed).chain(hole).collect()
+        undecodable.into_iter().chain(enterprise).chain(unknown).chain(passed).chain(hole).collect()
     }
 }
 
@@ -220,9 +259,15 @@ fn run(
     let rules = fsm.rules().clone();
     let mut take = |scanned: Scanned<'_>, message: Option<&Decoded<Message<'_>>>| match scanned {
         Scanned::Entry(record) => {
+            if let Some(state) = checkpoints.upgraded_state(record.index) {
+                fsm.reload(state);
+            }
             match apply(fsm, &record, message, subscribers) {
                 Outcome::Undecodable(_) | Outcome::Empty => reached.undecodable.push(record.index),
-                Outcome::UnknownType { ignored: false } => reached.unknown_type.push(record.index),
+                Outcome::UnknownType { ignored: false } => {
+                    reached.unknown_type.push(record.index);
+                    reached.enterprise.extend(enterprise_type(&record).map(|_| record.index));
+                }
                 _ => {}
             }
             compare(fsm, record.index, checkpoints, subscribers);
@@ -277,7 +322,8 @@ fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subsc
         let Some((state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
         let differences = differences(fsm.state(), &state);
         if !differences.is_empty() {
-            go_on_from((state, index, term), &differences, fsm, subscribers);
+            let unexplained = if checkpoints.spans_upgrade(index) { &[] } else { &*differences };
+            go_on_from((state, index, term), unexplained, fsm, subscribers);
         }
     }
 }

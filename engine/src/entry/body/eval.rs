@@ -12,6 +12,8 @@ wire_struct! {
         triggered_by: WireText<'a> = "TriggeredBy",
         /// `pending`, `blocked`, `complete`, `failed` or `canceled`.
         status: WireText<'a> = "Status",
+        /// The entry that changed the job, for an evaluation that a change caused.
+        job_modify_index: u64 = "JobModifyIndex",
         node_id: WireText<'a> = "NodeID",
         deployment_id: WireText<'a> = "DeploymentID",
         priority: i64 = "Priority",

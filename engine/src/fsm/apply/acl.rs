@@ -37,7 +37,7 @@ impl Txn<'_> {
         let Some(body) = &request.token else { refuse!("the request has no token") };
         let reset = request.reset_index;
         match self.state.table_indexes().get(BOOTSTRAP) {
-            Some(done) if reset == 0 => refuse!("ACL bootstrap was done at index {done} already"),
+            Some(done) if reset == 0 => refuse!("ACL bootstrap already done (reset index: {done})"),
             Some(done) if reset != done.0 => {
                 refuse!("ACL bootstrap was done at index {done}, not at {reset}, which the request would reset")
             }
@@ -140,7 +140,13 @@ impl Txn<'_> {
         self.atomically(|t| {
             for key in keys {
                 if !t.delete_row(table, key) && !t.blind {
-                    refuse!("{:?} is not among {}", key.id, table.name());
+                    let noun = match table {
+                        TableName::AclRoles => "ACL role",
+                        TableName::AclAuthMethods => "ACL auth method",
+                        TableName::AclBindingRules => "ACL binding rule",
+                        _ => "accessor",
+                    };
+                    refuse!("{noun} not found ({})", key.id);
                 }
             }
             t.applied(index)

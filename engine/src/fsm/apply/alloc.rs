@@ -63,7 +63,7 @@ impl Txn<'_> {
             self.count_in_deployment(&mut row, before.as_deref())?;
             self.count_alloc(&row, before.as_deref())?;
             if row.eval_id.is_empty() && !self.blind {
-                refuse!("allocation {} names no evaluation", row.id);
+                refuse!("alloc insert failed: missing value for index 'eval' (allocation {})", row.id);
             }
             due.push((row.job_key.clone(), (!row.is_terminal()).then_some(Word::RUNNING)));
             if let Some(previous) = self.state.alloc(&row.previous).filter(|_| !row.previous.is_empty()) {
@@ -82,10 +82,10 @@ impl Txn<'_> {
         row.alloc_modify_index = self.index;
         let Some(before) = before else {
             if row.job.is_none() {
-                refuse!("allocation {} is new and carries no job", row.id);
+                refuse!("attempting to upsert allocation \"{}\" without a job", row.id);
             }
             let job_runs = self.state.job(&row.job_key).is_some_and(|job| !job.stop);
-            if self.rules.allocs_of_stopped_jobs_skipped && !job_runs && !self.blind {
+            if !job_runs && !self.blind && self.switch(|r| r.allocs_of_stopped_jobs_skipped) {
                 return Ok(None);
             }
             row.next = Id::Empty;
@@ -95,11 +95,11 @@ impl Txn<'_> {
             return Ok(Some(row));
         };
         row.task_states = before.task_states;
-        if self.rules.next_allocation_kept && !before.next.is_empty() {
+        if !before.next.is_empty() && row.next != before.next && self.switch(|r| r.next_allocation_kept) {
             row.next = before.next.clone();
         }
         let from_plan =
-            row.client_status == "lost" || (self.rules.unknown_client_status && row.client_status == "unknown");
+            row.client_status == "lost" || (row.client_status == "unknown" && self.switch(|r| r.unknown_client_status));
         if !from_plan {
             row.client_status = before.client_status.clone();
             row.client_description = before.client_description.clone();
@@ -122,7 +122,7 @@ impl Txn<'_> {
         // Stops and preemptions are changes to the rows from before the entry.
         let stopped = self.changed_allocs(&plan.stopped, Self::stop)?;
         let preempted = self.changed_allocs(&plan.preempted, Self::preempt)?;
-        if self.rules.plan_marks_nodes {
+        if !plan.ineligible_nodes.is_empty() && self.switch(|r| r.plan_marks_nodes) {
             for node in &plan.ineligible_nodes {
                 self.mark_ineligible(node, plan.updated_at)?;
             }
@@ -141,7 +141,7 @@ impl Txn<'_> {
         self.touch_planned_eval(&plan.eval_id)?;
         let is_new = |alloc: &&AllocBody<'_>| self.state.alloc(&Id::new(&alloc.id)).is_none();
         let bare = plan.updated.iter().filter(|alloc| alloc.allocated_resources.0.is_none()).find(is_new);
-        if let Some(alloc) = bare.filter(|_| self.rules.new_allocs_need_resources && !self.blind) {
+        if let Some(alloc) = bare.filter(|_| self.switch(|r| r.new_allocs_need_resources) && !self.blind) {
             return self.crash(format!("the new allocation {} has no AllocatedResources", alloc.id));
         }
         self.bump("allocs");
@@ -149,7 +149,7 @@ impl Txn<'_> {
             bodies.iter().map(|a| self.alloc_row(a, plan.job.as_ref())).collect()
         };
         let updated = rows(&plan.updated);
-        let rows = if self.rules.plan_updates_first {
+        let rows = if self.switch(|r| r.plan_updates_first) {
             [updated, stopped, preempted].concat()
         } else {
             let old_preempted = self.changed_allocs(&plan.node_preemptions, Self::preempt)?;
@@ -171,7 +171,7 @@ impl Txn<'_> {
                 if self.blind {
                     continue;
                 }
-                refuse!("allocation {} does not exist", body.id);
+                refuse!("alloc {} doesn't exist", body.id);
             };
             let mut row = Alloc::clone(before);
             if body.preempted_by.is_empty() {
@@ -196,7 +196,7 @@ impl Txn<'_> {
         if !body.followup_eval_id.is_empty() {
             row.followup_eval = Id::new(&body.followup_eval_id);
         }
-        if self.rules.plan_updates_first {
+        if self.switch(|r| r.plan_updates_first) {
             row.states = body.alloc_states.place.0.map(|at| self.origin(at));
             row.disconnected = body.alloc_states.disconnected;
         }
@@ -215,14 +215,14 @@ impl Txn<'_> {
         match self.state.eval(&Id::new(id)) {
             Some(eval) => self.write_eval(Eval::clone(eval)),
             None if self.blind => {}
-            None => refuse!("the plan's evaluation {id} does not exist"),
+            None => refuse!("unable to find eval id {id:?}"),
         }
         Ok(())
     }
 
     /// AllocUpdate (8), of writers before 0.6.
     pub(super) fn alloc_update(&mut self, request: &AllocUpdate<'_>) -> Applied {
-        if self.rules.alloc_update_ignored {
+        if self.switch(|r| r.alloc_update_ignored) {
             return Ok(Outcome::NoEffect("servers ignore this type since 1.4.3".into()));
         }
         let rows = request.allocs.iter().map(|a| self.alloc_row(a, request.job.as_ref())).collect();
@@ -236,7 +236,7 @@ impl Txn<'_> {
         if request.allocs.is_empty() {
             return Ok(Outcome::NoEffect("it has no allocation; its evaluations are not looked at".into()));
         }
-        let known = if self.rules.client_updates_batched {
+        let known = if self.switch(|r| r.client_updates_batched) {
             self.atomically(|t| t.client_updates_at_once(request))?
         } else {
             let known = self.atomically(|t| t.client_updates_one_by_one(request))?;
@@ -309,8 +309,9 @@ impl Txn<'_> {
 
     /// An allocation that was disconnected and reports again does not need its follow-up evaluation.
     fn reconnect(&mut self, before: &Alloc, row: &mut Alloc) {
+        let waits = before.disconnected && !before.followup_eval.is_empty();
         let reports = matches!(row.client_status.as_str(), "running" | "complete" | "failed");
-        if !self.rules.reconnect_cancels_eval || !before.disconnected || !reports || before.followup_eval.is_empty() {
+        if !waits || !reports || !self.switch(|r| r.reconnect_cancels_eval) {
             return;
         }
         row.followup_eval = Id::Empty;

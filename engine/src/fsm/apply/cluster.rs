@@ -71,7 +71,7 @@ impl Txn<'_> {
 
     /// Registers or deregisters tokens of Vault or Consul.
     pub(super) fn accessors(&mut self, table: TableName, request: &Accessors<'_>, register: bool) -> Applied {
-        if self.rules.accessors_ignored {
+        if self.switch(|r| r.accessors_ignored) {
             return Ok(Outcome::NoEffect("servers ignore this type since 1.10".into()));
         }
         let is_vault = table == TableName::VaultAccessors;

@@ -48,7 +48,7 @@ impl Txn<'_> {
                     if t.blind {
                         continue;
                     }
-                    refuse!("volume {key} does not exist");
+                    refuse!("volume not found: {}", key.id);
                 };
                 if volume.is_in_use() && !(request.force && t.only_ended_allocs_have(volume)) {
                     refuse!("volume {key} is in use");
@@ -78,7 +78,7 @@ impl Txn<'_> {
     pub(super) fn claim_volume(&mut self, request: &CsiVolumeClaim<'_>) -> Done {
         let key = RowKey::new(or_default(&request.namespace), &*request.volume_id);
         let Some(volume) = self.volume(&key) else {
-            refuse!("volume {key} does not exist");
+            refuse!("volume not found: {}", key.id);
         };
         let mut volume = volume.clone();
         self.refresh_from_plugin(&mut volume);

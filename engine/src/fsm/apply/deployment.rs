@@ -42,7 +42,8 @@ impl Txn<'_> {
 
     /// Since 1.11.3 a plan's deployment keeps its old groups and counters, but only the canaries that it lists itself.
     pub(super) fn merge_deployment(&self, mut row: Deployment) -> Deployment {
-        let Some(before) = self.state.deployment(&row.id).filter(|_| self.rules.deployment_counters_merged) else {
+        let Some(before) = self.state.deployment(&row.id).filter(|_| self.switch(|r| r.deployment_counters_merged))
+        else {
             return row;
         };
         for (name, old) in &before.groups {
@@ -66,10 +67,10 @@ impl Txn<'_> {
             let is_demoted = |(name, old): &&(Arc<str>, DeploymentGroup)| {
                 old.promoted && row.groups.iter().any(|(n, new)| n == name && !new.promoted)
             };
-            if self.rules.deployment_counters_merged
-                && let Some((name, _)) = before.groups.iter().find(is_demoted)
+            if let Some((name, _)) = before.groups.iter().find(is_demoted)
+                && self.switch(|r| r.deployment_counters_merged)
             {
-                refuse!("deployment {} would take back the promotion of its group {name:?}", row.id);
+                refuse!("deployment promotion cannot be undone (group {name:?} of deployment {})", row.id);
             }
         }
         self.write_deployment(row)
@@ -149,9 +150,9 @@ impl Txn<'_> {
 
     fn active_deployment(&self, id: &str) -> Done<&Arc<Deployment>> {
         match self.state.deployment(&Id::new(id)) {
-            None => refuse!("deployment {id} does not exist"),
+            None => refuse!("Deployment ID {id:?} couldn't be updated as it does not exist"),
             Some(row) if !row.is_active() => {
-                refuse!("deployment {id} has ended with status {:?}", row.status.as_str())
+                refuse!("Deployment {id:?} has terminal status {:?}: it can no longer change", row.status.as_str())
             }
             Some(row) => Ok(row),
         }
@@ -177,12 +178,18 @@ impl Txn<'_> {
         let mut row = Deployment::clone(self.active_deployment(&request.deployment_id)?);
         let chosen = |group: &str| request.all || request.groups.iter().any(|g| *g == group);
         let canaries = self.healthy_canaries(&row, &chosen);
+        let mut unhealthy = Vec::new();
         for (name, group) in row.groups.iter().filter(|(name, _)| chosen(name)) {
             let healthy = canaries.iter().filter(|a| a.task_group == *name).count() as i64;
             if group.desired_canaries > 0 && healthy < group.desired_canaries {
                 let desired = group.desired_canaries;
-                refuse!("group {name:?} of deployment {} has {healthy} healthy canaries of {desired}", row.id);
+                unhealthy.push(format!("* Task group {name:?} has {healthy}/{desired} healthy allocations"));
             }
+        }
+        match unhealthy.as_slice() {
+            [] => {}
+            [one] => refuse!("1 error occurred: {one}"),
+            all => refuse!("{} errors occurred: {}", all.len(), all.join(" ")),
         }
         for (_, group) in row.groups.iter_mut().filter(|(name, _)| chosen(name)) {
             group.promoted = true;
@@ -238,7 +245,7 @@ impl Txn<'_> {
 
     fn set_health(&mut self, deployment: &Id, id: &str, healthy: bool, timestamp: GoTime) -> Done {
         let Some(before) = self.state.alloc(&Id::new(id)).cloned() else {
-            refuse!("allocation {id} does not exist");
+            refuse!("unknown alloc {id:?}");
         };
         if before.deployment_id != *deployment {
             refuse!("allocation {id} is not part of deployment {deployment}");
@@ -262,8 +269,8 @@ impl Txn<'_> {
                 if t.state.deployment(&id).is_some() {
                     t.state.put_deployment(&id, None);
                     deleted += 1;
-                } else if !t.rules.deployment_delete_skips_missing && !t.blind {
-                    refuse!("deployment {text} does not exist");
+                } else if !t.switch(|r| r.deployment_delete_skips_missing) && !t.blind {
+                    refuse!("deployment not found ({text})");
                 }
             }
             if !request.deployments.is_empty() {

@@ -87,10 +87,10 @@ impl Txn<'_> {
     }
 
     pub(super) fn eval_delete(&mut self, request: &EvalDelete<'_>) -> Applied {
-        let by_filter = self.rules.eval_delete_by_filter && !request.filter.is_empty();
-        let by_user = self.rules.eval_delete_by_user && request.user_initiated;
+        let by_filter = !request.filter.is_empty() && self.switch(|r| r.eval_delete_by_filter);
+        let by_user = request.user_initiated && self.switch(|r| r.eval_delete_by_user);
         if (by_filter || by_user) && !self.state.pause_eval_broker() && !self.blind {
-            refuse!("the eval broker is not paused, which deleting evaluations by hand needs");
+            refuse!("eval broker is enabled; eval broker must be paused to delete evals");
         }
         if by_filter {
             return self.delete_evals_by_filter(request);

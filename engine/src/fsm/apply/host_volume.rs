@@ -106,6 +106,10 @@ impl Txn<'_> {
 
     /// Each server gave the claim its own random ID, so a replay cannot know which one it is.
     pub(super) fn volume_claim_delete(&mut self, request: &VolumeClaimDelete<'_>) -> Applied {
+        // Only sticky volumes are claimed. Snapshots leave claims out, so the table's index shows if there ever was one.
+        if !self.blind && !self.state.table_indexes().contains_key("task_volume") {
+            refuse!("Task group volume claim does not exist ({})", request.claim_id);
+        }
         self.bump("task_volume");
         Ok(Outcome::AppliedWithout(format!(
             "which claim has the ID {} cannot be told: servers make these IDs by chance",

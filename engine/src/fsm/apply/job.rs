@@ -22,7 +22,7 @@ impl Txn<'_> {
         if let Some(end) = self.note_child_launch(namespace, &job)? {
             return Ok(end);
         }
-        let deployment = request.deployment.as_ref().filter(|_| self.rules.deployment_in_register);
+        let deployment = request.deployment.as_ref().filter(|_| self.switch(|r| r.deployment_in_register));
         if let Some(body) = deployment {
             self.register_deployment(body, &job)?;
         }
@@ -35,7 +35,7 @@ impl Txn<'_> {
 
     /// The job that an earlier dispatch with the same token created (#27353).
     fn same_dispatch(&self, job: &Job, token: &str) -> Option<JobKey> {
-        if token.is_empty() || !self.rules.idempotency_in_fsm {
+        if token.is_empty() || !self.switch(|r| r.idempotency_in_fsm) {
             return None;
         }
         let token = Digest::of_text(token);
@@ -74,7 +74,7 @@ impl Txn<'_> {
         }
         let launch = job.key.id.rsplit_once("/periodic-").and_then(|(_, unix)| unix.parse::<i64>().ok());
         let Some(launch) = launch else {
-            refuse!("no launch time can be read from the child's ID {:?}", job.key.id);
+            refuse!("couldn't parse launch time from eval: {}", job.key.id);
         };
         let launch = Detail::Launch(Some(GoTime::from_unix_seconds(launch)));
         self.upsert_row(TableName::PeriodicLaunches, &key, self.made(None, launch));
@@ -101,7 +101,7 @@ impl Txn<'_> {
 
     /// Writes the evaluation that a register or deregister carries, in a transaction of its own.
     fn embedded_eval(&mut self, body: &EvalBody<'_>, deployment: Option<Id>) -> Done {
-        if !self.rules.eval_in_register {
+        if !self.switch(|r| r.eval_in_register) {
             return Ok(());
         }
         let mut row = self.eval_row(body);
@@ -133,7 +133,7 @@ impl Txn<'_> {
                 let key = JobKey::new(&*name.namespace, &*name.id);
                 t.deregister(&key, options.purge, request.submit_time, false)?;
             }
-            if !t.rules.batch_deregister_without_evals {
+            if !request.evals.is_empty() && !t.switch(|r| r.batch_deregister_without_evals) {
                 t.upsert_evals(&request.evals)?;
             }
             Ok(Outcome::applied_if(!request.jobs.0.is_empty(), "it names no job"))
@@ -149,7 +149,7 @@ impl Txn<'_> {
     pub(super) fn job_version_tag(&mut self, request: &JobApplyTag<'_>) -> Applied {
         let key = JobKey::new(or_default(&request.namespace), &*request.job_id);
         let mut version = request.version;
-        if version == 0 && request.latest && self.rules.tag_latest_version {
+        if version == 0 && request.latest && self.switch(|r| r.tag_latest_version) {
             let Some(job) = self.state.job(&key) else {
                 return self.crash(format!("job {key} has no latest version to tag"));
             };
@@ -162,7 +162,7 @@ impl Txn<'_> {
         // The row keeps the status it was stored with, which can be an older one than the job's.
         if self.state.job(&key).is_some_and(|job| job.version == row.version) {
             if row.node_pool.is_empty() {
-                refuse!("version {} of job {key} is older than Nomad 1.6 and has no node pool", row.version);
+                refuse!("missing value for index 'pool' (version {} of {key} is older than Nomad 1.6)", row.version);
             }
             self.state.put_job(&key, Some(row.clone()));
         }
@@ -190,15 +190,16 @@ impl Txn<'_> {
         let Some(tag) = &request.tag else {
             return match rows().rfind(|j| has(j, &request.name)) {
                 Some(row) => Ok(row.clone()),
-                None => refuse!("no version of job {key} has the tag {:?}", request.name),
+                None => refuse!("tag {:?} not found on job {:?}", request.name, key.id),
             };
         };
         if let Some(other) = rows().find(|j| j.version != version && has(j, &tag.name)) {
-            refuse!("the tag {:?} is on version {} of job {key} already", tag.name, other.version);
+            let (tag, job, version) = (&tag.name, &key.id, other.version);
+            refuse!("tag {tag:?} already exists on a different version of job {job:?} (version {version})");
         }
         match rows().find(|j| j.version == version) {
             Some(row) => Ok(row.clone()),
-            None => refuse!("job {key} has no version {version}"),
+            None => refuse!("job {:?} version {version} not found", key.id),
         }
     }
 }

@@ -25,6 +25,7 @@ use std::sync::Arc;
 use super::id::{Id, Word};
 use super::outcome::{Done, Outcome, Refusal};
 use super::row::*;
+use super::rules::Rules;
 use super::state::fold;
 use super::status::Due;
 use super::table::*;

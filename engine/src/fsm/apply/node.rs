@@ -95,10 +95,10 @@ impl Txn<'_> {
     pub(super) fn node_deregister(&mut self, ids: &[&WireText<'_>]) -> Applied {
         let ids: Vec<Id> = ids.iter().map(|id| Id::new(id)).collect();
         let mut seen = BTreeSet::new();
-        let missing = ids.iter().find(|id| self.state.node(id).is_none()).map(|id| format!("node {id} does not exist"));
+        let missing = ids.iter().find(|id| self.state.node(id).is_none()).map(|id| format!("node not found ({id})"));
         let twice = || ids.iter().find(|id| !seen.insert(*id)).map(|id| format!("node {id} is named twice"));
         match missing.or_else(twice) {
-            Some(why) if self.rules.node_delete_errors_dropped => return Ok(Outcome::NoEffect(why)),
+            Some(why) if self.switch(|r| r.node_delete_errors_dropped) => return Ok(Outcome::NoEffect(why)),
             Some(why) => refuse!("{why}"),
             None => {}
         }
@@ -117,7 +117,7 @@ impl Txn<'_> {
     fn known_node(&self, id: &str) -> Done<Node> {
         match self.state.node(&Id::new(id)) {
             Some(node) => Ok(Node::clone(node)),
-            None => refuse!("node {id} does not exist"),
+            None => refuse!("node not found ({id})"),
         }
     }
 
@@ -210,7 +210,7 @@ impl Txn<'_> {
     pub(super) fn node_update_eligibility(&mut self, request: &NodeUpdateEligibility<'_>) -> Applied {
         let mut row = self.known_node(&request.node_id)?;
         if request.eligibility == "eligible" && row.drain.is_some() {
-            refuse!("node {} cannot be made eligible while it drains", row.id);
+            refuse!("can not set node's scheduling eligibility to eligible while it is draining ({})", row.id);
         }
         row.status_updated_at = request.updated_at;
         row.eligibility = Word::new(&request.eligibility);

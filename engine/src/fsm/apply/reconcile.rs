@@ -21,8 +21,8 @@ impl Txn<'_> {
         }
         self.bump("job_summary");
         // Nomad has written the summaries by now: its scheduler runs afterwards (docs/nomad/fsm.md 8).
-        if !self.rules.sysbatch && jobs.iter().any(|job| job.kind == "sysbatch" && !job.is_parent()) {
-            refuse!("a job of type \"sysbatch\" has no scheduler in this version");
+        if !self.switch(|r| r.sysbatch) && jobs.iter().any(|job| job.kind == "sysbatch" && !job.is_parent()) {
+            refuse!("unknown scheduler 'sysbatch'");
         }
         Ok(Outcome::Applied)
     }
@@ -42,7 +42,7 @@ impl Txn<'_> {
             match alloc.client_status.as_str() {
                 "failed" => group.failed += 1,
                 "lost" => group.lost += 1,
-                "unknown" if self.rules.unknown_client_status => group.unknown += 1,
+                "unknown" if self.switch(|r| r.unknown_client_status) => group.unknown += 1,
                 "complete" => group.complete += 1,
                 "running" => group.running += 1,
                 "pending" => group.starting += 1,

@@ -21,7 +21,7 @@ impl Txn<'_> {
             t.applied("namespaces")
         });
         match result {
-            Err(Refusal(why)) if !self.rules.namespace_delete_errors => Ok(Outcome::NoEffect(why)),
+            Err(Refusal(why)) if !self.switch(|r| r.namespace_delete_errors) => Ok(Outcome::NoEffect(why)),
             other => other,
         }
     }
@@ -31,18 +31,28 @@ impl Txn<'_> {
             if self.blind {
                 return Ok(());
             }
-            refuse!("namespace {name:?} does not exist");
+            refuse!("namespace not found ({name})");
         }
         if name == "default" {
-            refuse!("the namespace \"default\" cannot be deleted");
+            refuse!("default namespace can not be deleted");
         }
         let busy = self.state.jobs().filter(|j| *j.key.namespace == *name && j.status != "dead").map(|j| &j.key).min();
         if let Some(job) = busy {
-            refuse!("namespace {name:?} still has the job {:?}, which is not dead", job.id);
+            refuse!(
+                "namespace {name:?} contains at least one non-terminal job {:?}. \
+                 All jobs must be terminal in namespace before it can be deleted",
+                job.id
+            );
         }
         let holds = |table| self.state.rows(table).any(|(key, _)| *key.namespace == *name);
-        if let Some(table) = [TableName::CsiVolumes, TableName::Variables].into_iter().find(|t| holds(*t)) {
-            refuse!("namespace {name:?} still has rows in {}", table.name());
+        if holds(TableName::CsiVolumes) {
+            refuse!("namespace {name:?} contains at least one CSI volume");
+        }
+        if holds(TableName::Variables) {
+            refuse!(
+                "namespace {name:?} contains at least one variable. \
+                 All variables in namespace must be deleted before it can be deleted"
+            );
         }
         self.delete_row(TableName::Namespaces, &global(name));
         Ok(())
@@ -53,10 +63,10 @@ impl Txn<'_> {
         self.atomically(|t| {
             for name in &request.names {
                 if matches!(&**name, "default" | "all") {
-                    refuse!("the node pool {name:?} is built in and cannot be deleted");
+                    refuse!("deleting node pool {name:?} is not allowed");
                 }
                 if !t.delete_row(TableName::NodePools, &global(name)) {
-                    refuse!("node pool {name:?} does not exist");
+                    refuse!("node pool {name} not found");
                 }
             }
             t.applied("node_pools")

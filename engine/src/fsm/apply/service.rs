@@ -29,7 +29,7 @@ impl Txn<'_> {
     pub(super) fn service_delete(&mut self, request: &ServiceDeleteById<'_>) -> Applied {
         let key = RowKey::new(or_default(&request.namespace), &*request.id);
         if !self.delete_row(TABLE, &key) && !self.blind {
-            refuse!("service registration {key} does not exist");
+            refuse!("service registration not found ({key})");
         }
         self.applied("service_registrations")
     }
@@ -43,7 +43,7 @@ impl Txn<'_> {
 
     /// When an allocation has ended or is deleted.
     pub(super) fn drop_services_of(&mut self, alloc: &Id) {
-        if self.rules.services_end_with_allocs {
+        if self.switch(|r| r.services_end_with_allocs) {
             let keys: Vec<RowKey> = self.state.services_of(alloc).cloned().collect();
             for key in keys {
                 self.delete_row(TABLE, &key);

@@ -79,7 +79,7 @@ impl Txn<'_> {
         };
         self.update_scaling_policies(&mut job);
         self.update_plugins_of_job(&job, existing.as_deref());
-        if let (Some(existing), Some(options)) = (existing.filter(|_| self.rules.preserve_in_fsm), options) {
+        if let (Some(existing), Some(options)) = (existing.filter(|_| self.switch(|r| r.preserve_in_fsm)), options) {
             preserve(&mut job, existing, options);
         }
         let job = Arc::new(job);
@@ -121,7 +121,7 @@ impl Txn<'_> {
         if self.lacks(TableName::Namespaces, namespace) {
             refuse!("job {id:?} is in nonexistent namespace {namespace:?}");
         }
-        if self.rules.node_pools {
+        if self.switch(|r| r.node_pools) {
             if job.node_pool.is_empty() {
                 job.node_pool = "default".into();
             }
@@ -133,16 +133,16 @@ impl Txn<'_> {
     }
 
     fn check_enforced_index(&self, existing: Option<&Job>, options: Register<'_>) -> Done {
-        let enforcing = options.filter(|options| options.enforce_index && self.rules.enforce_index_in_fsm);
+        let enforcing = options.filter(|options| options.enforce_index && self.switch(|r| r.enforce_index_in_fsm));
         let Some(wanted) = enforcing.map(|options| options.job_modify_index) else { return Ok(()) };
         match existing.map(|job| job.job_modify_index.0) {
             None if wanted == 0 || self.blind => Ok(()),
-            None => refuse!("enforcing job modify index {wanted}: the job does not exist"),
+            None => refuse!("Enforcing job modify index {wanted}: job does not exist"),
             Some(stored) if wanted == 0 => {
-                refuse!("enforcing job modify index 0: the job exists, its index is {stored}")
+                refuse!("Enforcing job modify index 0: job already exists (its index is {stored})")
             }
             Some(stored) if wanted != stored => {
-                refuse!("enforcing job modify index {wanted}: the job's index is {stored}")
+                refuse!("Enforcing job modify index {wanted}: job exists with conflicting job modify index: {stored}")
             }
             Some(_) => Ok(()),
         }
@@ -152,7 +152,7 @@ impl Txn<'_> {
         job.indexes = self.written(Some(existing.indexes.create));
         if !keep {
             job.job_modify_index = self.index;
-            if job.version <= existing.version || !self.rules.incoming_version_kept {
+            if job.version <= existing.version || !self.switch(|r| r.incoming_version_kept) {
                 job.version = existing.version.saturating_add(1);
             }
         }
@@ -164,11 +164,12 @@ impl Txn<'_> {
     fn first_version(&mut self, mut job: Job) -> Done<Job> {
         job.indexes = self.written(None);
         job.job_modify_index = self.index;
-        if !self.rules.first_version_kept {
+        if !self.switch(|r| r.first_version_kept) {
             job.version = 0;
         }
         let job = Arc::new(job);
-        let changed = self.set_job_status(&job, false, None)?;
+        let failed = |why| Refusal(format!("setting job status for {:?} failed: {why}", job.key.id));
+        let changed = self.set_job_status(&job, false, None).map_err(failed)?;
         Ok(Job::clone(&changed.unwrap_or(job)))
     }
 
@@ -211,7 +212,7 @@ impl Txn<'_> {
     /// Deletes a job with its versions and its summary, and so its counts of children. The children stay.
     fn delete_job(&mut self, key: &JobKey) -> Done {
         let Some(job) = self.state.job(key).cloned() else {
-            refuse!("job {:?} in namespace {:?} not found", key.id, key.namespace);
+            refuse!("DeleteJob failed: job not found ({key})");
         };
         self.count_purged_child(&job)?;
         self.state.put_job(key, None);
@@ -227,7 +228,7 @@ impl Txn<'_> {
         self.delete_scaling(key);
         self.delete_row(TableName::JobSubmissions, key);
         self.delete_volume_claims_of(key);
-        if self.rules.purge_cleans_up {
+        if self.switch(|r| r.purge_cleans_up) {
             self.clean_up_purged(key);
         }
         if self.state.summary(key).is_some() {
@@ -242,7 +243,8 @@ impl Txn<'_> {
             self.state.put_deployment(id, None);
             self.bump("deployment");
         }
-        let names: Vec<JobKey> = if self.rules.finds_evals_by_prefix() {
+        let has_namesakes = || self.state.names_by_prefix(key).any(|name| name != key);
+        let names: Vec<JobKey> = if self.switch_and(Rules::finds_evals_by_prefix, has_namesakes) {
             self.state.names_by_prefix(key).cloned().collect()
         } else {
             vec![key.clone()]

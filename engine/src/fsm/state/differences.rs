@@ -1,39 +1,94 @@
-use std::collections::BTreeSet;
-use std::fmt::Display;
+//! Compares states in what job statuses and counts depend on, and in nothing that a clock or scheduler decided.
 
-use super::State;
+use std::fmt::Display;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use super::{Map, State};
+use crate::fsm::id::Id;
+use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Alloc, GroupSummary, Job, Summary};
 use crate::types::JobKey;
 
-/// The rows in which two states differ, in words, jobs and summaries first. Compares only what job statuses and counts
-/// depend on, and nothing that a server's clock or scheduler decided.
+/// The rows in which two states differ, in words, jobs and summaries first.
 pub fn differences(ours: &State, theirs: &State) -> Vec<String> {
-    let (states, mut out) = ([ours, theirs], Vec::new());
-    let mut compare = |table: &str, row: &dyn Display, sides: [Option<String>; 2]| {
-        if sides[0] != sides[1] {
-            let [ours, theirs] = sides.map(|side| side.unwrap_or_else(|| "no row".into()));
-            out.push(format!("{table} {row}: {ours} here, {theirs} there"));
-        }
+    let line = |table: &str, row: &dyn Display, text: &dyn Fn(&State) -> Option<String>| {
+        let [ours, theirs] = [ours, theirs].map(|state| text(state).unwrap_or_else(|| "no row".into()));
+        Some(format!("{table} {row}: {ours} here, {theirs} there"))
     };
-    let jobs = states.iter().flat_map(|state| state.jobs().map(|job| &job.key));
-    let summaries = states.iter().flat_map(|state| state.summaries().map(|(key, _)| key));
-    for key in jobs.chain(summaries).collect::<BTreeSet<&JobKey>>() {
-        let text =
-            |job: &Job| format!("version {} {}{}", job.version, job.status, if job.stop { ", stopped" } else { "" });
-        compare("Jobs", key, states.map(|state| state.job(key).map(|job| text(job))));
-        let summaries = states.map(|state| state.summary(key));
-        if !matches!(summaries, [Some(a), Some(b)] if is_same_summary(a, b)) {
-            compare("JobSummaries", key, summaries.map(|summary| summary.map(|summary| summary_text(summary))));
+    let job = |job: &Job| format!("version {} {}{}", job.version, job.status, if job.stop { ", stopped" } else { "" });
+    let alloc = |alloc: &Alloc| format!("{}/{}", alloc.desired_status, alloc.client_status);
+    let describe = |change: &RowChange| match change {
+        RowChange::Job { key, .. } => line("Jobs", key, &|state| Some(job(state.job(key)?))),
+        RowChange::Summary { key, .. } => line("JobSummaries", key, &|state| Some(summary_text(state.summary(key)?))),
+        RowChange::Eval { id, .. } => line("Evals", id, &|state| Some(state.eval(id)?.status.to_string())),
+        RowChange::Alloc { id, .. } => line("Allocs", id, &|state| Some(alloc(state.alloc(id)?))),
+        _ => None,
+    };
+    theirs.changes_since(ours).iter().filter_map(describe).collect()
+}
+
+impl State {
+    /// Whether another state agrees on the row that a change names.
+    pub(crate) fn agrees_on(&self, change: &RowChange, other: &State) -> bool {
+        match change {
+            RowChange::Job { key, .. } => self.has_same_job(other, key),
+            RowChange::Summary { key, .. } => self.has_same_summary(other, key),
+            RowChange::Eval { id, .. } => self.has_same_eval(other, id),
+            RowChange::Alloc { id, .. } => self.has_same_alloc(other, id),
+            _ => true,
         }
     }
-    for id in states.iter().flat_map(|state| state.evals().map(|eval| &eval.id)).collect::<BTreeSet<_>>() {
-        compare("Evals", id, states.map(|state| state.eval(id).map(|eval| eval.status.to_string())));
+
+    pub(in crate::fsm) fn journal_changes_since(&mut self, old: &State) {
+        self.journal = self.changes_since(old);
     }
-    for id in states.iter().flat_map(|state| state.allocs().map(|alloc| &alloc.id)).collect::<BTreeSet<_>>() {
-        let text = |alloc: &Alloc| format!("{}/{}", alloc.desired_status, alloc.client_status);
-        compare("Allocs", id, states.map(|state| state.alloc(id).map(|alloc| text(alloc))));
+
+    fn changes_since(&self, old: &State) -> Vec<RowChange> {
+        let mut changes = Vec::new();
+        let is_same = |key: &JobKey| self.has_same_job(old, key) && self.has_same_summary(old, key);
+        for key in differing(&self.jobs, &old.jobs, is_same) {
+            let job = RowChange::Job { key: key.clone(), before: old.job(&key).cloned() };
+            let summary = RowChange::Summary { before: old.summary(&key).cloned(), key };
+            changes.extend([job, summary].into_iter().filter(|change| !self.agrees_on(change, old)));
+        }
+        for id in differing(&self.evals, &old.evals, |id| self.has_same_eval(old, id)) {
+            changes.push(RowChange::Eval { before: old.eval(&id).cloned(), id });
+        }
+        for id in differing(&self.allocs, &old.allocs, |id| self.has_same_alloc(old, id)) {
+            changes.push(RowChange::Alloc { before: old.alloc(&id).cloned(), id });
+        }
+        changes
     }
-    out
+
+    fn has_same_job(&self, other: &State, key: &JobKey) -> bool {
+        same(self.job(key), other.job(key), |a, b| (a.version, &a.status, a.stop) == (b.version, &b.status, b.stop))
+    }
+
+    fn has_same_summary(&self, other: &State, key: &JobKey) -> bool {
+        same(self.summary(key), other.summary(key), is_same_summary)
+    }
+
+    fn has_same_eval(&self, other: &State, id: &Id) -> bool {
+        same(self.eval(id), other.eval(id), |a, b| a.status == b.status)
+    }
+
+    fn has_same_alloc(&self, other: &State, id: &Id) -> bool {
+        let is_same = |a: &Alloc, b: &Alloc| a.desired_status == b.desired_status && a.client_status == b.client_status;
+        same(self.alloc(id), other.alloc(id), is_same)
+    }
+}
+
+fn same<R>(a: Option<&Arc<R>>, b: Option<&Arc<R>>, is_same: impl Fn(&R, &R) -> bool) -> bool {
+    a.zip(b).map_or(a.is_none() && b.is_none(), |(a, b)| is_same(a, b))
+}
+
+/// The keys of either table whose rows differ, sorted.
+fn differing<K: Clone + Hash + Ord, V>(a: &Map<K, V>, b: &Map<K, V>, is_same: impl Fn(&K) -> bool) -> Vec<K> {
+    let all = a.keys().chain(b.keys().filter(|key| !a.contains_key(key)));
+    let mut keys: Vec<K> = all.filter(|key| !is_same(key)).cloned().collect();
+    keys.sort_unstable();
+    keys
 }
 
 /// After a reconcile no replay knows `Queued`, so there it equals any number.

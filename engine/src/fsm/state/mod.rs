@@ -117,14 +117,18 @@ impl State {
     /// The state before the first entry: a namespace `default` and, since 1.6, the node pools `default` and `all`.
     pub fn new(node_pools: bool) -> Self {
         let mut state = State::default();
+        state.add_built_ins(node_pools);
+        state
+    }
+
+    pub(super) fn add_built_ins(&mut self, node_pools: bool) {
         let pools = [(TableName::NodePools, "node_pools", "default"), (TableName::NodePools, "node_pools", "all")];
         let pools = pools.into_iter().filter(|_| node_pools);
         for (table, index, name) in pools.chain([(TableName::Namespaces, "namespaces", "default")]) {
             let row = TableRow { indexes: Indexes { create: Index(1), modify: Index(1) }, ..TableRow::default() };
-            state.rows.entry(table).or_default().insert(global(name), Arc::new(row));
-            state.table_indexes.insert(index.into(), Index(1));
+            self.rows.entry(table).or_default().entry(global(name)).or_insert(Arc::new(row));
+            self.table_indexes.entry(index.into()).or_insert(Index(1));
         }
-        state
     }
 
     /// The name of a job, in the texts that the state has of it already: those are seen to be equal at once.

@@ -170,6 +170,13 @@ impl State {
         self.journal.truncate(mark);
     }
 
+    /// A copy in which the latest `changes` are undone.
+    pub(in crate::fsm) fn before(&self, changes: &[RowChange]) -> State {
+        let mut state = State { journal: changes.to_vec(), ..self.clone() };
+        state.undo_to((0, 0));
+        state
+    }
+
     fn restore(&mut self, change: RowChange) {
         match change {
             RowChange::Job { key, before } => self.put_job(&key, before),

@@ -1,0 +1,136 @@
+//! The keys that came or went with a release, and where to find them.
+
+use crate::entry::message_type::numbers::*;
+use crate::types::Version;
+
+/// A struct that Nomad writes with all its fields, even empty ones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Part {
+    Request(u8),
+    Job,
+    Group,
+    Task,
+    Node,
+    Deployment,
+    DeploymentUpdate,
+    SchedulerConfig,
+    Namespace,
+    Token,
+    Variable,
+}
+
+impl Part {
+    /// The struct, or list of structs, under a key.
+    pub fn child(self, key: &[u8]) -> Option<Part> {
+        Some(match (self, key) {
+            (Part::Request(_), b"Job") => Part::Job,
+            (Part::Request(_), b"Node") => Part::Node,
+            (Part::Request(_), b"Deployment") => Part::Deployment,
+            (Part::Request(_), b"DeploymentUpdate" | b"DeploymentUpdates") => Part::DeploymentUpdate,
+            (Part::Request(_), b"Namespaces") => Part::Namespace,
+            (Part::Request(_), b"Token" | b"Tokens") => Part::Token,
+            (Part::Request(_), b"Var") => Part::Variable,
+            (Part::Request(SCHEDULER_CONFIG), b"Config") => Part::SchedulerConfig,
+            (Part::Job, b"TaskGroups") => Part::Group,
+            (Part::Group, b"Tasks") => Part::Task,
+            _ => return None,
+        })
+    }
+
+    /// The struct in a snapshot record (docs/nomad/fsm.md 5).
+    pub fn of_record(kind: u8) -> Option<Part> {
+        Some(match kind {
+            0 => Part::Node,
+            1 => Part::Job,
+            12 => Part::Token,
+            13 => Part::SchedulerConfig,
+            22 => Part::Variable,
+            64 => Part::Namespace,
+            _ => return None,
+        })
+    }
+}
+
+pub(super) struct KeyChange {
+    pub part: Part,
+    pub key: &'static str,
+    pub is_removal: bool,
+    /// No older release has the change.
+    pub earliest: Version,
+    /// This release has it, and all newer ones.
+    pub latest: Version,
+}
+
+const fn added(part: Part, key: &'static str, (major, minor, patch): (u16, u16, u16)) -> KeyChange {
+    let version = Version::new(major, minor, patch);
+    KeyChange { part, key, is_removal: false, earliest: version, latest: version }
+}
+
+const fn removed(part: Part, key: &'static str, version: (u16, u16, u16)) -> KeyChange {
+    KeyChange { is_removal: true, ..added(part, key, version) }
+}
+
+impl KeyChange {
+    /// For a change with backports, or one that lies between two recorded releases.
+    const fn at_the_latest(self, major: u16, minor: u16, patch: u16) -> Self {
+        KeyChange { latest: Version::new(major, minor, patch), ..self }
+    }
+}
+
+/// The keys of a register that mark the lines of releases. They outrank the others, which Enterprise may backport.
+pub(super) const MAIN_KEYS: &[KeyChange] = &[
+    added(Part::Request(JOB_REGISTER), "PreserveCounts", (0, 12, 0)),
+    added(Part::Request(JOB_REGISTER), "Eval", (0, 12, 1)),
+    added(Part::Job, "DispatchIdempotencyToken", (1, 1, 3)),
+    added(Part::Request(JOB_REGISTER), "EvalPriority", (1, 2, 4)),
+    added(Part::Job, "NodePool", (1, 6, 0)),
+    added(Part::Job, "UI", (1, 8, 0)),
+    added(Part::Job, "VersionTag", (1, 9, 0)),
+    removed(Part::Job, "VaultToken", (1, 10, 0)),
+    added(Part::Request(JOB_REGISTER), "PreserveResources", (1, 11, 0)),
+];
+
+/// From docs/nomad/fsm.md 3 and the logs of real servers in `fixtures/`.
+pub(super) const OTHER_KEYS: &[KeyChange] = &[
+    added(Part::Node, "LastDrain", (1, 1, 0)),
+    added(Part::Request(EVAL_UPDATE), "IdempotencyToken", (1, 1, 3)),
+    added(Part::Request(JOB_DEREGISTER), "NoShutdownDelay", (1, 2, 4)),
+    added(Part::Group, "MaxClientDisconnect", (1, 3, 0)),
+    added(Part::Request(EVAL_DELETE), "UserInitiated", (1, 3, 2)),
+    added(Part::SchedulerConfig, "PauseEvalBroker", (1, 3, 2)),
+    added(Part::Request(JOB_REGISTER), "Deployment", (1, 3, 10)).at_the_latest(1, 4, 5),
+    added(Part::Token, "Roles", (1, 4, 0)),
+    added(Part::Request(EVAL_DELETE), "Filter", (1, 4, 3)),
+    added(Part::Task, "Identity", (1, 4, 10)).at_the_latest(1, 5, 0),
+    added(Part::Request(JOB_DEREGISTER), "SubmitTime", (1, 5, 11)).at_the_latest(1, 6, 4),
+    added(Part::Node, "NodePool", (1, 6, 0)),
+    added(Part::Namespace, "NodePoolConfiguration", (1, 6, 0)),
+    added(Part::Namespace, "VaultConfiguration", (1, 6, 4)).at_the_latest(1, 7, 7),
+    added(Part::Variable, "Lock", (1, 6, 4)).at_the_latest(1, 7, 7),
+    added(Part::Task, "Actions", (1, 7, 0)),
+    added(Part::Deployment, "ModifyTime", (1, 9, 2)),
+    added(Part::DeploymentUpdate, "UpdatedAt", (1, 9, 2)),
+    added(Part::Node, "NodeMaxAllocs", (1, 10, 0)).at_the_latest(1, 10, 5),
+    added(Part::Node, "IdentitySigningKeyID", (1, 11, 0)),
+    added(Part::Request(NODE_STATUS), "IdentitySigningKeyID", (1, 11, 0)),
+    added(Part::Task, "Secrets", (1, 11, 0)).at_the_latest(1, 11, 2),
+    removed(Part::Request(PLAN), "NodePreemptions", (1, 11, 1)),
+    removed(Part::Request(CLIENT_UPDATE), "AllocsStopped", (1, 11, 1)),
+    added(Part::Group, "MaxRunDuration", (2, 0, 0)).at_the_latest(2, 0, 5),
+    added(Part::SchedulerConfig, "NodeLimitForFeasibilityChecks", (2, 0, 0)).at_the_latest(2, 0, 5),
+    added(Part::Namespace, "RequiredExtraClaims", (2, 0, 0)).at_the_latest(2, 0, 5),
+    added(Part::Request(VERSION_TAG), "Latest", (2, 0, 1)),
+];
+
+/// A set of changes, one bit each.
+pub(super) type KeySet = u128;
+
+const _: () = assert!(MAIN_KEYS.len() + OTHER_KEYS.len() <= KeySet::BITS as usize);
+
+pub(super) const MAIN: KeySet = (1 << MAIN_KEYS.len()) - 1;
+
+/// The changes in a set, each with its bit.
+pub(super) fn changes(set: KeySet) -> impl Iterator<Item = (KeySet, &'static KeyChange)> {
+    let all = MAIN_KEYS.iter().chain(OTHER_KEYS).enumerate();
+    all.map(|(place, change)| (1 << place, change)).filter(move |(bit, _)| set & bit != 0)
+}

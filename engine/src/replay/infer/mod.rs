@@ -1,0 +1,194 @@
+//! Infers the version of Nomad from the evidence (docs/rules.md).
+//!
+//! [`survey`] finds the releases that write the keys in the evidence. [`probe`] keeps those whose state fits the later
+//! entries and snapshots. Both finish before any subscriber hears of an entry.
+
+mod probe;
+mod survey;
+mod witness;
+
+use std::ops::ControlFlow;
+
+use super::ahead;
+use super::base::{Base, Holdings};
+use super::rules::{Chosen, RulesFrom, VersionStretch, distinct, releases};
+use super::snapshots::SnapshotCache;
+use crate::entry::body::restart;
+use crate::entry::message_type::MessageTypes;
+use crate::entry::writer::WriterSigns;
+use crate::evidence::{DamageKind, Evidence, EvidenceError, Scanned};
+use crate::fsm::rules::Rules;
+use crate::types::{Index, Version};
+use probe::Probe;
+use survey::{Era, Survey};
+
+/// A longer log is probed only as far as something in it can rule out a version. Default servers keep fewer entries.
+const LONG_LOG: u64 = 32_768;
+
+pub(super) fn infer(
+    evidence: &Evidence,
+    holdings: &Holdings,
+    types: &MessageTypes,
+    snapshots: &mut SnapshotCache,
+) -> Result<Chosen, EvidenceError> {
+    let survey = Survey::of(evidence, types)?;
+    let restart_type = types.lookup(restart::NAME);
+    let mut inference = Inference { evidence, holdings, survey: &survey, restart_type, snapshots };
+    let ends = survey.eras.iter().skip(1).map(|era| era.first.prev()).chain([holdings.last().unwrap_or_default()]);
+    let mut stretches = Vec::new();
+    for (era, last) in survey.eras.iter().zip(ends) {
+        stretches.extend(inference.stretches(era, last)?);
+    }
+    Ok(Chosen::inferred(stretches, survey.foreign_snapshots))
+}
+
+/// The releases that write the keys found around an index, oldest first.
+pub(super) fn writers_at(evidence: &Evidence, index: Index) -> Result<Vec<Version>, EvidenceError> {
+    let survey = Survey::of(evidence, &MessageTypes::new())?;
+    let era = survey.eras.iter().rfind(|era| era.first <= index).filter(|era| era.signs.include_keys());
+    Ok(era.map(|era| candidates(&era.signs)).unwrap_or_default())
+}
+
+/// The clients' version counts too, since Enterprise continues lines after their last community release.
+fn candidates(signs: &WriterSigns) -> Vec<Version> {
+    let client = signs.newest_client.filter(|client| (Version::OLDEST..=Version::NEWEST).contains(client));
+    let writer = signs.possible();
+    let mut versions: Vec<Version> = releases().chain(client).filter(|version| writer.contains(*version)).collect();
+    versions.sort_unstable();
+    versions.dedup();
+    versions
+}
+
+/// The clients' version if it fits, else the newest release that is known to write such keys.
+fn likeliest(fitting: &[Version], signs: &WriterSigns) -> Version {
+    let known = signs.known();
+    let client = signs.newest_client.filter(|client| fitting.contains(client));
+    let newest = fitting.iter().rfind(|version| known.contains(**version)).or(fitting.last());
+    client.or(newest.copied()).unwrap_or(Version::NEWEST)
+}
+
+struct Inference<'e> {
+    evidence: &'e Evidence,
+    holdings: &'e Holdings,
+    survey: &'e Survey,
+    restart_type: Option<u8>,
+    snapshots: &'e mut SnapshotCache,
+}
+
+/// A stretch, and the sign that one version may not explain all of it.
+struct Fit {
+    stretch: VersionStretch,
+    conflict: Option<Index>,
+    /// The last election between the evidence for the stretch's versions and the conflict.
+    election: Option<Index>,
+}
+
+impl Inference<'_> {
+    /// Divides an era where only an upgrade explains it. Patch releases rarely change a key.
+    fn stretches(&mut self, era: &Era, last: Index) -> Result<Vec<VersionStretch>, EvidenceError> {
+        let mut stretches = Vec::new();
+        let mut rest = self.fit(era, era.first, last)?;
+        while let Some(election) = rest.election {
+            let earlier = self.fit(era, rest.stretch.first_index, election.prev())?;
+            let later = self.fit(era, election, last)?;
+            if later.conflict == rest.conflict || later.stretch.oldest() <= earlier.stretch.newest() {
+                break;
+            }
+            stretches.push(earlier.stretch);
+            rest = later;
+        }
+        stretches.push(rest.stretch);
+        Ok(stretches)
+    }
+
+    fn fit(&mut self, era: &Era, first: Index, last: Index) -> Result<Fit, EvidenceError> {
+        let mut versions = candidates(&era.signs);
+        let rules = self.rules(likeliest(&versions, &era.signs));
+        let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
+        let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);
+        if let Some(base) = base {
+            self.keep_readers(&mut versions, base.index(), last, &rules)?;
+        }
+        let mut probe = Probe::new(versions.iter().map(|version| self.rules(*version)).collect(), first);
+        if let Some(base) = base {
+            let is_long = last.0 - base.index().0 > LONG_LOG;
+            self.run(&mut probe, base, if is_long { last.min(self.survey.last_witness) } else { last }, &rules)?;
+        }
+        let fitting = probe.fitting();
+        let version = likeliest(&fitting, &era.signs);
+        let from = if probe.narrowed_by_snapshot || !era.has_entries {
+            RulesFrom::Snapshot
+        } else if era.signs.include_keys() {
+            RulesFrom::Writer
+        } else {
+            RulesFrom::Default
+        };
+        let is_between = |index: &Index| probe.narrowed_at < Some(*index) && Some(*index) <= probe.conflict;
+        Ok(Fit {
+            stretch: VersionStretch { first_index: first, version, fitting, from, dissents: probe.dissents(version) },
+            conflict: probe.conflict,
+            election: era.elections.iter().copied().rfind(is_between),
+        })
+    }
+
+    fn rules(&self, version: Version) -> Rules {
+        Rules { restart_type: self.restart_type, ..Rules::for_version(version) }
+    }
+
+    /// Keeps the versions that can read the snapshots from `first` to `last`.
+    fn keep_readers(
+        &mut self,
+        versions: &mut Vec<Version>,
+        first: Index,
+        last: Index,
+        rules: &Rules,
+    ) -> Result<(), EvidenceError> {
+        let is_own = |index: &&Index| (first..=last).contains(index) && !self.survey.foreign_snapshots.contains(index);
+        for index in self.holdings.snapshots.iter().filter(is_own) {
+            let snapshot = self.snapshots.get(self.evidence, *index, rules)?;
+            let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
+            if versions.iter().any(can_read) {
+                versions.retain(can_read);
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the probe from snapshot to snapshot, and on to `last`. `rules` only serve to decode.
+    fn run(&mut self, probe: &mut Probe, base: Base, last: Index, rules: &Rules) -> Result<(), EvidenceError> {
+        let mut at = base.index();
+        if at >= last {
+            return Ok(());
+        }
+        probe.go_on_from(self.snapshots.state(self.evidence, base, rules)?);
+        for &index in self.holdings.snapshots.iter().filter(|index| (base.index().next()..=last).contains(index)) {
+            let is_reached = self.feed(probe, at, index, rules)?;
+            let snapshot = self.snapshots.get(self.evidence, index, rules)?;
+            if !is_reached || self.survey.foreign_snapshots.contains(&index) {
+                probe.go_on_from(snapshot.state.clone());
+            } else if snapshot.damage.is_none() {
+                probe.snapshot(index, &snapshot.state);
+            }
+            at = index;
+        }
+        self.feed(probe, at, last, rules).map(drop)
+    }
+
+    /// Applies the entries after `at`. False if a hole comes before `last`.
+    fn feed(&self, probe: &mut Probe, mut at: Index, last: Index, rules: &Rules) -> Result<bool, EvidenceError> {
+        if at < last && self.holdings.bounds.is_some_and(|(first, _)| first <= at.next()) {
+            ahead::scan(&*self.evidence.log, at.next()..=last, rules, &mut |scanned, message| {
+                match scanned {
+                    Scanned::Entry(record) => {
+                        probe.entry(&record, message);
+                        at = record.index;
+                    }
+                    Scanned::Damaged(damage) if damage.kind == DamageKind::UndecodableEntry => {}
+                    Scanned::Damaged(_) => return ControlFlow::Break(()),
+                }
+                ControlFlow::Continue(())
+            })?;
+        }
+        Ok(at == last)
+    }
+}

@@ -1,0 +1,151 @@
+//! One replay for all candidate versions. It branches where a switch decides something, and drops the branches that
+//! later entries or snapshots contradict.
+
+use super::witness::{Testimony, Witness, witnesses};
+use crate::entry::message::Message;
+use crate::evidence::Record;
+use crate::evidence::msgpack::Result as Decoded;
+use crate::fsm::Fsm;
+use crate::fsm::outcome::{FsmStep, Outcome};
+use crate::fsm::rules::Rules;
+use crate::fsm::state::{State, differences};
+use crate::replay::rules::{Dissent, DissentKind};
+use crate::types::{Index, Version};
+
+/// What a branch made of an entry on which the branches disagree.
+#[derive(Clone, Copy)]
+struct Answer {
+    index: Index,
+    /// Equal for branches that agree with each other.
+    camp: usize,
+    is_refused: bool,
+}
+
+struct Branch {
+    fsm: Fsm,
+    /// Every branch lists the same entries.
+    answers: Vec<Answer>,
+}
+
+#[derive(Default)]
+pub(super) struct Probe {
+    branches: Vec<Branch>,
+    /// Earlier entries only build the state: another version wrote them.
+    first: Index,
+    /// The last index that ruled out a version before the `conflict`.
+    pub narrowed_at: Option<Index>,
+    pub narrowed_by_snapshot: bool,
+    /// The first index that contradicts all versions that earlier evidence left.
+    pub conflict: Option<Index>,
+}
+
+impl Probe {
+    /// `candidates` are sorted by version.
+    pub fn new(candidates: Vec<Rules>, first: Index) -> Self {
+        let branch = Fsm::for_all(candidates, State::default).map(|fsm| Branch { fsm, answers: Vec::new() });
+        Probe { branches: Vec::from_iter(branch), first, ..Probe::default() }
+    }
+
+    pub fn go_on_from(&mut self, state: State) {
+        let copies = std::iter::repeat_n(state, self.branches.len());
+        for (branch, state) in self.branches.iter_mut().zip(copies) {
+            branch.fsm.go_on_from(state);
+        }
+    }
+
+    pub fn entry(&mut self, record: &Record<'_>, message: Option<&Decoded<Message<'_>>>) {
+        let counts = record.index >= self.first;
+        if counts && let Some(Ok(message)) = message {
+            witnesses(message, |witness| self.hear(record.index, witness));
+        }
+        let mut steps = Vec::with_capacity(self.branches.len());
+        while let Some(branch) = self.branches.get_mut(steps.len()) {
+            let step = branch.fsm.apply(record, message);
+            if let Some(fsm) = branch.fsm.split_off(&step) {
+                let answers = branch.answers.clone();
+                self.branches.push(Branch { fsm, answers });
+            }
+            steps.push(step);
+        }
+        if counts && steps.len() > 1 {
+            self.note_disagreement(record.index, &steps);
+        }
+    }
+
+    /// Keeps the branches that reproduce a snapshot. If none does, all continue from it.
+    pub fn snapshot(&mut self, index: Index, kept: &State) {
+        let before = self.branches.len();
+        let judge = |branch: &Branch| match differences(branch.fsm.state(), kept).as_slice() {
+            [] => Testimony::Confirms,
+            _ => Testimony::Contradicts,
+        };
+        let verdicts: Vec<Testimony> = self.branches.iter().map(judge).collect();
+        self.rule_out(index, &verdicts);
+        self.narrowed_by_snapshot |= self.branches.len() < before;
+        if !verdicts.contains(&Testimony::Confirms) {
+            self.go_on_from(kept.clone());
+        }
+    }
+
+    fn hear(&mut self, index: Index, witness: Witness<'_>) {
+        if self.branches.len() > 1 || self.narrowed_at.is_some() {
+            let verdicts: Vec<Testimony> = self.branches.iter().map(|branch| witness(branch.fsm.state())).collect();
+            self.rule_out(index, &verdicts);
+        }
+    }
+
+    /// Evidence that confirms no branch rules out none: the log may be damaged or altered.
+    fn rule_out(&mut self, index: Index, verdicts: &[Testimony]) {
+        if verdicts.contains(&Testimony::Confirms) {
+            let mut verdict = verdicts.iter();
+            self.branches.retain(|_| matches!(verdict.next(), Some(Testimony::Confirms | Testimony::Silent)));
+            if self.branches.len() < verdicts.len() && self.conflict.is_none() {
+                self.narrowed_at = Some(index);
+            }
+        } else if self.narrowed_at.is_some() && verdicts.iter().all(|verdict| *verdict == Testimony::Contradicts) {
+            self.conflict.get_or_insert(index);
+        }
+    }
+
+    fn note_disagreement(&mut self, index: Index, steps: &[FsmStep]) {
+        let results = || self.branches.iter().map(|branch| branch.fsm.state()).zip(steps);
+        let camp = |(ours, our_step): (&State, &FsmStep)| {
+            results().position(|(theirs, their_step)| {
+                let mut changes = our_step.changes.iter().chain(&their_step.changes);
+                our_step.outcome.word() == their_step.outcome.word()
+                    && changes.all(|change| ours.agrees_on(change, theirs))
+            })
+        };
+        let camps: Vec<usize> = results().filter_map(camp).collect();
+        if camps.iter().all(|camp| *camp == 0) {
+            return;
+        }
+        for ((branch, step), camp) in self.branches.iter_mut().zip(steps).zip(camps) {
+            let is_refused = matches!(step.outcome, Outcome::Refused(_) | Outcome::PartiallyApplied(_));
+            branch.answers.push(Answer { index, camp, is_refused: is_refused || step.outcome.crashes() });
+        }
+    }
+
+    /// The versions that nothing has ruled out, oldest first.
+    pub fn fitting(&self) -> Vec<Version> {
+        let mut versions: Vec<Version> = self.branches.iter().flat_map(|branch| branch.fsm.versions()).collect();
+        versions.sort_unstable();
+        versions
+    }
+
+    /// Where the other fitting versions answer differently from `chosen`.
+    pub fn dissents(&self, chosen: Version) -> Vec<Dissent> {
+        let own = self.branches.iter().find(|branch| branch.fsm.versions().any(|version| version == chosen));
+        let Some(own) = own else { return Vec::new() };
+        let dissent = |other: &Branch| {
+            let differing = own.answers.iter().zip(&other.answers).filter(|(ours, theirs)| ours.camp != theirs.camp);
+            let entries = differing.map(|(ours, theirs)| match (ours.is_refused, theirs.is_refused) {
+                (false, true) => (ours.index, DissentKind::Refuses),
+                (true, false) => (ours.index, DissentKind::Accepts),
+                _ => (ours.index, DissentKind::Counts),
+            });
+            Dissent { versions: other.fsm.versions().collect(), entries: entries.collect() }
+        };
+        self.branches.iter().map(dissent).filter(|dissent| !dissent.entries.is_empty()).collect()
+    }
+}

@@ -1,0 +1,85 @@
+//! Servers write entries from their state, so an entry can show what earlier ones did.
+
+use crate::entry::RaftCommand;
+use crate::entry::body::eval::EvalBody;
+use crate::entry::body::job::JobBody;
+use crate::entry::message::Message;
+use crate::entry::message_type::numbers;
+use crate::entry::writer::enforces_index;
+use crate::fsm::id::Id;
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+/// How an entry bears on the state before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Testimony {
+    Silent,
+    Confirms,
+    /// The state lacks a row that the entry names. That is normal shortly after a purge.
+    Misses,
+    Contradicts,
+}
+
+/// Whether an entry is worth a replay up to it. Evaluations count with the register that they follow.
+pub(super) fn can_testify(command: RaftCommand<'_>) -> bool {
+    matches!(command.kind, numbers::PLAN | numbers::CLIENT_UPDATE | numbers::SCALING_EVENT) || enforces_index(command)
+}
+
+/// One statement of an entry about one row, to hold against any state.
+pub(super) type Witness<'w> = &'w dyn Fn(&State) -> Testimony;
+
+/// Each row is heard alone, so that a row that all versions have cannot vouch for one that only some have.
+pub(super) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(Witness<'_>)) {
+    match message {
+        Message::ApplyPlanResults(plan) => {
+            // A scheduler waits for a state that includes its evaluation.
+            let seen = |state: &State| state.eval(&Id::new(&plan.eval_id)).map_or(Index(0), |eval| eval.indexes.create);
+            plan.job.iter().for_each(|job| hear(&|state| of_copy(job, seen(state), state)));
+        }
+        // A scaling carries the stored job.
+        Message::JobRegister(request) if request.enforce_index && request.eval.is_none() => {
+            request.job.iter().for_each(|job| hear(&|state| of_copy(job, Index(0), state)));
+        }
+        Message::EvalUpdate(request) => request.evals.iter().for_each(|eval| hear(&|state| of_eval(eval, state))),
+        Message::AllocClientUpdate(request) => {
+            request.allocs.iter().for_each(|alloc| hear(&|state| of_report(&alloc.id, state)));
+        }
+        _ => {}
+    }
+}
+
+/// Judges a copy of a job's row. The copy can be stale, but includes the entries up to `seen`.
+fn of_copy(copy: &JobBody<'_>, seen: Index, state: &State) -> Testimony {
+    let job = state.job(&JobKey::new(&*copy.namespace, &*copy.id));
+    let Some(job) = job.filter(|job| job.indexes.create.0 == copy.create_index) else { return Testimony::Silent };
+    let written = Index(copy.modify_index);
+    if job.indexes.modify > written.max(seen) {
+        Testimony::Silent
+    } else if job.indexes.modify == written && job.version == copy.version && job.status.as_str() == copy.status {
+        Testimony::Confirms
+    } else {
+        Testimony::Contradicts
+    }
+}
+
+/// An evaluation names the register that caused it, and a refused register causes none.
+fn of_eval(eval: &EvalBody<'_>, state: &State) -> Testimony {
+    if !matches!(&*eval.triggered_by, "job-register" | "job-scaling") || eval.job_modify_index == 0 {
+        return Testimony::Silent;
+    }
+    match state.job(&JobKey::new(&*eval.namespace, &*eval.job_id)) {
+        None => Testimony::Misses,
+        Some(job) if job.job_modify_index.0 == eval.job_modify_index => Testimony::Confirms,
+        Some(job) if job.job_modify_index.0 < eval.job_modify_index => Testimony::Misses,
+        Some(_) => Testimony::Silent,
+    }
+}
+
+/// A client only reports allocations that a plan created, but it goes on after their job was purged.
+fn of_report(id: &str, state: &State) -> Testimony {
+    let Some(alloc) = state.alloc(&Id::new(id)) else { return Testimony::Misses };
+    match state.job(&alloc.job_key) {
+        Some(job) if job.indexes.create < alloc.indexes.create => Testimony::Confirms,
+        _ => Testimony::Silent,
+    }
+}

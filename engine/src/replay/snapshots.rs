@@ -1,0 +1,139 @@
+//! Turns snapshots into states. That takes longer than replaying a server's log, so each is decoded once.
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+
+use super::base::Base;
+use super::notes::Notes;
+use crate::evidence::snapshot::Snapshot;
+use crate::evidence::{Evidence, EvidenceError};
+use crate::fsm::restore::Restore;
+use crate::fsm::rules::Rules;
+use crate::fsm::state::State;
+use crate::types::Index;
+
+/// Nomad Enterprise numbers its own records from here (docs/nomad/fsm.md 5).
+const FIRST_ENTERPRISE_RECORD: u8 = 65;
+
+/// The number of records of each type.
+type RecordCounts = BTreeMap<u8, u64>;
+
+pub(super) struct DecodedSnapshot {
+    pub state: State,
+    /// Why the state lacks rows.
+    pub damage: Option<String>,
+    rules: Rules,
+    path: String,
+    community: RecordCounts,
+    enterprise: RecordCounts,
+}
+
+impl DecodedSnapshot {
+    fn read(snapshot: &Snapshot, rules: &Rules) -> Result<Self, EvidenceError> {
+        let mut restore = Restore::new(rules, snapshot.info().index);
+        let mut community = RecordCounts::new();
+        let broken = snapshot.records(&mut |record| {
+            *community.entry(record.kind).or_default() += 1;
+            restore.record(record.kind, record.offset, record.value);
+            ControlFlow::Continue(())
+        })?;
+        let Restore { state, mut unknown, undecodable, .. } = restore.finish();
+        community.retain(|kind, _| !unknown.contains_key(kind));
+        let enterprise = unknown.split_off(&FIRST_ENTERPRISE_RECORD);
+
+        let mut faults = Vec::new();
+        if let Some((kind, offset, error)) = undecodable.first() {
+            let count = undecodable.len();
+            faults.push(format!(
+                "{count} of its records cannot be decoded; the first, of type {kind}, is at byte {offset}: {error}"
+            ));
+        }
+        if !unknown.is_empty() {
+            faults.push(format!("records that no known release writes are left out: {}", listed(&unknown)));
+        }
+        faults.extend(broken.map(|problem| problem.detail));
+        let path = snapshot.info().path.clone();
+        let damage = (!faults.is_empty()).then(|| format!("{path}: the snapshot is incomplete: {}", faults.join("; ")));
+        Ok(DecodedSnapshot { state, damage, rules: rules.clone(), path, community, enterprise })
+    }
+
+    /// Whether a server with these rules knows every type of record, apart from Enterprise's.
+    pub fn is_known_to(&self, rules: &Rules) -> bool {
+        self.community.keys().all(|kind| rules.knows_record(*kind))
+    }
+
+    /// Warns of records that a community server with these rules would refuse.
+    pub fn warn(&self, rules: &Rules, mut notes: impl Notes) {
+        let path = &self.path;
+        if !self.enterprise.is_empty() {
+            notes.warn(format!("{path}: Nomad Enterprise records are left out: {}", listed(&self.enterprise)));
+        }
+        if !self.is_known_to(rules) {
+            let too_new = listed(self.community.iter().filter(|(kind, _)| !rules.knows_record(**kind)));
+            let version = rules.version;
+            notes.warn(format!(
+                "{path}: Nomad {version} would refuse this snapshot, which has records it does not know: {too_new}"
+            ));
+        }
+    }
+}
+
+fn listed<'c>(counts: impl IntoIterator<Item = (&'c u8, &'c u64)>) -> String {
+    counts.into_iter().map(|(kind, count)| format!("{count} of type {kind}")).collect::<Vec<_>>().join(", ")
+}
+
+/// The decoded snapshots of one server.
+#[derive(Default)]
+pub struct SnapshotCache {
+    kept: BTreeMap<Index, DecodedSnapshot>,
+    damage: BTreeMap<Index, String>,
+}
+
+impl SnapshotCache {
+    /// A copy of the state at `base`.
+    pub fn state(&mut self, evidence: &Evidence, base: Base, rules: &Rules) -> Result<State, EvidenceError> {
+        match base {
+            Base::Snapshot(index) => Ok(self.get(evidence, index, rules)?.state.clone()),
+            Base::Empty | Base::Nothing(_) => Ok(State::new(rules.node_pools)),
+        }
+    }
+
+    /// A sentence for each snapshot that could not be decoded in full.
+    pub fn damage(&self) -> impl Iterator<Item = &String> {
+        self.damage.values()
+    }
+
+    pub(super) fn get(
+        &mut self,
+        evidence: &Evidence,
+        index: Index,
+        rules: &Rules,
+    ) -> Result<&DecodedSnapshot, EvidenceError> {
+        let decoded = self.take(evidence, index, rules)?;
+        Ok(self.kept.entry(index).or_insert(decoded))
+    }
+
+    /// For the last use of a snapshot: the cache forgets it.
+    pub(super) fn take(
+        &mut self,
+        evidence: &Evidence,
+        index: Index,
+        rules: &Rules,
+    ) -> Result<DecodedSnapshot, EvidenceError> {
+        if let Some(kept) = self.kept.remove(&index).filter(|kept| kept.rules.restores_like(rules)) {
+            return Ok(kept);
+        }
+        let is_wanted = |snapshot: &&Snapshot| snapshot.info().index == index && snapshot.is_usable();
+        let Some(snapshot) = evidence.snapshots.iter().find(is_wanted) else {
+            let detail = format!("there is no usable snapshot at index {index}");
+            return Err(EvidenceError::Unreadable { path: evidence.window.path.clone(), detail });
+        };
+        let decoded = DecodedSnapshot::read(snapshot, rules)?;
+        self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
+        Ok(decoded)
+    }
+
+    pub(super) fn forget_before(&mut self, index: Index) {
+        self.kept = self.kept.split_off(&index);
+    }
+}
