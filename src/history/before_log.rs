@@ -13,7 +13,7 @@ use super::{History, deployments, job_words, lives, object_acts};
 use crate::entry::body::task_events;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::{State, fold};
-use crate::fsm::table::{RowKey, TableName, global};
+use crate::fsm::table::{RowKey, global};
 use crate::replay::clock::EntryTime;
 use crate::rows::{Row, StateRow};
 use crate::types::Index;
@@ -24,7 +24,6 @@ struct KeptVersion {
     row: Row,
     /// The row with all counts 0, which a scaling leaves the same.
     unscaled: Row,
-    file: Option<String>,
 }
 
 impl History<'_> {
@@ -72,7 +71,7 @@ impl History<'_> {
     fn older_versions(&mut self, job: &Job, state: &State) {
         let versions = state.versions(&fold(&job.key)).iter();
         let versions = versions.filter(|version| version.key == job.key && version.job_modify_index < self.first_entry);
-        let mut kept: Vec<KeptVersion> = versions.filter_map(|job| self.kept_version(job, state)).collect();
+        let mut kept: Vec<KeptVersion> = versions.filter_map(|job| self.kept_version(job)).collect();
         kept.sort_by_key(|version| version.job.version);
         while let Some(version) = kept.pop() {
             let previous = kept.last().filter(|previous| previous.job.version + 1 == version.job.version);
@@ -92,7 +91,7 @@ impl History<'_> {
         }
     }
 
-    fn kept_version(&self, job: &Arc<Job>, state: &State) -> Option<KeptVersion> {
+    fn kept_version(&self, job: &Arc<Job>) -> Option<KeptVersion> {
         let row = self.build(&StateRow::Job(job.clone()))?;
         let mut unscaled = row.clone();
         for group in unscaled.list_mut("TaskGroups") {
@@ -100,10 +99,7 @@ impl History<'_> {
             // Stops and starts switch the policy off and on.
             group.set("Scaling", Row::Null);
         }
-        let files = state.row(TableName::JobSubmissions, &job.key).and_then(|row| row.submissions());
-        let file = files.and_then(|files| files.iter().find(|file| file.version == job.version));
-        let file = file.and_then(|file| self.build(&StateRow::Submission(job.key.clone(), *file)));
-        Some(KeptVersion { job: job.clone(), row, unscaled, file: file.map(|file| file.text("Source").to_owned()) })
+        Some(KeptVersion { job: job.clone(), row, unscaled })
     }
 
     fn older_eval(&mut self, eval: &Arc<Eval>) {
@@ -162,15 +158,14 @@ impl KeptVersion {
             other.row["NomadTokenID"] == self.row["NomadTokenID"]
                 && job_words::changes(&other.unscaled, &self.unscaled).is_empty()
         };
+        // A revert can have copied a version that Nomad has dropped since, file and all.
         let knows_all_older = older.len() as u64 == self.job.version;
-        // A copy gets the file of the version before it.
-        let has_new_file = previous.is_some_and(|p| p.file.is_some() && self.file.is_some() && p.file != self.file);
         match self.job.stop {
             true if previous.is_some_and(|previous| !previous.job.stop) => VersionSource::Stop,
             _ if self.job.stop || !self.job.parent_id.is_empty() || older.iter().any(is_original) => {
                 VersionSource::Unknown
             }
-            _ if knows_all_older || has_new_file => VersionSource::Submission,
+            _ if knows_all_older => VersionSource::Submission,
             _ => VersionSource::Unknown,
         }
     }

@@ -252,3 +252,9 @@ fn a_run_of_nomad_restart_has_its_sender_and_its_ending() {
         assert!(run["by"] == "alice-least" && run["text"].as_str().unwrap().ends_with(ending), "{run}");
     }
 }
+
+#[test]
+fn a_revert_to_a_dropped_version_does_not_name_its_author() {
+    let reverted = "205 | web | version 6 created (meta mark changed), before the log begins";
+    assert_has(&of(&["default/web"], "acts/reverted-by-workload.snap"), &[reverted]);
+}
