@@ -109,7 +109,7 @@ impl InfoCommand {
                 Ok(()) => reporter.note(format!("{}: the log is empty", window.path)),
             }
         }
-        tally.finish(&evidence);
+        tally.finish(&evidence, &self.names.0)?;
         for damage in &tally.damage {
             reporter.warn(damage.detail.as_str());
         }
@@ -225,6 +225,9 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
             }
         }
         None => line("Servers", "not named by any entry or snapshot"),
+    }
+    if let Some(chosen) = report.chosen {
+        line("Version", &format!("Nomad {}", chosen.versions()));
     }
     line("Writer", &writer(report));
     if let Some(term) = report.stable.current_term {

@@ -6,16 +6,18 @@ use serde::Serialize;
 
 use crate::entry::body::restart;
 use crate::entry::json::check_body;
-use crate::entry::message_type::MessageTypes;
+use crate::entry::message_type::{MessageTypes, is_enterprise};
 use crate::entry::writer::{self, WriterRelease};
 use crate::evidence::bolt::facts::{BoltFacts, Stable};
 use crate::evidence::salvage::Carved;
 use crate::evidence::snapshot::{Integrity, Snapshot};
 use crate::evidence::window::{KnownServers, StoreKind, TermSpan, Window};
-use crate::evidence::{Damage, DamageKind, Evidence, Log, LogType, Record, configuration};
+use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, LogType, Record, configuration};
 use crate::questions::busiest::BusyName;
 use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::clock::EntryTime;
+use crate::replay::rules::{self, Chosen, RulesFrom, VersionStretch};
+use crate::replay::snapshots::SnapshotCache;
 use crate::types::{Index, Term, Version};
 
 /// How many of the largest, and of the undecodable entries are kept.
@@ -52,7 +54,7 @@ impl TypeCount {
 pub fn is_enterprise_entry(record: &Record<'_>, names: &MessageTypes) -> bool {
     crate::entry::split(record.data).is_some_and(|command| {
         record.kind == LogType::Command
-            && matches!(command.kind, 66..=74 | 78)
+            && is_enterprise(command.kind)
             && names.name(command.kind) == command.kind.to_string()
             && !restart::is_its_shape(command.body)
     })
@@ -108,6 +110,7 @@ pub struct LogTally {
     /// The snapshot that `servers` come from, if no entry has them.
     servers_snapshot: Option<Index>,
     base: Option<Base>,
+    chosen: Option<Chosen>,
 }
 
 impl LogTally {
@@ -190,10 +193,21 @@ impl LogTally {
         }
     }
 
-    /// Ends the pass: separates restores from damage, and adds what only the snapshots know.
-    pub fn finish(&mut self, evidence: &Evidence) {
+    /// Ends the pass: separates restores from damage, infers the version, and adds what only the snapshots know.
+    pub fn finish(&mut self, evidence: &Evidence, names: &MessageTypes) -> Result<(), EvidenceError> {
         let usable = || evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable()).map(Snapshot::info);
-        self.base = self.holdings(&*evidence.log, usable().map(|info| info.index).collect()).oldest();
+        let holdings = self.holdings(&*evidence.log, usable().map(|info| info.index).collect());
+        self.base = holdings.oldest_in(evidence);
+        if holdings.last().is_some() {
+            let chosen = rules::choose(evidence, &holdings, names)?;
+            for index in holdings.snapshots {
+                // A fitting checksum does not show that the records can be decoded.
+                let mut cache = SnapshotCache::default();
+                cache.state(evidence, Base::Snapshot(index), &chosen.rules_at(index))?;
+                self.damage.extend(cache.damage().cloned().map(Damage::somewhere));
+            }
+            self.chosen = Some(chosen).filter(|chosen| chosen.from != RulesFrom::Default);
+        }
         self.skipped.extend(self.damage.extract_if(.., |gap| evidence.is_restore(gap)));
         self.restores.extend(self.skipped.iter().filter_map(|gap| gap.last));
         // A restore right before the first entry leaves no gap.
@@ -205,6 +219,7 @@ impl LogTally {
             self.servers = Some(KnownServers { index: info.configuration_index, newest: true, servers });
             self.servers_snapshot = Some(info.index);
         }
+        Ok(())
     }
 
     fn holdings(&self, log: &dyn Log, snapshots: BTreeSet<Index>) -> Holdings {
@@ -362,6 +377,9 @@ pub struct EvidenceInfo<'a> {
     /// The snapshot that `servers` come from, if no entry has them.
     pub servers_snapshot: Option<Index>,
     pub writer: Option<LogWriter>,
+    versions: Option<&'a [VersionStretch]>,
+    #[serde(skip)]
+    pub chosen: Option<&'a Chosen>,
     pub stable: &'a Stable,
     bolt: Option<&'a BoltFacts>,
     /// Those beside the log, by index.
@@ -417,6 +435,8 @@ impl<'a> EvidenceInfo<'a> {
             servers: tally.servers.as_ref().or(window.servers.as_ref()),
             servers_snapshot: tally.servers_snapshot,
             writer: tally.writer(),
+            versions: tally.chosen.as_ref().map(|chosen| chosen.stretches.as_slice()),
+            chosen: tally.chosen.as_ref(),
             stable: &window.stable,
             bolt: window.bolt.as_ref(),
             window: ReplayReach::of(log, tally, &snapshots),

@@ -84,3 +84,11 @@ fn a_write_ahead_log_that_ends_before_its_snapshot_is_incomplete() {
 fn a_compacted_consul_log_with_only_coordinates_is_named() {
     refused(&["audit", &fixture("reports/not-nomad/consul-idle.tar.gz")], &["this is Consul's raft log"]);
 }
+
+#[test]
+fn info_calls_a_snapshot_with_an_undecodable_record_incomplete() {
+    let dir = tempdir().unwrap();
+    // The index of a table, then a job whose ID is a boolean.
+    let path = put(&dir, "state.bin", b"\x80\x02\x82\xa3Key\xa4jobs\xa5Value\x05\x01\x81\xa2ID\xc3");
+    assert!(run_to(3, &["info", &path]).stdout.contains("1 of its records cannot be decoded"));
+}

@@ -208,12 +208,18 @@ fn a_restore_is_not_damage() {
     let path = fixture("production/after-restore.tar.xz");
     let found = info(&path);
     assert_eq!((&found["restores"], &found["gaps"]), (&json!([92]), &json!([])));
+    assert_eq!(found["window"]["base"], json!({"kind": "empty", "index": 0}));
     assert!(run_to(0, &["info", "--salvage", &path]).stdout.contains("snapshot restored at index 92"));
     for option in ["--no-pager", "--resolve", "--salvage"] {
         let listed = run_to(0, &["logs", option, "--format", "ndjson", &path]);
         assert_eq!(listed.ndjson().len(), 94, "{option}");
         assert!(listed.stderr.contains("snapshot restored at index 92"), "{option}");
     }
+}
+
+#[test]
+fn info_gives_the_version_that_a_replay_uses() {
+    assert_eq!(info(fixture("reports/scale-called-refused/raft.tar.gz"))["versions"][0]["rules"], "1.11.3");
 }
 
 #[test]
