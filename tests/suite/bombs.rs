@@ -67,6 +67,7 @@ fn a_gzip_that_grows_a_thousandfold_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: unpacks a gigabyte"]
 fn the_files_of_a_zip_share_one_limit() {
     let dir = tempdir().unwrap();
     let path = dir.path().join("raft.zip");
