@@ -168,6 +168,17 @@ impl Recall {
         let is_last_deletion = self.later(at).is_some_and(|later| later.deletions.get(&write.id) == Some(&at));
         match message {
             _ if write.value.is_none() && matches!(before, Prior::Absent) => Effect::Nothing,
+            // These reach the log, and fail, if the object does not exist.
+            Message::AclRoleDelete(_)
+            | Message::AclAuthMethodDelete(_)
+            | Message::AclBindingRuleDelete(_)
+            | Message::NamespaceDelete(_)
+            | Message::NodePoolDelete(_)
+            | Message::CsiVolumeDeregister(_)
+                if matches!(before, Prior::Unknown) =>
+            {
+                Effect::Unknown
+            }
             // The object is gone in the snapshot, and no later request can have deleted it.
             _ if is_last_deletion => Effect::Applied,
             Message::VarApplyState(apply) => match &*apply.op {

@@ -58,6 +58,10 @@ impl History<'_> {
                 self.asked(request);
                 self.lives(request, entry);
             }
+            // Old servers log this error, but do not return it.
+            Outcome::NoEffect(error) if matches!(request.message, Message::NamespaceDelete(_)) => {
+                self.refused(request, entry, &Refusal(error.clone()));
+            }
             Outcome::NoEffect(_) => {
                 self.effect = Effect::Nothing;
                 self.asked(request);
@@ -83,7 +87,7 @@ impl History<'_> {
         };
         let sender = self.sender(request);
         // The part of a request that was applied already has a line.
-        let is_by_user = matches!(entry.step.outcome, Outcome::Refused(_))
+        let is_by_user = !matches!(entry.step.outcome, Outcome::PartiallyApplied(_))
             && (sender.is_user() || matches!(request.message, Message::JobRegister(_) | Message::JobDeregister(_)));
         let error = error.to_string();
         self.add(sender, Action::Refused(RefusedRequest { error, job, object, is_by_user, is_stale_scaling }));

@@ -55,11 +55,14 @@ impl<'t> Search<'t> {
         let holdings = &replay.holdings;
         let resumed = holdings.holes.iter().filter_map(|hole| holdings.snapshots.iter().find(|at| **at >= hole.last));
         for index in resumed.filter(|index| **index > replay.base.index()).collect::<BTreeSet<_>>() {
-            let (fsm, _) = replay.again(Some(*index))?;
-            senders.base(fsm.state());
-            self.state(fsm.state(), &bodies)?;
+            self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
         }
         replay.evidence.log.entries(Index(1)..=replay.range.1, &mut |record| self.entry(&record, &bodies))?;
+        for index in holdings.snapshots.iter().filter(|index| **index < replay.base.index()) {
+            if self.found.keys().all(|fit| *fit > Fit::WholeObject) {
+                self.state(replay.again(Some(*index))?.0.state(), &bodies)?;
+            }
+        }
         senders.owners().for_each(|owner| self.token(&owner.accessor, &owner.name));
         Ok(())
     }

@@ -133,7 +133,7 @@ impl Subscriber for EntryProbe<'_> {
         if entry.record.index == self.at {
             self.entry = Some(AppliedEntry {
                 outcome: entry.step.outcome.word(),
-                detail: entry.step.outcome.detail(entry.rules),
+                detail: entry.detail(),
                 touched: rows::touched(TableName::ALL, entry.step, entry.state),
                 moves: entry.step.moves.clone(),
                 ..self.kept(entry.record)

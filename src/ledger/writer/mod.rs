@@ -226,8 +226,7 @@ impl<'b> LedgerWriter<'b> {
         if !self.is_same {
             return other("no entry is in both".to_owned());
         }
-        let outcome = &entry.step.outcome;
-        self.insert_entry(&row, outcome.word(), outcome.detail(entry.rules))?;
+        self.insert_entry(&row, entry.step.outcome.word(), entry.detail())?;
         self.write_changes(idx, entry)?;
         if self.has_other_rules && !std::mem::replace(&mut self.has_new_section, true) {
             self.write_state("rules", (record.index, record.term), entry.state, None)?;

@@ -215,6 +215,17 @@ fn an_error_is_found_as_the_server_logs_it() {
 }
 
 #[test]
+fn every_error_that_real_servers_logged_is_found() {
+    for version in ["1.3.14", "1.7.7", "1.11.3"] {
+        let logged = fs::read_to_string(fixture(&format!("versions/{version}/errors.log"))).unwrap();
+        assert!(logged.lines().count() >= 3);
+        for line in logged.lines() {
+            assert!(why(line, &format!("versions/{version}/raft.tar.xz")).contains("request refused"), "{line}");
+        }
+    }
+}
+
+#[test]
 fn everything_is_in_order_and_listed_once() {
     for case in [NIGHT, RUN, RESTORED, "real-2.0.5/s1", "real-2.0.5/s2.tar.gz"] {
         let all = history(&["--all", &fixture(case)]);
