@@ -8,7 +8,7 @@ use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::history::subject::{self, Haystack};
 use raftscope::ledger::LedgerReader;
-use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper};
+use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, in_older_snapshot};
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
@@ -84,9 +84,10 @@ impl SpecCommand {
         let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Log(&replay))?;
         let mut keeper = SpecKeeper::new(key.clone());
         reporter.run(&mut replay, &mut [&mut keeper])?;
-        let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence));
+        let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
+        let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
         let exit = self.replay.judge(replay, reporter);
-        let found = found?.ok_or_else(|| self.not_found(&key))?;
+        let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
         found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
         let is_unsure = found

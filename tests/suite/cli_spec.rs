@@ -66,9 +66,7 @@ fn json_says_what_the_register_said_and_nothing_that_servers_write() {
         for key in ["Status", "StatusDescription", "Stop", "Version", "SubmitTime", "CreateIndex", "ModifyIndex"] {
             assert!(!job.contains_key(key), "{key}");
         }
-        // Each group has its own copy of this block.
-        let gone =
-            ["Status", "Version", "SubmitTime", "CreateIndex", "ModifyIndex", "JobModifyIndex", "Stable", "Update"];
+        let gone = ["Status", "Version", "SubmitTime", "CreateIndex", "ModifyIndex", "JobModifyIndex", "Stable"];
         gone.iter().for_each(|key| drop(body.as_object_mut().unwrap().remove(*key)));
         assert_eq!(lean(&printed["Job"]), lean(&body), "entry {until}");
         compared += 1;

@@ -79,6 +79,7 @@ fn check_group(group: &Counterparts<'_>) -> Checked {
         .equal("count", scaling.job.get("min").text().filter(|_| !scaling.file.get("min").is_unset()).unwrap_or("1"))?;
     scaling.equal("enabled", "true")?;
     scaling.agree(&["min", "max"])?;
+    Counterparts { place: format!(" of Consul{}", group.place), ..group.inner("consul") }.equal("namespace", "")?;
     group.same_map("meta")?;
     group.blocks("task", group.stated("task")?)?.iter().try_for_each(check_task)
 }

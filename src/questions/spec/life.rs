@@ -46,11 +46,11 @@ pub(super) struct Revision {
     /// Its JobModifyIndex.
     pub index: Index,
     pub version: Option<u64>,
-    pub content: Content,
+    pub content: JobContent,
     pub file: Option<Origin>,
 }
 
-pub(super) enum Content {
+pub(super) enum JobContent {
     Stored(Arc<Job>),
     /// The stored job, as a plan carries it.
     Planned(Origin),
@@ -67,12 +67,12 @@ pub(super) struct Preserved {
     pub resources: bool,
 }
 
-impl Content {
+impl JobContent {
     pub fn needs_previous(&self) -> bool {
         match self {
-            Content::Stored(_) | Content::Planned(_) => false,
-            Content::Sent(_, preserved) => preserved.counts || preserved.resources,
-            Content::Stopped => true,
+            JobContent::Stored(_) | JobContent::Planned(_) => false,
+            JobContent::Sent(_, preserved) => preserved.counts || preserved.resources,
+            JobContent::Stopped => true,
         }
     }
 }
@@ -150,7 +150,7 @@ impl Life {
             row = without(row, "ParameterizedJob Periodic");
         }
         let mut caveats = Vec::from_iter((!job.is_exact).then_some(SpecCaveat::PreservedUnknown));
-        if let Content::Planned(Origin { source: Source::Entry(plan), .. }) = revision.content
+        if let JobContent::Planned(Origin { source: Source::Entry(plan), .. }) = revision.content
             && revision.index < self.seen_from
         {
             caveats.push(SpecCaveat::FromPlan(plan));
@@ -177,14 +177,14 @@ impl Life {
             let is_first = self.is_new || revision.version == Some(0);
             let is_exact = !revision.content.needs_previous() || job.as_ref().map_or(is_first, |job| job.is_exact);
             let row = match (&revision.content, job.take()) {
-                (Content::Stored(job), _) => StateRow::Job(job.clone()).build(bodies)?,
-                (Content::Sent(origin, preserved), Some(before)) => preserved.apply(carried(*origin)?, &before.row),
-                (Content::Planned(origin) | Content::Sent(origin, _), _) => carried(*origin)?,
-                (Content::Stopped, Some(mut before)) => {
+                (JobContent::Stored(job), _) => StateRow::Job(job.clone()).build(bodies)?,
+                (JobContent::Sent(origin, preserved), Some(before)) => preserved.apply(carried(*origin)?, &before.row),
+                (JobContent::Planned(origin) | JobContent::Sent(origin, _), _) => carried(*origin)?,
+                (JobContent::Stopped, Some(mut before)) => {
                     before.row.set("Stop", true);
                     before.row
                 }
-                (Content::Stopped, None) => continue,
+                (JobContent::Stopped, None) => continue,
             };
             job = Some(BuiltJob { row, is_exact });
         }
@@ -199,7 +199,7 @@ impl Life {
     fn file(&self, revision: &Revision, file: Origin, job: &Row, bodies: &dyn Bodies) -> Result<JobFile, RowError> {
         let row = self.submission(file, bodies)?;
         let is_as_sent = match &revision.content {
-            Content::Stored(stored) => *job == submitted(canonical::job_of(stored.origin, stored.defaults, bodies)?),
+            JobContent::Stored(stored) => *job == submitted(canonical::job_of(stored.origin, stored.defaults, bodies)?),
             _ => true,
         };
         let came_together = file.source == Source::Entry(revision.index);

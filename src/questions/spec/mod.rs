@@ -9,11 +9,12 @@ mod submittable;
 pub use fidelity::FileFlaw;
 pub(crate) use past::JobPasts;
 
+use crate::error::Error;
 use crate::evidence::Record;
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
-use crate::replay::{Rebased, Replayed, Subscriber};
-use crate::rows::{Bodies, RowError};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::rows::{Bodies, LogBodies, RowError};
 use crate::types::{Index, JobKey, Term};
 
 /// Keeps every version of one job and its files, also those that a purge, a restore or their number removed.
@@ -100,6 +101,20 @@ impl SpecKeeper {
     ) -> Result<Option<FoundSpec>, RowError> {
         self.pasts.find(&self.key, version, until, bodies)
     }
+}
+
+/// Looks for a job in the snapshots that are older than the log's first entry, and which no replay reads.
+pub fn in_older_snapshot(key: &JobKey, version: Option<u64>, replay: &Replay) -> Result<Option<FoundSpec>, Error> {
+    let first = replay.holdings.bounds.map_or(replay.base.index(), |(first, _)| first.min(replay.base.index()));
+    for &index in replay.holdings.snapshots.iter().rev().filter(|index| **index < first) {
+        let mut pasts = JobPasts::default();
+        pasts.keep_stored(key, replay.again(Some(index))?.0.state());
+        if let Some(mut found) = pasts.find(key, version, None, &LogBodies::of(&replay.evidence))? {
+            found.caveats.extend(version.is_none().then_some(SpecCaveat::BeforeGap(first.prev())));
+            return Ok(Some(found));
+        }
+    }
+    Ok(None)
 }
 
 impl Subscriber for SpecKeeper {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::life::{Content, EndKind, Life, LifeEnd, Preserved, Revision};
+use super::life::{EndKind, JobContent, Life, LifeEnd, Preserved, Revision};
 use super::{FoundSpec, SpecCaveat};
 use crate::entry::body::job::{JobBody, JobRegister};
 use crate::entry::message::Message;
@@ -114,7 +114,7 @@ impl JobPasts {
         for job in state.versions(&fold(key)).iter().filter(|job| job.key == *key).chain([current]) {
             let index = job.job_modify_index;
             let file = files.into_iter().flatten().find(|file| file.job_modify_index == index).map(|file| file.origin);
-            life.put(Revision { index, version: Some(job.version), content: Content::Stored(job.clone()), file });
+            life.put(Revision { index, version: Some(job.version), content: JobContent::Stored(job.clone()), file });
         }
     }
 
@@ -198,7 +198,7 @@ impl JobPasts {
             resources: request.preserve_resources,
         });
         let version = (life.is_new && life.revisions.is_empty()).then_some(job.version);
-        life.put(Revision { index: record.index, version, content: Content::Sent(origin(job.at), preserved), file });
+        life.put(Revision { index: record.index, version, content: JobContent::Sent(origin(job.at), preserved), file });
     }
 
     fn deregister(&mut self, key: &JobKey, purge: bool, record: &Record<'_>) {
@@ -210,7 +210,7 @@ impl JobPasts {
             life.end = Some(LifeEnd { index, kind: EndKind::Purged(EntryTime::of_record(record)) });
         } else if !(life.is_new && life.revisions.is_empty()) {
             let file = life.revisions.last().and_then(|revision| revision.file);
-            life.put(Revision { index, version: None, content: Content::Stopped, file });
+            life.put(Revision { index, version: None, content: JobContent::Stopped, file });
         }
     }
 
@@ -221,7 +221,7 @@ impl JobPasts {
         self.life(&key);
         let mut lives = self.lives.get_mut(&key).into_iter().flatten().filter(|life| life.seen_from == seen_from);
         let Some(life) = lives.find(|life| life.end.is_none_or(|end| index < end.index)) else { return };
-        let content = Content::Planned(Origin { source: Source::Entry(plan), offset: job.at });
+        let content = JobContent::Planned(Origin { source: Source::Entry(plan), offset: job.at });
         match life.revision(index) {
             Some(known) if !known.content.needs_previous() => known.version = Some(job.version),
             _ => life.put(Revision { index, version: Some(job.version), content, file: None }),
