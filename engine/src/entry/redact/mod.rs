@@ -4,6 +4,7 @@
 //! all secrets, in order of first appearance. Equal secrets get the same marker wherever they stand, so a token
 //! and the requests made with it can still be told to belong together, and the same input gives the same output.
 
+mod acl_rules;
 mod secrecy;
 
 use std::borrow::Cow;
@@ -128,6 +129,10 @@ impl Redactor {
             _ => ("Credential", false),
         };
         match std::str::from_utf8(raw) {
+            Ok(text) if !self.show && secrecy == Secrecy::ACL_RULES => {
+                let text = acl_rules::redact(text, |part| self.partly("Credential", false, part));
+                json_text::string_or_base64(out, text.as_bytes());
+            }
             Ok(text) if !self.show && secrecy != Secrecy::Open => {
                 json_text::string_or_base64(out, self.partly(name, whole, text).as_bytes());
             }
@@ -205,12 +210,16 @@ fn credentials<'a>(unit: &'a str, found: &mut Vec<&'a str>) {
     let is_query = unit.contains('?');
     for part in rest.split(|c| is_query && "?&#".contains(c)) {
         if let Some((key, value)) = part.split_once('=') {
+            // A version constraint such as `>=1.2,<2`, or the bracket that opens a list.
+            let is_bound = key.ends_with(['<', '>'])
+                && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
+            let is_syntax = is_bound || value.chars().all(|c| "[]{}()".contains(c));
             let key = key.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
             // An operator, or the end of base64.
             let value = value.trim_start_matches('=');
             let is_number = value.len() < 16 && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
             let is_harmless = HARMLESS.contains(&key) && !value.contains('=');
-            if !is_number && !is_harmless && !matches!(value, "true" | "false") {
+            if !is_syntax && !is_number && !is_harmless && !matches!(value, "true" | "false") {
                 found.push(value);
                 continue;
             }
@@ -282,6 +291,7 @@ mod tests {
             (true, "https://x.test/OpenJDK17U-jdk_x64_17.0.9.tar.gz", ""),
             (true, "traefik.enable=true", ""),
             (false, "JobID == \"etl_load\" AA==", ""),
+            (false, "ports=[\"http\"] version >=1.2.0-beta,<2", ""),
             (true, "urlprefix-/app", ""),
             (true, "a.users=me:x y,you:z", "a.users=[X#5]"),
             (

@@ -74,6 +74,9 @@ impl Secrecy {
     /// A row of `state`, or any other struct of Nomad's.
     pub const ROW: Secrecy = Secrecy::Fields(Owner::Any);
 
+    /// ACL rules and selectors. They are full of `=` and of names, and people need to read them exactly.
+    pub(super) const ACL_RULES: Secrecy = Secrecy::Partly("Rules");
+
     /// The secrecy and form of the value under `key` of a map.
     #[inline]
     pub fn value(self, key: &[u8]) -> (Secrecy, Form) {
@@ -86,7 +89,7 @@ impl Secrecy {
             Secrecy::Closed(owner, _) => *find(&[owner], key).unwrap_or(&(self, Form::Plain)),
             Secrecy::Named => (Secrecy::ROW, Form::Plain),
             Secrecy::SecretList if key == b"Path" => (Secrecy::Secret("Path"), Form::Plain),
-            Secrecy::SecretList => Secrecy::ROW.value(key),
+            Secrecy::SecretList | Secrecy::ACL_RULES => Secrecy::ROW.value(key),
             Secrecy::Attributes => {
                 let is_secret = ["token", "secret", "password"].iter().any(|name| key.ends_with(name.as_bytes()));
                 (if is_secret { Secrecy::Secret("Attributes") } else { Secrecy::Open }, Form::Plain)
@@ -126,7 +129,7 @@ impl Secrecy {
 
     /// Whether text is hidden, as a whole or in part.
     fn hides(self) -> bool {
-        matches!(self, Secrecy::Partly(_)) || self.hides_text().is_some()
+        (matches!(self, Secrecy::Partly(_)) && self != Secrecy::ACL_RULES) || self.hides_text().is_some()
     }
 }
 
@@ -154,6 +157,7 @@ static RULES: LazyLock<HashMap<&[u8], Vec<Rule>, FixedState>> = LazyLock::new(||
     add(Accessor, "Accessor AccessorID", Form::Plain, Secret);
     add(Any, "AuthMethods", Form::Plain, |_| Fields(AuthMethod));
     add(AuthMethod, "Config", Form::Plain, |_| Secrecy::ROW);
+    add(Any, "Rules Selector Filter", Form::Plain, |_| Secrecy::ACL_RULES);
     // The keyring, and the variables that it encrypts.
     add(Any, "WrappedKeys", Form::Plain, |key| Closed(Keyring, key));
     let keys = "KeyEncryptionKey Ciphertext Iv Hmac Plaintext ClientData Key WrappedKey";
