@@ -6,11 +6,12 @@ use std::sync::Arc;
 use super::children::{Purge, is_child_of, slot};
 use super::finding::{Cause, Rule};
 use super::remedy::REPAIRED;
+use super::restore;
 use crate::entry::body::job::JobRegister;
 use crate::entry::message::Message;
 use crate::fsm::id::Word;
 use crate::fsm::outcome::CountMove;
-use crate::fsm::row::{Job, Summary};
+use crate::fsm::row::{Alloc, Job, Summary};
 use crate::history::senders::TokenOwner;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
@@ -27,7 +28,12 @@ pub(super) struct Contribution {
 /// `was_right` says that the replay of the entries before the snapshot had led elsewhere.
 pub(super) fn base(at: &EntryRef, was_right: bool) -> Cause {
     let index = at.index;
-    let detail = if was_right {
+    let detail = if restore::is_at(at) {
+        format!(
+            "The snapshot restore at index {index} brought back a wrong count. It was already wrong when the backup was \
+             taken."
+        )
+    } else if was_right {
         format!(
             "The count is wrong in the snapshot at entry {index}, but the replay up to there had it right. The servers may \
              have run another version of Nomad then; see --rules."
@@ -47,6 +53,22 @@ pub(super) fn unexplained(at: &EntryRef) -> Cause {
         at.index, at.index
     );
     of(Rule::Unexplained, at, None, detail)
+}
+
+/// The entry deleted these allocations, which `counter` counts. `None` if there are none.
+pub(super) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) -> Option<Cause> {
+    let first = allocs.first()?;
+    let stopped = if allocs.iter().all(|alloc| alloc.desired_status != "run") { "stopped " } else { "" };
+    let what = match allocs.len() {
+        1 => format!("the {stopped}allocation {:.8} while it was", first.id.to_string()),
+        n => format!("{n} {stopped}allocations that were"),
+    };
+    let detail = format!(
+        "At entry {}, garbage collection removed {what} still {}, and {counter} never went down. Nomad lowers the counter \
+         when an allocation's client status changes, but not when it deletes the allocation.",
+        at.index, first.client_status
+    );
+    Some(of(Rule::CollectedWhileCounted, at, Some(&first.job_key), detail))
 }
 
 fn of(rule: Rule, at: &EntryRef, job: Option<&JobKey>, detail: String) -> Cause {

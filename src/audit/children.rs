@@ -69,8 +69,7 @@ impl Detector for ChildrenDetector {
                 self.parents.entry(key.clone()).or_default().stored = Some(children);
             }
         }
-        let differs = |finding: &Finding| finding.kind == FindingKind::SnapshotMismatch && finding.at == *at;
-        let was_right = findings.list.last().is_some_and(differs);
+        let was_right = findings.has_mismatch(at);
         let keys: Vec<JobKey> = self.parents.keys().cloned().collect();
         for key in keys {
             let Some(parent) = self.parents.get_mut(&key) else { continue };

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule, Until};
 use super::remedy::Remedy;
+use super::restore;
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime};
 use crate::types::{Index, JobKey};
@@ -24,7 +25,7 @@ pub struct Fault {
     pub counters: BTreeMap<&'static str, WrongCount>,
     /// The same by task group.
     pub groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
-    /// One for each rule, the oldest first. Wrong group counts have none.
+    /// One for each rule, the oldest first. Empty for wrong group counts that no known bug explains.
     pub causes: Vec<FaultCause>,
     /// The last one before it.
     pub leader_change: Option<DatedEntry>,
@@ -201,6 +202,14 @@ impl Fault {
         }
     }
 
+    /// For each counter that went below zero later than the fault began, the first finding that says so. Other children
+    /// can keep a count that is too low at zero or above for a long time.
+    pub fn later_negatives(&self) -> impl Iterator<Item = &Finding> {
+        let (start, mut seen) = (self.findings.first().map(|first| first.at.index), BTreeSet::new());
+        let negatives = self.findings.iter().filter(|finding| finding.kind == FindingKind::Negative);
+        negatives.filter(move |finding| seen.insert(finding.counter) && Some(finding.at.index) > start)
+    }
+
     pub fn key(&self) -> JobKey {
         JobKey::new(self.namespace.clone(), self.parent.clone())
     }
@@ -224,10 +233,14 @@ fn stored(key: &JobKey, finding: &Finding, state: &State) -> i64 {
 
 pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
     let mut by_rule: BTreeMap<Rule, (&Cause, BTreeSet<Index>)> = BTreeMap::new();
+    let since = findings.first().map(|finding| finding.at.index);
+    // A snapshot in the middle of the stretch found wrong what had been wrong before.
+    let is_news =
+        |cause: &Cause| cause.rule != Rule::Base || restore::is_at(&cause.at) || Some(cause.at.index) <= since;
     for finding in findings {
         let first = finding.cause.iter().map(|cause| (cause, vec![cause.at.index]));
         let later = finding.worsened.iter().map(|(cause, indexes)| (cause, indexes.clone()));
-        for (cause, indexes) in first.chain(later) {
+        for (cause, indexes) in first.chain(later).filter(|(cause, _)| is_news(cause)) {
             let known = by_rule.entry(cause.rule).or_insert_with(|| (cause, BTreeSet::new()));
             if cause.at.index < known.0.at.index {
                 known.0 = cause;
@@ -235,10 +248,7 @@ pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
             known.1.extend(indexes);
         }
     }
-    let since = findings.first().map(|finding| finding.at.index);
     let mut causes: Vec<(&Cause, BTreeSet<Index>)> = by_rule.into_values().collect();
-    // A snapshot in the middle of the stretch found wrong what had been wrong before.
-    causes.retain(|(cause, _)| cause.rule != Rule::Base || Some(cause.at.index) <= since);
     causes.sort_by_key(|(cause, _)| cause.at.index);
     let shown = |(cause, entries): (&Cause, BTreeSet<Index>)| {
         let mut first = cause.clone();

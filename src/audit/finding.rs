@@ -125,6 +125,8 @@ named_enum! {
         /// The count was already wrong in the oldest usable snapshot.
         Base = "base",
         Unexplained = "unexplained",
+        /// Garbage collection removed allocations that the summary still counted.
+        CollectedWhileCounted = "collected_while_counted",
     }
 }
 

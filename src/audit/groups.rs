@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use foldhash::fast::RandomState;
 
-use super::finding::{Finding, FindingKind};
-use super::{Detector, Findings, Lasting};
-use crate::fsm::row::Alloc;
+use super::finding::{Cause, Finding, FindingKind};
+use super::{Detector, Findings, Lasting, cause};
+use crate::entry::message::Message;
+use crate::fsm::row::{Alloc, GroupSummary};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
@@ -25,14 +26,47 @@ pub(super) struct GroupDetector {
     lasting: Lasting<(JobKey, Arc<str>, &'static str)>,
 }
 
+/// The position in [`COUNTERS`] of the one that counts this allocation.
+fn slot(alloc: &Alloc) -> Option<usize> {
+    ["running", "pending", "unknown"].iter().position(|status| alloc.client_status == *status)
+}
+
+fn stored(group: &GroupSummary) -> [i64; 3] {
+    [group.running, group.starting, group.unknown]
+}
+
+/// One counter of a task group.
+pub(super) struct GroupCounter<'c> {
+    pub(super) job: &'c JobKey,
+    pub(super) group: &'c str,
+    pub(super) name: &'static str,
+}
+
+impl GroupCounter<'_> {
+    pub(super) fn is_right(&self, state: &State) -> bool {
+        let Some(group) = state.summary(self.job).and_then(|summary| summary.group(self.group)) else { return true };
+        let recount = state.allocs_of(self.job).filter(|alloc| self.counts(alloc, state)).count() as i64;
+        COUNTERS.into_iter().zip(stored(group)).any(|counter| counter == (self.name, recount))
+    }
+
+    fn counts(&self, alloc: &Alloc, state: &State) -> bool {
+        alloc.job_key == *self.job
+            && *alloc.task_group == *self.group
+            && slot(alloc).is_some_and(|slot| COUNTERS[slot] == self.name)
+            && alloc.job.as_ref().map(|job| job.create_index) == state.summary(self.job).map(|row| row.indexes.create)
+    }
+
+    /// The cause, if the entry garbage-collected allocations that this counter counts.
+    fn collected(&self, entry: &Replayed<'_>, at: &EntryRef) -> Option<Cause> {
+        let Some(Ok(Message::EvalDelete(_))) = entry.message else { return None };
+        let deleted = entry.net.allocs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);
+        cause::collected(at, self.name, &deleted.filter(|alloc| self.counts(alloc, entry.state)).collect::<Vec<_>>())
+    }
+}
+
 impl GroupDetector {
     fn count(&mut self, alloc: &Alloc, step: i64) {
-        let slot = match alloc.client_status.as_str() {
-            "running" => 0,
-            "pending" => 1,
-            "unknown" => 2,
-            _ => return,
-        };
+        let Some(slot) = slot(alloc) else { return };
         let Some(job) = &alloc.job else { return };
         let key = (alloc.job_key.clone(), alloc.task_group.clone(), job.create_index);
         let mut counts = self.recounts.remove(&key).unwrap_or_default();
@@ -43,22 +77,32 @@ impl GroupDetector {
     }
 
     /// `unknown` is false for Nomad versions without this status.
-    fn judge(&mut self, key: &JobKey, state: &State, unknown: bool, at: &EntryRef, findings: &mut Findings) {
+    fn judge(
+        &mut self,
+        key: &JobKey,
+        state: &State,
+        unknown: bool,
+        at: &EntryRef,
+        findings: &mut Findings,
+        explain: impl Fn(GroupCounter<'_>) -> Option<Cause>,
+    ) {
         let summary = state.summary(key);
         let groups = summary.map(|s| s.groups.as_slice()).unwrap_or_default();
         let create = summary.map_or(Index(0), |s| s.indexes.create);
         for (name, group) in groups {
             let recounts = self.recounts.get(&(key.clone(), name.clone(), create)).copied().unwrap_or_default();
-            let stored = [group.running, group.starting, group.unknown];
-            let counters = COUNTERS.into_iter().zip(stored.into_iter().zip(recounts));
+            let counters = COUNTERS.into_iter().zip(stored(group).into_iter().zip(recounts));
             for (counter, (stored, recount)) in counters.take(if unknown { 3 } else { 2 }) {
+                let cause = || explain(GroupCounter { job: key, group: name, name: counter });
                 let finding = || Finding {
+                    cause: cause(),
                     group: Some(name.clone()),
                     ..Finding::of_count(FindingKind::GroupDrift, at, counter, stored, recount).about_job(key)
                 };
                 let (lasting, drifts) = (|| (key.clone(), name.clone(), counter), stored != recount);
                 if let Some(finding) = self.lasting.update(lasting, drifts, at, findings, finding) {
                     finding.recounted(stored, recount, drifts);
+                    cause().iter().filter(|_| stored > recount).for_each(|cause| finding.worsen(cause, at.index));
                 }
             }
         }
@@ -70,8 +114,9 @@ impl GroupDetector {
 impl Detector for GroupDetector {
     fn base(&mut self, state: &State, at: &EntryRef, findings: &mut Findings) {
         state.allocs().for_each(|alloc| self.count(alloc, 1));
+        let cause = cause::base(at, findings.has_mismatch(at));
         // Snapshots from before 1.3 have no Unknown and no such allocation either.
-        state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings));
+        state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings, |_| Some(cause.clone())));
     }
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
@@ -95,7 +140,9 @@ impl Detector for GroupDetector {
         });
         jobs.extend(summaries.map(|row| row.key));
         for key in jobs {
-            self.judge(key, entry.state, entry.rules.unknown_client_status, at, findings);
+            self.judge(key, entry.state, entry.rules.unknown_client_status, at, findings, |counter| {
+                counter.collected(entry, at)
+            });
         }
     }
 }

@@ -11,6 +11,7 @@ pub mod prove;
 pub mod remedy;
 pub mod report;
 pub mod restarts;
+pub mod restore;
 pub mod words;
 
 mod cause;
@@ -68,6 +69,12 @@ struct Findings<'b> {
 }
 
 impl Findings<'_> {
+    /// Whether the replay disagreed with the snapshot `at`.
+    fn has_mismatch(&self, at: &EntryRef) -> bool {
+        let mut here = self.list.iter().rev().take_while(|finding| finding.at == *at);
+        here.any(|finding| finding.kind == FindingKind::SnapshotMismatch)
+    }
+
     fn add(&mut self, finding: Finding) {
         self.list.push(Finding { leader_change: self.leader_change.clone(), ..finding });
     }
@@ -143,6 +150,8 @@ pub struct Audit<'b> {
     pub proven: Index,
     /// Finds restarts that left fewer allocations running.
     pub restarts: Option<(Collector, Amount)>,
+    /// A restore that no entry has followed yet.
+    undated_restore: Option<Index>,
     audited: Audited,
 }
 
@@ -173,6 +182,7 @@ impl<'b> Audit<'b> {
     }
 
     fn start(&mut self, state: &State, at: &EntryRef) {
+        self.findings.senders.base(state);
         for detector in &mut self.detectors {
             detector.base(state, at, &mut self.findings);
         }
@@ -227,7 +237,6 @@ impl Subscriber for Audit<'_> {
             self.proven = self.proven.max(index);
             self.last = index;
         }
-        self.findings.senders.base(state);
         self.start(state, &EntryRef { time: self.time, ..EntryRef::snapshot(index, term) });
         self.restarts.iter_mut().for_each(|(collector, _)| collector.base(state, index, term));
     }
@@ -235,6 +244,9 @@ impl Subscriber for Audit<'_> {
     fn entry(&mut self, entry: Replayed<'_>) {
         let record = entry.record;
         self.time = EntryTime::of(&entry).or(self.time);
+        if let Some(index) = self.undated_restore.take() {
+            restore::date(&mut self.findings.list, index, EntryTime::of(&entry));
+        }
         self.note_term(record);
         self.last = record.index;
         let term_start = self.term_start;
@@ -285,6 +297,17 @@ impl Subscriber for Audit<'_> {
         self.detectors = detectors();
         self.start(rebased.state, &at);
         self.restarts.iter_mut().for_each(|(collector, _)| collector.rebase(rebased));
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        let at = restore::entry(&restored);
+        let lasting = self.findings.list.iter_mut().filter(|finding| finding.until == Some(Until::Never));
+        lasting.for_each(|finding| close(finding, &at));
+        self.audited.rebased.push(at.index);
+        (self.last, self.undated_restore) = (at.index, Some(at.index));
+        self.detectors = detectors();
+        self.start(restored.state, &at);
+        self.restarts.iter_mut().for_each(|(collector, _)| collector.restore(restored));
     }
 
     fn damage(&mut self, damage: &Damage) {

@@ -9,6 +9,7 @@ use super::cause::unexplained;
 use super::children::slot;
 use super::fault::causes;
 use super::finding::{Cause, CauseProof, Counter, Finding, FindingKind, Rule};
+use super::groups::GroupCounter;
 use crate::error::Error;
 use crate::evidence::Log;
 use crate::fsm::Fsm;
@@ -39,6 +40,7 @@ impl Alteration {
             }
             Rule::ParentRecreated
             | Rule::StatusWithoutCount
+            | Rule::CollectedWhileCounted
             | Rule::ChildReregistered
             | Rule::ReconcileMergedNamespaces => Alteration::Skip(index),
             Rule::Base | Rule::Unexplained => return None,
@@ -114,7 +116,9 @@ pub fn prove<'f>(
 fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<(Option<Index>, Round)> {
     let mut by_rule: BTreeMap<(Rule, Option<Index>), Vec<Round>> = BTreeMap::new();
     for (position, finding) in findings.iter().enumerate() {
-        let Some((parent, _)) = subject(finding) else { continue };
+        let Some(parent) = subject(finding).map(|(parent, _)| parent).or_else(|| job_of_group(finding)) else {
+            continue;
+        };
         let Some(cause) = &finding.cause else { continue };
         let Some(alteration) = Alteration::of(finding, cause) else { continue };
         let from = rebased.iter().rfind(|index| **index < cause.at.index).copied();
@@ -138,6 +142,12 @@ fn subject(finding: &Finding) -> Option<(JobKey, Counter)> {
     }
     let counter = Counter::ALL.iter().find(|counter| Some(counter.name()) == finding.counter)?;
     Some((finding.parent_key()?, *counter))
+}
+
+/// `None` if it is not about the counter of a task group.
+fn job_of_group(finding: &Finding) -> Option<JobKey> {
+    let job = finding.job.clone().filter(|_| finding.kind == FindingKind::GroupDrift)?;
+    Some(JobKey::new(finding.namespace.clone()?, job))
 }
 
 fn conclude(finding: &mut Finding, is_right: bool) {
@@ -174,6 +184,9 @@ impl Subscriber for Answers<'_> {
 }
 
 fn is_right(finding: &Finding, state: &State) -> bool {
+    if let (Some(job), Some(group), Some(name)) = (&job_of_group(finding), &finding.group, finding.counter) {
+        return GroupCounter { job, group, name }.is_right(state);
+    }
     let Some((parent, counter)) = subject(finding) else { return true };
     let Some(children) = state.summary(&parent).and_then(|summary| summary.children) else { return true };
     let stored = children.as_array()[counter as usize];

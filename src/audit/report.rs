@@ -1,6 +1,7 @@
 //! The audit as one document, with its verdict.
 
 use std::borrow::Cow;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use clap::ValueEnum;
@@ -11,12 +12,12 @@ use super::finding::{self, Finding, FindingKind, Until};
 use super::{Audited, remedy};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
-use crate::evidence::DamageKind;
 use crate::evidence::window::Window;
-use crate::filter::{EntryType, Facts, Filter, JobFact};
+use crate::evidence::{DamageKind, Scanned};
+use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::history::senders;
 use crate::replay::Replay;
-use crate::replay::base::Base;
+use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::RulesFrom;
 use crate::types::{Index, JobKey, Term, Version};
@@ -74,7 +75,7 @@ impl EvidenceSummary {
         let missing = |first_index, last_index| MissingEntries { first_index, last_index };
         let stopped = replay.reached.stopped_by.iter().filter(|damage| damage.kind == DamageKind::Gap);
         let stopped = stopped.filter_map(|damage| Some(missing(damage.first?, damage.last?)));
-        let holes = replay.holdings.holes.iter().filter(|hole| hole.last <= replay.last());
+        let holes = replay.holdings.holes.iter().filter(|hole| hole.last <= replay.last() && !is_restore(hole, replay));
         let holes = holes.map(|hole| missing(hole.first, hole.last));
         let mut gaps: Vec<MissingEntries> = holes.chain(stopped).collect();
         gaps.dedup();
@@ -94,6 +95,10 @@ impl EvidenceSummary {
             ..EvidenceSummary::of_nothing(&replay.evidence.window)
         }
     }
+}
+
+fn is_restore(hole: &Hole, replay: &Replay) -> bool {
+    !hole.is_damage && replay.evidence.restored_at(hole.last)
 }
 
 /// The state that a replay started from.
@@ -118,8 +123,18 @@ pub enum AuditVerdict {
     Clean,
     /// Something is wrong with Nomad's state.
     Findings,
-    /// Nothing was found, but a part of the evidence is missing.
+    /// Nothing was found, but a part of the evidence is missing or nothing was checked.
     Inconclusive,
+}
+
+/// Why an audit checked nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum NothingChecked {
+    /// The log or the range is empty.
+    NoEntries,
+    /// The filter matches no job and no entry.
+    NoMatch,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -131,6 +146,14 @@ pub struct AuditReport {
     pub complete: bool,
     pub wrong_now: usize,
     pub healed: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub nothing_checked: Option<NothingChecked>,
+    /// Jobs that are counted wrong now, but do not match the filter.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub wrong_outside_filter: Vec<JobKey>,
+    /// The indexes in the range at which a backup was restored.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub restores: Vec<Index>,
     /// First those that last to the end; both parts in order of index.
     pub faults: Vec<Fault>,
     /// Those about anything else, in order of index.
@@ -202,14 +225,58 @@ impl AuditPlan<'_> {
             && replay.reached.is_sure()
             && !matches!(replay.base, Base::Nothing(_))
             && !replay.begins_before_base();
-        let Audited { faults, findings, .. } = &mut audited;
-        faults.retain(|fault| fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, replay)));
-        findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, replay)));
-        faults.sort_by_key(|fault| !fault.wrong_now);
+        let Audited { faults, findings, parents, .. } = &mut audited;
+        // Before the filter: the repair is judged by its effect on all jobs.
         let at = (replay.reached.index, replay.reached.term);
         remedy::find(faults, replay.fsm(), at);
+        let hidden =
+            faults.extract_if(.., |fault| !fault.findings.iter().any(|f| f.reaches(from) && self.wants(f, replay)));
+        let wrong_outside_filter: Vec<JobKey> =
+            hidden.filter(|fault| fault.wrong_now).map(|fault| fault.key()).collect();
+        findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, replay)));
+        faults.sort_by_key(|fault| !fault.wrong_now);
+        let has_match = self.filter.is_empty()
+            || !faults.is_empty()
+            || findings.iter().any(|finding| self.wants(finding, replay))
+            || self.matches_job_or_entry(replay)?;
+        parents.retain(|parent| has_match && !wrong_outside_filter.contains(parent));
         let summary = EvidenceSummary::of(replay, &audited);
-        Ok(AuditReport::new(summary, audited, self.fail_on, reaches))
+        let mut report = AuditReport::new(summary, audited, self.fail_on, reaches && has_match);
+        if !has_match {
+            notes.warn("the filter matches nothing that the audit checks");
+            report.nothing_checked = Some(NothingChecked::NoMatch);
+        }
+        let restores = replay.holdings.holes.iter().filter(|hole| is_restore(hole, replay)).map(|hole| hole.last);
+        let restores = restores.filter(|index| (from..=replay.range.1).contains(index)).collect();
+        Ok(AuditReport { wrong_outside_filter, restores, ..report })
+    }
+
+    /// Whether the filter selects anything that could have had a finding.
+    fn matches_job_or_entry(&self, replay: &Replay) -> Result<bool, Error> {
+        let mut has_match = replay.state().jobs().any(|job| {
+            let mut facts = Facts::of(replay.reached.index, replay.reached.term, EntryType::Snapshot);
+            // Findings about a parent name it as both job and parent.
+            let parent = if job.parent_id.is_empty() && job.is_parent() { &*job.key.id } else { &*job.parent_id };
+            facts.add_job(JobFact {
+                parent: Some(parent.into()),
+                status: Some(job.status.as_str().into()),
+                ..JobFact::of(&job.key)
+            });
+            self.filter.matches(&facts, replay.last())
+        });
+        let audited = replay.range.0.max(replay.base.index().next())..=replay.reached.index;
+        if !has_match && !audited.is_empty() {
+            replay.evidence.log.scan(audited, &mut |scanned| {
+                if let Scanned::Entry(record) = scanned {
+                    // No finding names an allocation, evaluation, node or deployment.
+                    let Facts { index, term, kind, jobs, sender, .. } = carried::facts(&record).0;
+                    has_match =
+                        self.filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, replay.last());
+                }
+                if has_match { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            })?;
+        }
+        Ok(has_match)
     }
 
     /// Whether the filter lets a finding through: by its parent or job, or by the job of its cause.
@@ -248,7 +315,9 @@ impl AuditReport {
     /// `reaches` is false if the replay ended early or began without a base.
     pub fn new(evidence: EvidenceSummary, audited: Audited, fail_on: FailOn, reaches: bool) -> Self {
         let Audited { faults, findings, parents, .. } = audited;
-        let complete = reaches && !findings.iter().any(Finding::is_about_evidence);
+        let is_empty =
+            evidence.entries == 0 && evidence.base.index == Index(0) && faults.is_empty() && findings.is_empty();
+        let complete = reaches && !is_empty && !findings.iter().any(Finding::is_about_evidence);
         let fails = faults.iter().any(|fault| fail_on.fails_by(fault)) || findings.iter().any(|f| fail_on.fails(f));
         let verdict = match (fails, complete) {
             (true, _) => AuditVerdict::Findings,
@@ -258,7 +327,25 @@ impl AuditReport {
         let wrong_now = faults.iter().filter(|fault| fault.wrong_now).count();
         let healed = faults.len() - wrong_now;
         let schema_version = SCHEMA_VERSION;
-        AuditReport { schema_version, evidence, verdict, complete, wrong_now, healed, faults, findings, parents }
+        AuditReport {
+            schema_version,
+            evidence,
+            verdict,
+            complete,
+            wrong_now,
+            healed,
+            nothing_checked: is_empty.then_some(NothingChecked::NoEntries),
+            wrong_outside_filter: Vec::new(),
+            restores: Vec::new(),
+            faults,
+            findings,
+            parents,
+        }
+    }
+
+    /// False once the list was shortened: a job without a listed fault may then have one.
+    pub(crate) fn lists_all_faults(&self) -> bool {
+        self.faults.len() == self.wrong_now + self.healed
     }
 
     pub fn all_findings(&self) -> Vec<&Finding> {

@@ -5,7 +5,8 @@ use std::collections::HashSet;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Finding, FindingKind, Rule};
 use super::remedy::{self, Remedy, RemedyCheck};
-use super::report::AuditReport;
+use super::report::{AuditReport, NothingChecked};
+use super::restore;
 use crate::entry::message_type::short;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
@@ -50,7 +51,9 @@ pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault
     let (mut told, mut said) = (Vec::<&Fault>::new(), HashSet::new());
     let words = |fault: &'f Fault| {
         let rules = |fault: &Fault| fault.causes.iter().map(|cause| cause.first.rule).collect::<Vec<_>>();
-        let is_like = |known: &&&Fault| rules(known) == rules(fault) && known.remedy == fault.remedy;
+        let is_like = |known: &&&Fault| {
+            rules(known) == rules(fault) && known.remedy == fault.remedy && is_restored(known) == is_restored(fault)
+        };
         let like = told.iter().find(is_like).map(|known| job_name(&known.key()));
         if like.is_none() && !fault.causes.is_empty() && !rules(fault).contains(&Rule::Unexplained) {
             told.push(fault);
@@ -62,6 +65,11 @@ pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault
         (fault, words)
     };
     faults.into_iter().map(words).collect()
+}
+
+/// Whether a restore brought the fault back.
+pub(crate) fn is_restored(fault: &Fault) -> bool {
+    fault.causes.first().is_some_and(|cause| restore::is_at(&cause.first.at))
 }
 
 /// The job's name, with its namespace unless that is `default`.
@@ -88,6 +96,7 @@ fn dated(entry: &DatedEntry) -> String {
     let at = &entry.at;
     let entry = match &*at.entry {
         "snapshot" => format!("the snapshot at entry {}", at.index),
+        restore::NAME => format!("the snapshot restore at index {}", at.index),
         "" => format!("entry {}", at.index),
         name if name.parse::<u8>().is_ok() => format!("entry {} (term {}, type {name})", at.index, at.term),
         name => format!("entry {} (term {}, {})", at.index, at.term, short(name)),
@@ -95,8 +104,27 @@ fn dated(entry: &DatedEntry) -> String {
     time.unwrap_or_default() + &entry
 }
 
-/// `since`, an entry and its time; for a healed fault both ends.
+/// When the count went wrong, when that showed as a negative number, and whether a restore ended it.
 fn since(fault: &Fault) -> String {
+    let mut words = stretch(fault);
+    // A ledger can know an earlier part of the fault than this log shows.
+    let is_whole = fault.findings.first().is_some_and(|first| first.at.index == fault.since.at.index);
+    for finding in fault.later_negatives() {
+        let became = match &*finding.at.entry {
+            "snapshot" => "was negative by",
+            _ if is_whole => "first went negative at",
+            _ => "went negative at",
+        };
+        words += &format!("; {} {became} {}", finding.counter.unwrap_or_default(), dated(&(&finding.at).into()));
+    }
+    if matches!(&fault.until, Some(FaultEnd::Entry(until)) if restore::is_at(&until.at)) {
+        words += "; the snapshot restore ended it";
+    }
+    words
+}
+
+/// `since`, an entry and its time; for a healed fault both ends.
+fn stretch(fault: &Fault) -> String {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
     let until = match &fault.until {
         Some(FaultEnd::Entry(until)) => until,
@@ -131,6 +159,12 @@ fn in_short(fault: &Fault) -> String {
 
 fn again(cause: &FaultCause) -> String {
     match cause.times {
+        2.. if cause.first.rule == Rule::Base => {
+            format!(
+                " The backup restored at index {} had a wrong count too.",
+                list(cause.entries.iter().skip(1), "and")
+            )
+        }
         0 | 1 => String::new(),
         2 => " 1 later entry did the same.".into(),
         n => format!(" {} later entries did the same.", number(n - 1)),
@@ -272,9 +306,20 @@ pub fn finding(finding: &Finding) -> String {
 
 /// `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
 pub fn totals(report: &AuditReport) -> String {
+    let outside = match report.wrong_outside_filter.len() {
+        0 => String::new(),
+        1 => " 1 job outside the filter is counted wrong.".into(),
+        n => format!(" {} jobs outside the filter are counted wrong.", number(n)),
+    };
+    match report.nothing_checked {
+        Some(NothingChecked::NoEntries) => return "Nothing was checked. The log or the range has no entries.".into(),
+        Some(NothingChecked::NoMatch) => return format!("Nothing was checked. The filter matches no count.{outside}"),
+        None => {}
+    }
     let when =
         report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
     let now = match report.wrong_now {
+        0 if !outside.is_empty() => "No wrong count matches the filter.".into(),
         0 if report.complete => "Every count is right.".into(),
         0 => "No count is wrong in the entries that could be read.".into(),
         1 => format!("1 job is counted wrong {when}."),
@@ -287,6 +332,10 @@ pub fn totals(report: &AuditReport) -> String {
         1 => " 1 earlier fault healed.".into(),
         n => format!(" {} earlier faults healed.", number(n)),
     };
+    let restored = match report.restores.as_slice() {
+        [] => String::new(),
+        indexes => format!(" A backup was restored at index {}.", list(indexes, "and")),
+    };
     let evidence = &report.evidence;
     let upgrade = evidence.rules.parse::<Version>().ok().and_then(|rules| {
         // The open ones come first, and say it themselves.
@@ -295,7 +344,7 @@ pub fn totals(report: &AuditReport) -> String {
             .then(|| format!(" Upgrade to Nomad {version} or newer: until then, a launch can break a count again."))
     });
     format!(
-        "{now}{known}{healed}{} {} entries, replayed as Nomad {}.",
+        "{now}{known}{outside}{healed}{restored}{} {} entries, replayed as Nomad {}.",
         upgrade.unwrap_or_default(),
         number(evidence.entries as usize),
         evidence.rules

@@ -92,7 +92,9 @@ impl ReportCommand {
             print(page.as_bytes())?;
         }
         let complete = full.report.complete;
-        if !complete {
+        if full.report.nothing_checked.is_some() {
+            reporter.warn("nothing was checked");
+        } else if !complete {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
         Ok(if complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
@@ -166,7 +168,8 @@ impl ReportCommand {
         reporter: &Reporter,
     ) -> Result<Vec<ExplainedEntry>, Error> {
         // What the cards link to: the causes and symptoms first, in case there are too many.
-        let of_faults = || report.faults.iter().filter_map(|fault| fault.findings.first());
+        let of_faults =
+            || report.faults.iter().flat_map(|fault| fault.findings.first().into_iter().chain(fault.later_negatives()));
         let findings = || of_faults().chain(&report.findings);
         let first = findings().flat_map(|f| [f.cause.as_ref().map(|cause| cause.at.index), Some(f.at.index)]);
         let then = findings().flat_map(|f| [f.leader_change.as_ref().map(|change| change.index), f.end()]);
@@ -211,10 +214,12 @@ fn cut(text: &str, letters: usize) -> String {
     }
 }
 
-/// Snapshots beside the log, reconciles in it, and holes.
+/// Snapshots beside the log, restores and reconciles in it, and holes.
 fn events(report: &AuditReport, tracks: &Tracks, replay: &Replay) -> Vec<(Index, &'static str)> {
     let usable = replay.evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
     let mut events: Vec<_> = usable.map(|snapshot| (snapshot.info().index, "snapshot")).collect();
+    events.retain(|(index, _)| !report.restores.contains(index));
+    events.extend(report.restores.iter().map(|index| (*index, "restore")));
     events.extend(tracks.reconciles.iter().map(|index| (*index, "reconcile")));
     events.extend(report.evidence.gaps.iter().map(|gap| (gap.first_index, "gap")));
     events.sort_unstable();

@@ -15,6 +15,8 @@ struct Case {
     /// The first line of each, and all of it.
     failures: Vec<(String, String)>,
     mentioned: Vec<String>,
+    /// Why the audit has no answer.
+    error: Option<String>,
 }
 
 /// Faults fail their case as they fail the audit.
@@ -24,7 +26,8 @@ pub fn write(report: &AuditReport, fail_on: FailOn, mut out: &mut dyn io::Write)
     let mut xml = Writer::new_with_indent(&mut out, b' ', 2);
     xml.write_event(quick_xml::events::Event::Decl(quick_xml::events::BytesDecl::new("1.0", Some("UTF-8"), None)))?;
     let (tests, failures) = (cases.len().to_string(), failures.to_string());
-    let totals = [("tests", tests.as_str()), ("failures", failures.as_str()), ("errors", "0")];
+    let errors = cases.iter().filter(|(_, case)| case.error.is_some()).count().to_string();
+    let totals = [("tests", tests.as_str()), ("failures", failures.as_str()), ("errors", errors.as_str())];
     let suite = clean(&format!("raftscope audit {}", report.evidence.path));
     xml.create_element("testsuites").with_attributes(totals).write_inner_content(|xml| {
         let element = xml.create_element("testsuite").with_attribute(("name", suite.as_str()));
@@ -41,7 +44,8 @@ pub fn write(report: &AuditReport, fail_on: FailOn, mut out: &mut dyn io::Write)
 
 /// One for each parent and each other job with a fault, and one for all that is about no count.
 fn cases(report: &AuditReport, fail_on: FailOn) -> Vec<(JobKey, Case)> {
-    let mut cases: BTreeMap<JobKey, Case> = report.parents.iter().map(|key| (key.clone(), Case::default())).collect();
+    let parents = report.parents.iter().filter(|_| report.lists_all_faults());
+    let mut cases: BTreeMap<JobKey, Case> = parents.map(|key| (key.clone(), Case::default())).collect();
     for fault in &report.faults {
         let case = cases.entry(fault.key()).or_default();
         if fail_on.fails_by(fault) {
@@ -51,7 +55,7 @@ fn cases(report: &AuditReport, fail_on: FailOn) -> Vec<(JobKey, Case)> {
             case.mentioned.push(words::summary(fault));
         }
     }
-    let mut log = Case::default();
+    let mut log = Case { error: report.nothing_checked.map(|_| words::totals(report)), ..Case::default() };
     for finding in &report.findings {
         let text = words::finding(finding);
         match fail_on.fails(finding) {
@@ -66,11 +70,16 @@ fn write_case<W: io::Write>(xml: &mut Writer<W>, key: &JobKey, case: &Case) -> i
     let element = xml
         .create_element("testcase")
         .with_attributes([("classname", clean(&key.namespace).as_str()), ("name", clean(&key.id).as_str())]);
-    if case.failures.is_empty() && case.mentioned.is_empty() {
+    if case.failures.is_empty() && case.mentioned.is_empty() && case.error.is_none() {
         element.write_empty()?;
         return Ok(());
     }
     element.write_inner_content(|xml| {
+        if let Some(error) = &case.error {
+            xml.create_element("error")
+                .with_attributes([("message", error.as_str()), ("type", "nothing_checked")])
+                .write_empty()?;
+        }
         for (headline, text) in &case.failures {
             xml.create_element("failure")
                 .with_attributes([("message", clean(headline).as_str()), ("type", "wrong_count")])

@@ -53,7 +53,7 @@ pub struct LogView {
     /// The terms in the charts.
     pub bands: Vec<TermSpan>,
     pub times: Vec<(Index, Timestamp)>,
-    /// Marks above the charts: snapshots, reconciles and gaps.
+    /// Marks above the charts: snapshots, restores, reconciles and gaps.
     pub events: Vec<(Index, &'static str)>,
     /// Message types, those with the most bytes first.
     pub types: Vec<(String, EntryTally)>,

@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use crate::audit::restore;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
 use crate::evidence::window::TermSpan;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::State;
-use crate::replay::clock::{EntryTime, entry_name};
+use crate::replay::clock::{EntryRef, EntryTime, entry_name};
 use crate::replay::{Rebased, Replayed, Subscriber};
 use crate::types::{Index, JobKey, Term};
 
@@ -18,7 +19,7 @@ use crate::types::{Index, JobKey, Term};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountChange {
     pub index: Index,
-    /// The short name of the entry's message type, or `snapshot`.
+    /// The short name of the entry's message type, `snapshot` or `restore`.
     pub entry: Arc<str>,
     /// The child that the entry counted last.
     pub child: Option<Arc<str>>,
@@ -97,12 +98,13 @@ impl Tracks {
     }
 
     /// Takes the counters from a snapshot.
-    fn restart(&mut self, state: &State, index: Index, term: Term) {
+    fn restart(&mut self, state: &State, at: EntryRef) {
+        let EntryRef { index, term, entry, .. } = at;
         // Where there is no state to start from, the term is unknown too.
         if term > Term(0) {
             self.extend_terms(index, term);
         }
-        let change = |counts| CountChange { index, entry: "snapshot".into(), child: None, counts };
+        let change = |counts| CountChange { index, entry: entry.clone(), child: None, counts };
         let gone: Vec<JobKey> = self.parents.keys().filter(|key| state.summary(key).is_none()).cloned().collect();
         gone.iter().for_each(|key| self.note_parent(key, change(None), state));
         for (key, summary) in state.summaries() {
@@ -146,7 +148,7 @@ impl Subscriber for Tracks {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         // A further run begins where the last one ended.
         if self.reached != Some(index) && index > Index(0) {
-            self.restart(state, index, term);
+            self.restart(state, EntryRef::snapshot(index, term));
         }
         self.reached = Some(index);
     }
@@ -179,11 +181,16 @@ impl Subscriber for Tracks {
         note(&mut self.cluster, change(None, Some(counts)));
     }
 
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.restart(restored.state, restore::entry(&restored));
+        self.reached = Some(restored.index);
+    }
+
     fn rebase(&mut self, rebased: Rebased<'_>) {
         if rebased.differences.is_empty() {
             self.interrupt(self.reached.unwrap_or_default().next());
         }
-        self.restart(rebased.state, rebased.index, rebased.term);
+        self.restart(rebased.state, EntryRef::snapshot(rebased.index, rebased.term));
         self.reached = Some(rebased.index);
     }
 }

@@ -353,7 +353,7 @@ fn a_window_that_begins_before_the_base_is_inconclusive_and_one_behind_it_is_not
     (1..=90_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
     db.commit(transaction).unwrap();
     let run = |code: i32, rest: &[&str]| {
-        let only = ["audit", "--json", "--filter", "status=nobody", log];
+        let only = ["audit", "--json", "--filter", "parent!=geo_import", log];
         run_to(code, &[&only, rest].concat()).json()["verdict"].clone()
     };
     assert_eq!(run(0, &[]), "clean");

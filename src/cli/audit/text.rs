@@ -76,7 +76,7 @@ pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Find
 pub fn summary(report: &AuditReport, style: &Style) -> String {
     let mut text = String::new();
     line(&mut text, 0, &words::totals(report), style);
-    if !report.complete {
+    if !report.complete && report.nothing_checked.is_none() {
         let stopped = report.evidence.stopped_at.map(|index| format!("The replay ended at entry {index}. "));
         let doubt = "Some entries are missing or unreadable, so a fault could hide there.";
         line(&mut text, 0, &(stopped.unwrap_or_default() + doubt), style);

@@ -12,6 +12,7 @@ use sha2::{Digest, Sha256};
 
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
+use crate::audit::report::NothingChecked;
 use crate::audit::words::{self, FaultWords, job_name};
 use crate::render::text::{brief, visible};
 use crate::report::track::EntryTally;
@@ -106,8 +107,8 @@ fn sentence(text: &str, explained: &EntrySet) -> Markup {
 fn head(page: &ReportPage) -> Markup {
     let report = &page.report;
     let (sign, class) = match (report.wrong_now, report.complete) {
-        (0, true) => ("✓", "good"),
-        (0, false) => ("?", "warning"),
+        (0, true) if report.wrong_outside_filter.is_empty() => ("✓", "good"),
+        (0, _) => ("?", "warning"),
         _ => ("✗", "error"),
     };
     let (answer, more) = page.totals.split_once(". ").unwrap_or((&page.totals, ""));
@@ -119,7 +120,7 @@ fn head(page: &ReportPage) -> Markup {
         p.quiet { "raftscope report on " (visible(&report.evidence.path)) }
         h1.(class) { span { (sign) } " " (answer.trim_end_matches('.')) }
         p { (more) (times.unwrap_or_default()) }
-        @if !report.complete { (incomplete(page)) }
+        @if !report.complete && report.nothing_checked.is_none() { (incomplete(page)) }
         @if !report.evidence.altered.is_empty() {
             p.warn {
                 strong { "Not evidence." } " This history did not happen; it was altered: "
@@ -173,6 +174,8 @@ fn body(page: &ReportPage) -> Markup {
     let explained: HashSet<Index> = log.entries.iter().map(|entry| entry.index).collect();
     let faults = words::of_all(&report.faults);
     let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
+    let is_wrong = |chart: &Chart| chart.parent.as_ref().is_some_and(|job| report.wrong_outside_filter.contains(job));
+    let is_whole = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
     html! {
         (tables(&faults, log, &explained))
         @for (i, chart) in log.found.iter().enumerate() {
@@ -184,7 +187,7 @@ fn body(page: &ReportPage) -> Markup {
         @if !log.others.is_empty() {
             section {
                 h2 { "Parent jobs" }
-                (folding(log.others.len(), "Always counted right", html! {
+                (folding(log.others.len(), if is_whole { "Always counted right" } else { "Without a listed fault" }, html! {
                     @for (i, chart) in log.others.iter().enumerate() {
                         (parent(log, log.found.len() + i + 1, chart, &[], &explained))
                     }
@@ -258,6 +261,7 @@ fn wrong_counts(fault: &Fault) -> Vec<(String, WrongCount)> {
 /// The cause in a few words.
 fn reason(fault: &Fault) -> &'static str {
     match fault.causes.first().map_or("", |cause| cause.first.rule.description()) {
+        _ if words::is_restored(fault) => "A snapshot restore brought back the wrong count",
         "" => "No known bug explains it",
         reason => reason.trim_end_matches('.'),
     }
@@ -487,8 +491,10 @@ fn about(page: &ReportPage) -> Markup {
             dl.facts {
                 (fact("Evidence", format!("{} ({})", visible(&evidence.path), evidence.store)))
                 (fact("Entries", entries))
-                (fact("Replayed from", base))
-                (fact("As Nomad", format!("{} ({}){also}", evidence.rules, evidence.rules_from)))
+                @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
+                    (fact("Replayed from", base))
+                    (fact("As Nomad", format!("{} ({}){also}", evidence.rules, evidence.rules_from)))
+                }
                 @if evidence.rejected > 0 { (fact("Refused by Nomad", format!("{} entries", evidence.rejected))) }
                 @if evidence.undecodable > 0 { (fact("Undecodable", format!("{} entries", evidence.undecodable))) }
                 @if !page.secrets_shown { (fact("Secrets", "hidden".into())) }

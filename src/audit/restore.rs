@@ -1,0 +1,28 @@
+//! How findings refer to `nomad operator snapshot restore`, which has an index but no entry.
+
+use super::fault::FaultEnd;
+use super::finding::Finding;
+use crate::replay::Rebased;
+use crate::replay::clock::{EntryRef, EntryTime};
+use crate::types::Index;
+
+pub(crate) const NAME: &str = "restore";
+
+pub fn entry(restored: &Rebased<'_>) -> EntryRef {
+    EntryRef { index: restored.index, term: restored.term, entry: NAME.into(), time: None }
+}
+
+pub(crate) fn is_at(at: &EntryRef) -> bool {
+    *at.entry == *NAME
+}
+
+/// Gives the restore at `index` its time. The leader appends an entry right after it; the one before can be much older.
+pub(super) fn date(findings: &mut [Finding], index: Index, time: Option<EntryTime>) {
+    for finding in findings {
+        let cause = finding.cause.as_mut().map(|cause| &mut cause.at);
+        cause.into_iter().chain([&mut finding.at]).filter(|at| at.index == index).for_each(|at| at.time = time);
+        if let Some(FaultEnd::Entry(end)) = finding.ended.as_mut().filter(|end| end.index() == index) {
+            end.time = time;
+        }
+    }
+}
