@@ -55,7 +55,7 @@ pub struct DiffCommand {
     /// Two moments, each as in --until, then the log, `.` by default. With --rules twice, only the log.
     #[arg(value_name = "A B PATH", allow_negative_numbers = true)]
     operands: Vec<PathBuf>,
-    /// Compare only these tables, as in Jobs,JobSummaries.
+    /// Compare only these tables, as in Jobs,JobSummaries; all by default.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
     #[command(flatten)]

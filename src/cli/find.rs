@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use raftscope::audit::restore;
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, carried};
@@ -56,7 +57,7 @@ static FIELDS: &[Field<Hit>] = &[
   raftscope find '.Jobs[] | .ID == \"report\" and .Status == \"dead\"' server/raft
   raftscope find '[.Allocs[] | select(.ClientStatus == \"running\")] | length > 100' server/raft
   raftscope find --changes '.JobSummaries[] | select(.JobID == \"report\") | .Children.Running' server/raft",
-    after_help = "The expression sees what `state` prints. It is true if any of its outputs is neither null nor false.
+    after_help = "The expression sees every table of `state`. It is true if any of its outputs is neither null nor false.
 
 Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: they run only on changed rows. All others run on
 whole tables each time that one of these changes."
@@ -153,10 +154,9 @@ impl Search<'_> {
     fn wants<'a>(&self, facts: impl FnOnce() -> Facts<'a>) -> bool {
         self.rows.filter.is_empty() || self.rows.filter.matches(&facts(), self.last)
     }
-}
 
-impl Subscriber for Search<'_> {
-    fn base(&mut self, state: &State, index: Index, term: Term) {
+    fn start(&mut self, state: &State, at: &EntryRef) {
+        let EntryRef { index, term, .. } = *at;
         if let Err(error) = self.finder.start(state) {
             self.failed = Some(error);
             return;
@@ -165,8 +165,19 @@ impl Subscriber for Search<'_> {
         let is_wanted = index > Index(0) && self.wants(|| Facts::of(index, term, EntryType::Snapshot));
         if self.changes || (self.with_base && is_wanted) {
             let outputs = self.finder.try_all(state);
-            self.take(&EntryRef::snapshot(index, term), "", self.with_base && is_wanted, outputs);
+            self.take(at, "", self.with_base && is_wanted, outputs);
         }
+    }
+}
+
+impl Subscriber for Search<'_> {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.start(state, &EntryRef::snapshot(index, term));
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.with_base = restored.index >= self.from;
+        self.start(restored.state, &restore::entry(&restored));
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {

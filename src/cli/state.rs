@@ -9,11 +9,12 @@ use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::fsm::table::{Printed, TableName};
 use raftscope::history::senders::token;
+use raftscope::jq::{Program, Reach};
 use raftscope::questions::changes::RawJson;
 use raftscope::questions::diff::TableRows;
 use raftscope::render::csv::CsvRows;
 use raftscope::render::table::{Heading, Table};
-use raftscope::render::{self, Cell, Format, Tone, member};
+use raftscope::render::{self, Cell, Format, Style, Tone, member};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::{self, Row};
 use raftscope::types::{Index, JobKey, Term};
@@ -36,7 +37,7 @@ use super::terminal::Reporter;
 pub struct StateCommand {
     #[command(flatten)]
     path: PathArg,
-    /// Only these tables, as in Jobs,JobSummaries.
+    /// Only these tables, as in Jobs,JobSummaries. Some, such as Variables, are printed only if named here; --jq sees all.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
     #[command(flatten)]
@@ -48,13 +49,9 @@ pub struct StateCommand {
 /// The columns that a narrow terminal does not show.
 const SPARE: [&str; 7] = ["CreateIndex", "DesiredStatus", "NodeID", "TriggeredBy", "StatusDescription", "Stop", "Type"];
 
-/// The tables that are printed, in order, if `asked` are the tables of `--tables`.
+/// The tables of `--tables` in order, or all tables if it names none.
 pub fn tables(asked: &[TableName]) -> Vec<TableName> {
-    let is_wanted = |table: &TableName| match asked {
-        [] => table.printed() != Printed::OnRequest,
-        _ => asked.contains(table),
-    };
-    TableName::ALL.iter().copied().filter(is_wanted).collect()
+    TableName::ALL.iter().copied().filter(|table| asked.is_empty() || asked.contains(table)).collect()
 }
 
 /// Hands the rows of a table as JSON, their secrets hidden, to a function, one after the other.
@@ -65,7 +62,10 @@ impl StateCommand {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
         }
-        let tables = tables(&self.tables);
+        let mut tables = tables(&self.tables);
+        if self.tables.is_empty() {
+            tables.retain(|table| table.printed() != Printed::OnRequest || self.jq_can_reach(*table));
+        }
         if self.output.style.format == Format::Csv && tables.len() != 1 {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
         }
@@ -94,6 +94,12 @@ impl StateCommand {
         Ok(self.query.replay.judge(replay, reporter))
     }
 
+    fn jq_can_reach(&self, table: TableName) -> bool {
+        let style = &self.output.style;
+        let sees_all = |jq: &Program| style.format == Format::Ndjson || jq.reach == Reach::Everything;
+        style.jq.as_ref().is_some_and(|jq| sees_all(jq) || jq.mentions(table.name()))
+    }
+
     fn print(&self, tables: &[TableRows], each_json: &mut EachJson<'_>) -> Result<(), Error> {
         let style = &self.output.style;
         match style.format {
@@ -109,10 +115,10 @@ impl StateCommand {
             }
             _ if style.jq.is_some() => {
                 let mut json = Vec::new();
-                write_document(tables, false, each_json, &mut json)?;
+                write_document(tables, style, each_json, &mut json)?;
                 render::document(style, &json, self.output.stdout())
             }
-            _ => write_document(tables, style.pretty, each_json, &mut self.output.stdout()),
+            _ => write_document(tables, style, each_json, &mut self.output.stdout()),
         }
     }
 
@@ -151,12 +157,16 @@ impl StateCommand {
 /// One object of lists of rows, written row by row: a state can be larger than the memory.
 fn write_document(
     tables: &[TableRows],
-    pretty: bool,
+    style: &Style,
     each_json: &mut EachJson<'_>,
     out: &mut dyn Write,
 ) -> Result<(), Error> {
+    let pretty = style.pretty && style.jq.is_none();
+    // `.Variables[]` would fail on a table that is left out for being empty.
+    let is_named = |table: &TableName| style.jq.as_ref().is_some_and(|jq| jq.mentions(table.name()));
     let [table_break, row_break, space] = if pretty { ["\n  ", "\n    ", " "] } else { [""; 3] };
-    let printed = tables.iter().filter(|(table, rows)| !rows.is_empty() || table.printed() == Printed::Always);
+    let printed =
+        tables.iter().filter(|(table, rows)| !rows.is_empty() || table.printed() == Printed::Always || is_named(table));
     let (mut before, mut end) = ("{", "{}\n");
     for all in printed {
         let (table, rows) = all;

@@ -110,6 +110,7 @@ fn definitions() -> impl Iterator<Item = load::parse::Def<&'static str>> {
 pub struct Program {
     entry: compile::TermId,
     data: Data,
+    code: String,
     /// Whether the expression yields the same on `[row]` for each row as on the array of all rows: it begins with
     /// `.[]`, alone or before the first `|`.
     pub streams_rows: bool,
@@ -137,7 +138,18 @@ impl Program {
         let term = load::parse(code, |p| p.term());
         let streams_rows = term.as_ref().is_some_and(reach::streams_rows);
         let reach = term.as_ref().map_or(Reach::Everything, reach::of);
-        Ok(Program { entry: filter.id, data: Data { lut: filter.lut, say: Box::new(say) }, streams_rows, reach })
+        Ok(Program {
+            entry: filter.id,
+            data: Data { lut: filter.lut, say: Box::new(say) },
+            code: code.to_owned(),
+            streams_rows,
+            reach,
+        })
+    }
+
+    /// Whether the expression has this word in it, as a key or in a string.
+    pub fn mentions(&self, word: &str) -> bool {
+        self.code.split(|c: char| !c.is_alphanumeric()).any(|other| other == word)
     }
 
     /// Gives each output to `sink`. Fails with [`Error::Jq`] or [`Error::Halt`] only after the outputs before it.

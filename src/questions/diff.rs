@@ -1,4 +1,4 @@
-//! What changed in the state between two moments, as JSON Patch (RFC 6902) on what `state` prints.
+//! What changed in the state between two moments, as JSON Patch (RFC 6902) on what `state --jq .` prints.
 
 use serde::Serialize;
 

@@ -50,9 +50,7 @@ impl<'f> Finder<'f> {
         let (tables, by_row) = match &program.reach {
             Reach::Rows(name) => (vec![table(name)?], true),
             Reach::Keys(names) => (names.iter().map(table).collect::<Result<_, _>>()?, false),
-            Reach::Everything => {
-                (TableName::ALL.iter().copied().filter(|t| t.printed() != Printed::OnRequest).collect(), false)
-            }
+            Reach::Everything => (TableName::ALL.to_vec(), false),
         };
         let (rows, begun, known) = (BTreeMap::new(), false, changes.then(BTreeMap::new));
         Ok(Finder { program, bodies, redactor, tables, by_row, rows, begun, known })
@@ -104,15 +102,19 @@ impl<'f> Finder<'f> {
         self.begun = true;
         if self.by_row {
             let rows = self.tables.first().map(|table| rows::all(*table, state)).unwrap_or_default();
-            return self.try_rows(rows.into_iter().map(|(id, row)| (id, Some(row))).collect());
+            // A restore or a gap removes rows without an entry.
+            let known = self.known.iter().flat_map(BTreeMap::keys).flatten();
+            let mut all: BTreeMap<RowId, Option<StateRow>> = known.map(|id| (id.clone(), None)).collect();
+            all.extend(rows.into_iter().map(|(id, row)| (id, Some(row))));
+            return self.try_rows(all.into_iter().collect());
         }
         let mut lists: BTreeMap<TableName, Vec<Value>> = self.tables.iter().map(|table| (*table, Vec::new())).collect();
         for (id, row) in &self.rows {
             lists.entry(id.table).or_default().push(row.clone());
         }
-        // Of the whole state, tables without rows are left out as `state` leaves ours out.
+        // The same tables as in `state --jq`.
         let printed = |(table, list): &(TableName, Vec<Value>)| {
-            self.program.reach != Reach::Everything || table.printed() == Printed::Always || !list.is_empty()
+            self.program.mentions(table.name()) || table.printed() == Printed::Always || !list.is_empty()
         };
         let pairs = lists.into_iter().filter(printed).map(|(table, list)| (table.name(), Value::array(list)));
         let document = Value::object(pairs);

@@ -151,7 +151,8 @@ fn a_diff_applied_to_one_state_gives_the_other() {
     for &(case, last) in cases {
         let path = fixture(case);
         let state = |index: u64| {
-            run_to(0, &["state", "--unsafe-show-secrets", "--last-index", &index.to_string(), &path]).json()
+            run_to(0, &["state", "--jq", ".", "--unsafe-show-secrets", "--last-index", &index.to_string(), &path])
+                .json()
         };
         for (a, b) in [(2, last / 2), (last / 2, last / 2 + 3), (last / 3, last - 1), (last - 1, 3)] {
             let (from, to) = (a.to_string(), b.to_string());
