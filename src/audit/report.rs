@@ -270,8 +270,8 @@ impl AuditPlan<'_> {
                 if let Scanned::Entry(record) = scanned {
                     // No finding names an allocation, evaluation, node or deployment.
                     let Facts { index, term, kind, jobs, sender, .. } = carried::facts(&record).0;
-                    has_match =
-                        self.filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, replay.last());
+                    has_match = !(jobs.is_empty() && self.filter.needs_body())
+                        && self.filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, replay.last());
                 }
                 if has_match { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             })?;
