@@ -61,7 +61,7 @@ fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
         Outcome::AppliedWithout(_) => FindingKind::Orphan,
         _ => return,
     };
-    let mut finding = Finding { detail: outcome.detail(entry.rules), ..Finding::new(kind, at.clone()) };
+    let mut finding = Finding { detail: entry.detail(), ..Finding::new(kind, at.clone()) };
     let is_harmless = match kind {
         FindingKind::RejectedEntry => {
             finding.partial = matches!(outcome, Outcome::PartiallyApplied(_)).then_some(true);

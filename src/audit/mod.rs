@@ -279,7 +279,7 @@ impl Subscriber for Audit<'_> {
         let between = (self.last, at.index);
         for finding in lasting {
             close(finding, &at);
-            if rebased.differences.is_empty() {
+            if self.last < at.index {
                 finding.ended = Some(FaultEnd::Between { between });
             }
         }

@@ -19,7 +19,7 @@ use crate::history::senders;
 use crate::replay::Replay;
 use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;
-use crate::replay::rules::RulesFrom;
+use crate::replay::rules::{RulesFrom, VersionStretch};
 use crate::types::{Index, JobKey, Term, Version};
 
 const SCHEMA_VERSION: u32 = 2;
@@ -141,6 +141,12 @@ pub enum NothingChecked {
 pub struct AuditReport {
     pub schema_version: u32,
     pub evidence: EvidenceSummary,
+    /// The releases of Nomad that fit each part of the log.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub versions: Vec<VersionStretch>,
+    /// The same in words, to follow "Nomad".
+    #[serde(skip)]
+    pub version_words: String,
     pub verdict: AuditVerdict,
     /// Nothing could hide behind a hole or an unreadable entry.
     pub complete: bool,
@@ -248,7 +254,8 @@ impl AuditPlan<'_> {
         }
         let restores = replay.holdings.holes.iter().filter(|hole| is_restore(hole, replay)).map(|hole| hole.last);
         let restores = restores.filter(|index| (from..=replay.range.1).contains(index)).collect();
-        Ok(AuditReport { wrong_outside_filter, restores, ..report })
+        let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
+        Ok(AuditReport { versions, version_words, wrong_outside_filter, restores, ..report })
     }
 
     /// Whether the filter selects anything that could have had a finding.
@@ -270,7 +277,7 @@ impl AuditPlan<'_> {
                 if let Scanned::Entry(record) = scanned {
                     // No finding names an allocation, evaluation, node or deployment.
                     let Facts { index, term, kind, jobs, sender, .. } = carried::facts(&record).0;
-                    has_match = !(jobs.is_empty() && self.filter.needs_body())
+                    has_match = (jobs.iter().any(|fact| fact.job.is_some()) || !self.filter.needs_body())
                         && self.filter.matches(&Facts { jobs, sender, ..Facts::of(index, term, kind) }, replay.last());
                 }
                 if has_match { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -329,6 +336,8 @@ impl AuditReport {
         let schema_version = SCHEMA_VERSION;
         AuditReport {
             schema_version,
+            versions: Vec::new(),
+            version_words: evidence.rules.clone(),
             evidence,
             verdict,
             complete,

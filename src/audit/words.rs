@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use super::cause::sender_lead_in;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Finding, FindingKind, Rule};
 use super::remedy::{self, Remedy, RemedyCheck};
@@ -153,7 +154,10 @@ fn in_short(fault: &Fault) -> String {
     let Some(cause) = fault.causes.first() else { return "No known bug explains it.".into() };
     let FaultCause { first, explanation, .. } = cause;
     let end = explanation.find(". ").map_or(explanation.len(), |end| end + 1);
-    let sender = first.by.iter().map(|by| format!(" Entry {} was sent by {by}.", first.at.index)).collect::<String>();
+    // The explanation's own sentence has the accessor, which tells apart tokens with the same name.
+    let in_full = explanation.find(&sender_lead_in(first.at.index)).and_then(|at| explanation.get(at..));
+    let by_name = |by| format!(" Entry {} was sent by {by}.", first.at.index);
+    let sender = first.by.as_ref().map(|by| in_full.map_or_else(|| by_name(by), str::to_owned)).unwrap_or_default();
     format!("{}{}{sender}", explanation.get(..end).unwrap_or_default(), again(cause))
 }
 
@@ -347,7 +351,7 @@ pub fn totals(report: &AuditReport) -> String {
         "{now}{known}{outside}{healed}{restored}{} {} entries, replayed as Nomad {}.",
         upgrade.unwrap_or_default(),
         number(evidence.entries as usize),
-        evidence.rules
+        report.version_words
     )
 }
 

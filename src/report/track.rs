@@ -187,7 +187,7 @@ impl Subscriber for Tracks {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        if rebased.differences.is_empty() {
+        if self.reached < Some(rebased.index) {
             self.interrupt(self.reached.unwrap_or_default().next());
         }
         self.restart(rebased.state, EntryRef::snapshot(rebased.index, rebased.term));

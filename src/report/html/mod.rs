@@ -493,7 +493,7 @@ fn about(page: &ReportPage) -> Markup {
                 (fact("Entries", entries))
                 @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
                     (fact("Replayed from", base))
-                    (fact("As Nomad", format!("{} ({}){also}", evidence.rules, evidence.rules_from)))
+                    (fact("As Nomad", format!("{}, from the {}{also}", page.report.version_words, evidence.rules_from)))
                 }
                 @if evidence.rejected > 0 { (fact("Refused by Nomad", format!("{} entries", evidence.rejected))) }
                 @if evidence.undecodable > 0 { (fact("Undecodable", format!("{} entries", evidence.undecodable))) }

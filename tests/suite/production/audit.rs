@@ -89,3 +89,11 @@ fn a_filter_does_not_clear_the_jobs_that_it_hides() {
     let junit = text(0, &[&args[..], &["--format", "junit"]].concat());
     assert!(junit.contains(r#"name="invoice_mailer""#) && !junit.contains(r#"name="horizontal_hey""#), "{junit}");
 }
+
+#[test]
+fn the_audit_names_enterprise_entries_and_the_releases_that_fit() {
+    let path = fixture("reports/enterprise-entry/logs.ndjson");
+    let text = text(3, &["audit", &path]);
+    assert!(text.contains("a Nomad Enterprise entry (type 71)") && text.contains(" to 1.7.7 fit)"), "{text}");
+    assert_eq!(report(3, &[&path])["versions"][0]["newest"], "1.7.7");
+}

@@ -99,6 +99,10 @@ fn entries_before_the_base_give_what_an_earlier_copy_replays() {
         let args = [job, "--until", until, "--json"];
         assert_eq!(spec(&later, &args).json(), spec(&earlier, &args).json(), "{job} at {until}");
     }
+    // Only the snapshot at 939 has this version, and entries 940 to 942 are gone.
+    let unsure = run_to(3, &["spec", "job1", "--until", "1005", &later]);
+    assert_eq!(unsure.stdout, spec(&earlier, &["job1", "--until", "1005"]).stdout);
+    refused(&["spec", "job7", "--until", "960", &later], &["no specification"]);
     let purged = spec(&later, &["job1", "--until", "1025"]);
     assert_eq!(purged.stdout, spec(&earlier, &["job1"]).stdout);
     assert!(purged.stderr.contains("by entry 1021"), "{}", purged.stderr);
