@@ -347,10 +347,13 @@ pub fn totals(report: &AuditReport) -> String {
         (!fault.wrong_now)
             .then(|| format!(" Upgrade to Nomad {version} or newer: until then, a launch can break a count again."))
     });
+    let checked = match evidence.entries {
+        0 if evidence.base.kind == "snapshot" => format!("The snapshot at entry {}", evidence.base.index),
+        entries => format!("{} entries", number(entries as usize)),
+    };
     format!(
-        "{now}{known}{outside}{healed}{restored}{} {} entries, replayed as Nomad {}.",
+        "{now}{known}{outside}{healed}{restored}{} {checked}, replayed as Nomad {}.",
         upgrade.unwrap_or_default(),
-        number(evidence.entries as usize),
         report.version_words
     )
 }
