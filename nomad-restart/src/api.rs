@@ -1,74 +1,64 @@
-//! Nomad's HTTP API: address, TLS, tokens, and errors in words.
+//! Nomad's HTTP API.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use ureq::http;
 
-use crate::connect;
-use crate::model::{Alloc, Check, Deployment, Evaluation, Job};
+use crate::connect::{self, Tls, given, variable};
+use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
+use crate::model::{Alloc, AllocJob, Check, Deployment, Evaluation, Job, JobName, VariableName, elapsed};
+use crate::record::{self, Record};
 
-/// Nomad answers reads at once; a server that takes longer is as good as gone.
-const TIMEOUT: Duration = Duration::from_secs(15);
 /// A restart answers when the old process has ended, which can take its whole `kill_timeout`.
 const LONG_TIMEOUT: Duration = Duration::from_secs(3600);
-const MAX_BODY: u64 = 256 << 20;
+/// A request to a frozen client hangs, and must not hold up the heartbeat.
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(4);
+/// A server that has just started refuses every token until it has replayed its log.
+const TOKEN_GRACE: Duration = Duration::from_secs(30);
 
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("{text} (HTTP {status})")]
-    Refused { status: u16, text: String },
-    #[error("no answer from {address}: {text}")]
-    NoAnswer { address: String, text: String },
-    #[error("{0}")]
-    Other(String),
+#[derive(clap::Args)]
+pub struct Cluster {
+    /// Nomad's address; also unix:///path
+    #[arg(long, env = "NOMAD_ADDR", hide_env_values = true, value_name = "URL", default_value = connect::LOCAL)]
+    address: String,
+    /// The job's namespace, or * to search all
+    #[arg(long, env = "NOMAD_NAMESPACE", value_name = "NAME", default_value = "default")]
+    namespace: String,
+    /// The job's region
+    #[arg(long, env = "NOMAD_REGION", value_name = "NAME")]
+    region: Option<String>,
+    /// The secret of an ACL token [env: NOMAD_TOKEN]
+    #[arg(long, value_name = "SECRET")]
+    token: Option<String>,
+    #[command(flatten)]
+    tls: Tls,
 }
 
-impl Error {
-    /// Whether the same request may work a little later: a lost connection, an election, an overloaded server.
-    pub fn may_pass(&self) -> bool {
-        match self {
-            Error::Refused { status, .. } => *status == 429 || *status >= 500,
-            Error::NoAnswer { .. } => true,
-            Error::Other(_) => false,
-        }
-    }
-
-    pub fn is_denied(&self) -> bool {
-        matches!(self, Error::Refused { status: 403, .. })
-    }
-
-    pub fn is_missing(&self) -> bool {
-        matches!(self, Error::Refused { status: 404, .. })
+impl Cluster {
+    pub fn token_source(&self) -> &'static str {
+        if given(&self.token).is_some() { "--token" } else { "NOMAD_TOKEN" }
     }
 }
 
 /// What belongs to every request.
 #[derive(Clone)]
 pub struct Api {
-    agent: ureq::Agent,
-    base: String,
-    scope: String,
-    token: Option<String>,
-    /// Shown in errors. Unlike `base`, it has no password.
-    address: String,
-}
-
-pub struct Answer {
-    text: String,
-    /// The server's clock.
-    time: Timestamp,
+    client: Client,
+    pub namespace: String,
+    region: Option<String>,
+    last_trouble: Arc<Mutex<Option<Instant>>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Variable {
     pub items: BTreeMap<String, String>,
     pub index: u64,
-    /// How long ago somebody wrote it, by the servers' clocks.
+    /// How long ago somebody wrote it, by the server's clock or ours, whichever says less.
     pub age: Duration,
 }
 
@@ -93,67 +83,66 @@ struct VariableAnswer {
 }
 
 impl Api {
-    pub fn new(address: &str, namespace: &str, region: Option<&str>) -> Result<Api, Error> {
-        let connect::Connection { agent, base, shown } = connect::connect(address).map_err(Error::Other)?;
-        let mut scope = format!("namespace={}", escape(namespace));
-        if let Some(region) = region {
-            scope.push_str(&format!("&region={}", escape(region)));
-        }
-        let token = connect::variable("NOMAD_TOKEN");
-        if token.as_ref().is_some_and(|token| http::HeaderValue::from_str(token).is_err()) {
-            return Err(Error::Other("NOMAD_TOKEN has characters that no token has, such as a line break".into()));
-        }
-        Ok(Api { agent, base, scope, token, address: shown })
+    pub fn new(cluster: &Cluster) -> Result<Api, Error> {
+        let mut tls = cluster.tls.clone();
+        tls.tls_skip_verify |= connect::switch("NOMAD_SKIP_VERIFY") == Some(true);
+        let token = given(&cluster.token).map(str::to_owned).or_else(|| variable("NOMAD_TOKEN"));
+        let client = Client::new(&cluster.address, &tls, variable("NOMAD_HTTP_AUTH"))?;
+        Ok(Api {
+            client: client.with_token("X-Nomad-Token", token, cluster.token_source())?,
+            namespace: if cluster.namespace.is_empty() { "default" } else { &cluster.namespace }.into(),
+            region: given(&cluster.region).map(str::to_owned),
+            last_trouble: Arc::default(),
+        })
+    }
+
+    pub fn in_namespace(&self, namespace: &str) -> Api {
+        Api { namespace: namespace.into(), ..self.clone() }
+    }
+
+    /// Only lists work across namespaces.
+    pub fn is_everywhere(&self) -> bool {
+        self.namespace == "*"
     }
 
     fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
-        let and = if path.contains('?') { '&' } else { '?' };
-        let uri = format!("{}/v1/{path}{and}{}", self.base, self.scope);
-        let mut request = http::Request::builder().method(method).uri(uri);
-        if let Some(token) = &self.token {
-            request = request.header("X-Nomad-Token", token);
+        let path = with_query(path, "namespace", Some(&self.namespace));
+        let answer = self.client.send(method, &with_query(&path, "region", self.region.as_deref()), body, timeout);
+        let mut trouble = self.last_trouble.lock().unwrap_or_else(PoisonError::into_inner);
+        match &answer {
+            Err(e) if e.may_pass() => *trouble = Some(Instant::now()),
+            Err(e) if e.is_denied() && trouble.is_some_and(|time| time.elapsed() < TOKEN_GRACE) => {
+                return Err(Error::TokenNotLoaded);
+            }
+            _ => {}
         }
-        let body = body.map(|body| body.to_string()).unwrap_or_default();
-        let request = request.body(body).map_err(|e| Error::Other(format!("{}: {e}", self.address)))?;
-        let request = self.agent.configure_request(request).timeout_global(Some(timeout)).build();
-        let no_answer = |e: ureq::Error| Error::NoAnswer { address: self.address.clone(), text: e.to_string() };
-        let mut response = self.agent.run(request).map_err(no_answer)?;
-        let status = response.status();
-        let text = response.body_mut().with_config().limit(MAX_BODY).lossy_utf8(true).read_to_string();
-        let text = text.map_err(no_answer)?;
-        if !status.is_success() {
-            let text = text.trim();
-            let text = if text.is_empty() { status.canonical_reason().unwrap_or("no reason given") } else { text };
-            return Err(Error::Refused { status: status.as_u16(), text: text.to_owned() });
-        }
-        let time = response
-            .headers()
-            .get("Date")
-            .and_then(|date| date.to_str().ok())
-            .and_then(|date| jiff::fmt::rfc2822::parse(date).ok())
-            .map(|date| date.timestamp());
-        Ok(Answer { text, time: time.unwrap_or_else(Timestamp::now) })
+        answer
     }
 
     fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, Error> {
-        self.read(path, self.send("GET", path, None, TIMEOUT)?)
+        self.client.read(path, &self.send("GET", path, None, TIMEOUT)?)
     }
 
-    fn read<T: DeserializeOwned>(&self, path: &str, answer: Answer) -> Result<T, Error> {
-        serde_json::from_str(&answer.text)
-            .map_err(|e| Error::Other(format!("{} answered /v1/{path} with something else: {e}", self.address)))
+    /// `None` if it does not exist.
+    fn find<T: DeserializeOwned>(&self, path: &str) -> Result<Option<T>, Error> {
+        self.get(path).or_else(|e| if e.is_missing() { Ok(None) } else { Err(e) })
     }
 
-    pub fn job(&self, job: &str) -> Result<Job, Error> {
-        self.get(&format!("job/{}", escape(job)))
+    pub fn job(&self, job: &str) -> Result<Option<Job>, Error> {
+        self.find(&format!("job/{}", escape(job)))
+    }
+
+    pub fn jobs(&self, prefix: &str) -> Result<Vec<JobName>, Error> {
+        self.find(&with_query("jobs", "prefix", Some(prefix))).map(Option::unwrap_or_default)
     }
 
     pub fn allocs(&self, job: &str) -> Result<Vec<Alloc>, Error> {
         self.get(&format!("job/{}/allocations", escape(job)))
     }
 
-    pub fn alloc(&self, alloc: &str) -> Result<Alloc, Error> {
-        self.get(&format!("allocation/{}", escape(alloc)))
+    /// The version of the job that an allocation runs.
+    pub fn job_of(&self, alloc: &str) -> Result<Option<Job>, Error> {
+        Ok(self.find::<AllocJob>(&format!("allocation/{}", escape(alloc)))?.and_then(|alloc| alloc.job))
     }
 
     /// The newest deployment of a job.
@@ -167,20 +156,37 @@ impl Api {
 
     /// The last results of the checks that Nomad itself makes. The client that runs the allocation answers.
     pub fn checks(&self, alloc: &str) -> Result<Vec<Check>, Error> {
+        let path = format!("client/allocation/{}/checks", escape(alloc));
         let checks: Option<BTreeMap<String, Check>> =
-            self.get(&format!("client/allocation/{}/checks", escape(alloc)))?;
+            self.client.read(&path, &self.send("GET", &path, None, CLIENT_TIMEOUT)?)?;
         Ok(checks.unwrap_or_default().into_values().collect())
     }
 
-    /// Restarts the running tasks in place. Answers when the old processes have ended.
-    pub fn restart(&self, alloc: &str) -> Result<(), Error> {
-        let path = format!("client/allocation/{}/restart", escape(alloc));
-        self.send("PUT", &path, Some(json!({})), LONG_TIMEOUT).map(drop)
+    /// Restarts the running tasks, or all, in place. Answers when the old processes have ended.
+    pub fn restart(&self, alloc: &str, all_tasks: bool) -> Result<(), Error> {
+        self.restart_with(alloc, json!({ "AllTasks": all_tasks }))
+    }
+
+    pub fn restart_task(&self, alloc: &str, task: &str) -> Result<(), Error> {
+        self.restart_with(alloc, json!({ "TaskName": task }))
+    }
+
+    fn restart_with(&self, alloc: &str, body: Value) -> Result<(), Error> {
+        self.send("PUT", &format!("client/allocation/{}/restart", escape(alloc)), Some(body), LONG_TIMEOUT).map(drop)
     }
 
     /// Stops an allocation, so that the scheduler replaces it.
-    pub fn stop(&self, alloc: &str) -> Result<(), Error> {
-        self.send("PUT", &format!("allocation/{}/stop", escape(alloc)), None, TIMEOUT).map(drop)
+    pub fn stop(&self, alloc: &str, no_shutdown_delay: bool) -> Result<(), Error> {
+        let path = format!("allocation/{}/stop?no_shutdown_delay={no_shutdown_delay}", escape(alloc));
+        self.send("PUT", &path, None, TIMEOUT).map(drop)
+    }
+
+    pub fn evaluate(&self, job: &str) -> Result<(), Error> {
+        self.send("PUT", &format!("job/{}/evaluate", escape(job)), Some(json!({ "JobID": job })), TIMEOUT).map(drop)
+    }
+
+    pub fn variables(&self, prefix: &str) -> Result<Vec<VariableName>, Error> {
+        self.find(&with_query("vars", "prefix", Some(prefix))).map(Option::unwrap_or_default)
     }
 
     /// A variable, or `None` if it does not exist. With `newer_than`, waits a few seconds for a newer version.
@@ -191,26 +197,22 @@ impl Api {
             Err(e) if e.is_missing() => return Ok(None),
             answer => answer?,
         };
-        let time = answer.time;
-        let answer: VariableAnswer = self.read(&path, answer)?;
+        let time = answer.time.unwrap_or_else(Timestamp::now);
+        let answer: VariableAnswer = self.client.read(&path, &answer)?;
         let written = Timestamp::from_nanosecond(answer.modify_time.into()).unwrap_or(time);
-        let age = Duration::try_from(time.duration_since(written)).unwrap_or_default();
+        let age = Duration::try_from(time.duration_since(written)).unwrap_or_default().min(elapsed(written));
         Ok(Some(Variable { items: answer.items, index: answer.modify_index, age }))
     }
 
-    /// Writes a variable if its last version is still `index`; 0 stands for a variable that does not exist.
-    pub fn put_variable(&self, path: &str, index: u64, items: &BTreeMap<String, String>) -> Result<Write, Error> {
-        let body = json!({ "Path": path, "Items": items });
-        match self.send("PUT", &format!("var/{path}?cas={index}"), Some(body), TIMEOUT) {
-            Ok(answer) => self.read::<Written>("var", answer).map(|written| Write::Done(written.modify_index)),
+    /// Writes a record if its last version is still `index`; 0 stands for a variable that does not exist.
+    pub fn put_record(&self, index: u64, record: &Record) -> Result<Write, Error> {
+        let path = record::path(&record.job);
+        let body = json!({ "Path": path, "Items": record.items() });
+        let target = with_query(&format!("var/{path}?cas={index}"), "idempotency_token", Some(&record.label(index)));
+        match self.send("PUT", &target, Some(body), TIMEOUT) {
+            Ok(answer) => self.client.read::<Written>("var", &answer).map(|written| Write::Done(written.modify_index)),
             Err(Error::Refused { status: 409, .. }) => Ok(Write::Conflict),
             Err(e) => Err(e),
         }
     }
-}
-
-/// Percent-encodes one part of a path or query. Job names may have slashes and spaces.
-fn escape(text: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte);
-    text.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
 }

@@ -1,93 +1,125 @@
 //! What other machines do with a restart: look at it, pause, cancel or resume it, and take over a dead driver's work.
 
-use std::sync::mpsc::Receiver;
+use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::api::{Api, Error, Variable, Write};
-use crate::model::short;
-use crate::record::{self, DEAD, Record, Status};
-use crate::run::{Driver, End};
+use crate::api::{Api, Write};
+use crate::health::up_word;
+use crate::http::Error;
+use crate::lookup::{self, StoredRecord};
+use crate::record::{self, DEAD, HEARTBEAT, Record, Status};
+use crate::run::{End, TICK};
 use crate::say::Say;
+use crate::settings::Options;
+use crate::start;
 
-/// How long a single command tries through an election.
-const PATIENCE: Duration = Duration::from_secs(30);
-
-/// Begins to catch Ctrl-C.
-type Interrupts = fn() -> Result<Receiver<()>, Error>;
-
-/// The record of a job's restart, with its variable.
-pub fn find(api: &Api, job: &str) -> Result<Option<(Variable, Record)>, Error> {
-    let since = Instant::now();
-    let variable = loop {
-        match api.variable(&record::path(job), None) {
-            Err(Error::Refused { status: 500.., .. }) if since.elapsed() < PATIENCE => {
-                std::thread::sleep(Duration::from_millis(500));
-            }
-            variable => break variable?,
-        }
-    };
-    let Some(variable) = variable else { return Ok(None) };
-    let record = Record::read(&variable.items)
-        .map_err(|e| Error::Other(format!("the record {} cannot be read: {e}", record::path(job))))?;
-    Ok(Some((variable, record)))
-}
-
-fn expect(api: &Api, job: &str) -> Result<(Variable, Record), Error> {
-    find(api, job)?.ok_or_else(|| Error::Other(format!("no restart of {job} is on record")))
-}
+/// How long a live driver may take to act on a pause, or to write a heartbeat that is due.
+const REACTION: Duration = Duration::from_secs(5);
 
 /// Tells the driver, wherever it is, to pause or to give up.
-pub fn order(api: &Api, say: &Say, status: Status) -> Result<(), Error> {
+pub fn order(api: &Api, say: &Say, mut stored: StoredRecord, status: Status) -> Result<(), Error> {
     loop {
-        let (variable, mut record) = expect(api, &say.job)?;
-        if record.is_over() || record.status == status {
-            return Err(Error::Other(format!("the restart of {} is already {}", say.job, record.status.name())));
+        let present = &stored.record;
+        if present.is_over() || present.status == status {
+            return Err(Error::Other(format!("the restart of {} is already {}", say.job, present.status.name())));
         }
-        if !record.is_driven(variable.age) {
-            record.driver.clear();
-        }
-        record.status = status;
-        if let Write::Done(_) = api.put_variable(&record::path(&say.job), variable.index, &record.items())? {
+        let driver = if stored.looks_driven() { present.driver.clone() } else { String::new() };
+        let record = Record { status, driver, ..present.clone() };
+        if let Write::Done(_) = api.put_record(stored.index, &record)? {
             say.fact(status.name(), &[], &format!("{}: {}", status.name(), record.progress()));
             say.still_restarting(&record.restarting);
             return Ok(());
         }
+        stored = same_restart(&record, lookup::record_of(api, &record.job)?)?;
     }
 }
 
 /// Follows a restart to its end. Takes over if nobody drives it, and either `resume` is set or a person agrees.
-pub fn attach(api: &Api, say: &Say, interrupts: Interrupts, resume: bool) -> Result<End, Error> {
-    let (mut variable, mut record) = expect(api, &say.job)?;
-    summary(say, &record);
+pub fn attach(api: &Api, say: &Say, mut stored: StoredRecord, options: &Options, resume: bool) -> Result<End, Error> {
+    if let Some(option) = options.scope.conflict(&stored.record.settings.scope) {
+        return Err(Error::Other(format!("{option} cannot change during a restart; use --cancel and start again")));
+    }
+    summary(say, &stored.record);
+    let was_running = stored.record.status == Status::Running;
+    let has_changes = options.over(&stored.record.settings) != stored.record.settings;
+    if has_changes && (!resume || stored.record.is_over()) {
+        say.fact("warning", &[], "the options apply only if this command takes over the restart");
+    }
+    if was_running && (resume || !stored.looks_driven()) {
+        say.fact("waiting", &[], &format!("waiting up to {} s for a sign of life from its driver", DEAD.as_secs()));
+    }
     loop {
-        if record.is_over() {
-            return Ok(End::from(record.status));
+        let Record { status, driver, .. } = &stored.record;
+        if stored.record.is_over() {
+            return Ok(End::from(*status));
         }
-        let is_driven = record.is_driven(variable.age);
-        if record.status != Status::Running && !resume {
+        // `--resume` does not undo a pause or a failure that comes later.
+        if *status != Status::Running && (!resume || was_running) {
             say.how_to_go_on();
-            return Ok(End::from(record.status));
+            return Ok(End::from(*status));
         }
-        if is_driven && record.status == Status::Running {
-            (variable, record) = follow(api, say, variable, record)?;
-            continue;
+        if driver.is_empty() {
+            break;
         }
-        if !is_driven && !resume {
-            let silence = variable.age.as_secs();
-            say.fact("abandoned", &[], &format!("{} has written nothing for {silence} s", record.driver));
-            if !say.ask("Take over and go on?").map_err(Error::Other)? {
-                return Ok(End::Paused);
+        let Some(newer) = next_version(api, say, &stored)? else {
+            say.fact("abandoned", &[], &format!("{driver} has stopped writing the record"));
+            break;
+        };
+        tell_changes(say, &stored.record, &newer.record);
+        if resume && has_changes && newer.record.status == Status::Running {
+            return Err(Error::Other(format!(
+                "{} is at work; use --pause before you change options",
+                newer.record.driver
+            )));
+        }
+        stored = newer;
+    }
+    if !resume && !say.ask("Take over and go on?").map_err(Error::Other)? {
+        return Ok(End::Paused);
+    }
+    start::resume(api, say, options, stored)
+}
+
+/// Waits for the next write; `None` if the driver is dead. Clocks can shorten the wait, but never below a heartbeat.
+fn next_version(api: &Api, say: &Say, known: &StoredRecord) -> Result<Option<StoredRecord>, Error> {
+    let mut watched = Instant::now();
+    let mut trouble: Option<Instant> = None;
+    loop {
+        let stored = match StoredRecord::read(api, &record::path(&known.record.job), Some(known.index)) {
+            Err(e) if e.may_pass() && trouble.is_none_or(|since| since.elapsed() < DEAD) => {
+                if trouble.is_none() {
+                    say.fact("trouble", &[], &format!("{e}; trying again"));
+                }
+                trouble.get_or_insert(Instant::now());
+                thread::sleep(TICK);
+                // The driver may have the same trouble.
+                watched = Instant::now();
+                continue;
             }
+            stored => same_restart(&known.record, stored?)?,
+        };
+        trouble = None;
+        if stored.index != known.index {
+            return Ok(Some(stored));
         }
-        record.status = Status::Running;
-        if !is_driven {
-            record.driver = record::driver();
-            say.fact("resumed", &[], &format!("going on: {}", record.progress()));
-            return Driver::new(api, say, &interrupts()?, variable.index, record).drive();
+        let limit = match stored.record.status {
+            Status::Running if stored.looks_driven() => DEAD,
+            Status::Running => HEARTBEAT + REACTION,
+            _ => REACTION,
+        };
+        if watched.elapsed() >= limit {
+            return Ok(None);
         }
-        // Its driver has not seen the pause yet.
-        api.put_variable(&record::path(&say.job), variable.index, &record.items())?;
-        (variable, record) = expect(api, &say.job)?;
+    }
+}
+
+fn same_restart(known: &Record, stored: Option<StoredRecord>) -> Result<StoredRecord, Error> {
+    match stored {
+        Some(stored) if stored.record.id == known.id => Ok(stored),
+        Some(stored) => {
+            Err(Error::Other(format!("restart {} has ended, and {} has begun", known.id, stored.record.id)))
+        }
+        None => Err(Error::Other("somebody deleted the record".into())),
     }
 }
 
@@ -100,35 +132,13 @@ fn summary(say: &Say, record: &Record) {
     }
 }
 
-/// Prints what another driver writes, until the restart ends or the driver falls silent.
-fn follow(api: &Api, say: &Say, mut variable: Variable, mut record: Record) -> Result<(Variable, Record), Error> {
-    let mut trouble: Option<Instant> = None;
-    while record.status == Status::Running && record.is_driven(variable.age) {
-        let newer = match api.variable(&record::path(&say.job), Some(variable.index)) {
-            Err(e) if e.may_pass() && trouble.is_none_or(|since| since.elapsed() < DEAD) => {
-                if trouble.is_none() {
-                    say.fact("trouble", &[], &format!("{e}; trying again"));
-                }
-                trouble.get_or_insert(Instant::now());
-                std::thread::sleep(Duration::from_millis(500));
-                continue;
-            }
-            newer => newer?.ok_or_else(|| Error::Other("somebody deleted the record".into()))?,
-        };
-        trouble = None;
-        let now = Record::read(&newer.items).map_err(Error::Other)?;
-        tell_changes(say, &record, &now);
-        (variable, record) = (newer, now);
-    }
-    Ok((variable, record))
-}
-
 fn tell_changes(say: &Say, old: &Record, new: &Record) {
     for intent in new.restarting.iter().filter(|intent| !old.restarting.contains(intent)) {
         say.fact("restarting", &[&intent.alloc], "restarting");
     }
     for id in new.restarted.iter().filter(|id| !old.restarted.contains(id)) {
-        say.fact("healthy", &[id], &format!("healthy ({})", new.progress()));
+        let word = up_word(new.checked);
+        say.fact(word, &[id], &format!("{word} ({})", new.progress()));
     }
     if new.driver != old.driver && !new.driver.is_empty() {
         say.fact("taken_over", &[], &format!("{} goes on", new.driver));
@@ -137,7 +147,7 @@ fn tell_changes(say: &Say, old: &Record, new: &Record) {
         say.fact("note", &[], &new.note);
     }
     if new.status != old.status {
-        let busy: Vec<_> = new.restarting.iter().map(|intent| short(&intent.alloc)).collect();
+        let busy: Vec<_> = new.restarting.iter().map(|intent| say.id(&intent.alloc)).collect();
         let busy = if busy.is_empty() { String::new() } else { format!("; still starting: {}", busy.join(", ")) };
         say.fact(new.status.name(), &[], &format!("{}: {}{busy}", new.status.name(), new.progress()));
     }

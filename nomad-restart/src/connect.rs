@@ -1,4 +1,4 @@
-//! Connections to Nomad, by the same environment variables as the `nomad` command.
+//! Connections to Nomad and Consul: addresses, TLS and unix sockets.
 
 use std::env;
 use std::fs;
@@ -14,6 +14,29 @@ use ureq::unversioned::transport::{DefaultConnector, NextTimeout};
 /// The address of a local agent by default.
 pub const LOCAL: &str = "http://127.0.0.1:4646";
 
+#[derive(clap::Args, Clone)]
+pub struct Tls {
+    /// The CA certificate that the server's is verified with
+    #[arg(long, env = "NOMAD_CACERT", value_name = "FILE")]
+    pub ca_cert: Option<String>,
+    /// A directory of CA certificates; --ca-cert wins
+    #[arg(long, env = "NOMAD_CAPATH", value_name = "DIR")]
+    pub ca_path: Option<String>,
+    /// The client certificate
+    #[arg(long, env = "NOMAD_CLIENT_CERT", value_name = "FILE")]
+    pub client_cert: Option<String>,
+    /// The key of the client certificate
+    #[arg(long, env = "NOMAD_CLIENT_KEY", value_name = "FILE")]
+    pub client_key: Option<String>,
+    /// The name to expect in the server's certificate
+    #[arg(long, env = "NOMAD_TLS_SERVER_NAME", value_name = "NAME")]
+    pub tls_server_name: Option<String>,
+    /// Do not verify the server's certificate [env: NOMAD_SKIP_VERIFY]
+    #[arg(long)]
+    pub tls_skip_verify: bool,
+}
+
+#[derive(Clone)]
 pub struct Connection {
     pub agent: ureq::Agent,
     pub base: String,
@@ -26,7 +49,26 @@ pub fn variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-pub fn connect(address: &str) -> Result<Connection, String> {
+/// An empty value is like none.
+pub fn given(option: &Option<String>) -> Option<&str> {
+    option.as_deref().filter(|value| !value.is_empty())
+}
+
+/// A boolean environment variable.
+pub fn switch(name: &str) -> Option<bool> {
+    boolean(&variable(name)?)
+}
+
+/// As Go programs spell it.
+pub fn boolean(text: &str) -> Option<bool> {
+    match &*text.to_lowercase() {
+        "1" | "t" | "true" => Some(true),
+        "0" | "f" | "false" => Some(false),
+        _ => None,
+    }
+}
+
+pub fn connect(address: &str, options: &Tls) -> Result<Connection, String> {
     // Redirects are not followed: they would take the token elsewhere.
     let config = ureq::Agent::config_builder().http_status_as_error(false).max_redirects(0);
     if let Some(path) = address.strip_prefix("unix://") {
@@ -42,17 +84,21 @@ pub fn connect(address: &str) -> Result<Connection, String> {
     let (Some(scheme), Some(host)) = (uri.scheme_str(), uri.host()) else { return Err(invalid()) };
     let port = uri.port_u16().map(|port| format!(":{port}")).unwrap_or_default();
     let shown = format!("{scheme}://{host}{port}");
+    let config = config.proxy(crate::proxy::for_address(&uri)?);
     if scheme != "https" {
         return Ok(Connection { agent: config.build().new_agent(), base: address, shown });
     }
-    let config = config.tls_config(tls()?).build();
-    match variable("NOMAD_TLS_SERVER_NAME") {
-        None => Ok(Connection { agent: config.new_agent(), base: address, shown }),
+    let config = config.tls_config(tls(options)?);
+    match given(&options.tls_server_name) {
+        None => Ok(Connection { agent: config.build().new_agent(), base: address, shown }),
         Some(name) => {
             // The certificate is checked against the host of the URI, so the URI gets that name, and the connection
             // goes to the real address.
-            let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), Elsewhere(uri));
-            Ok(Connection { agent, base: format!("https://{name}{port}"), shown })
+            let login = uri.authority().and_then(|authority| authority.as_str().rsplit_once('@'));
+            let login = login.map(|(login, _)| format!("{login}@")).unwrap_or_default();
+            let base = format!("https://{login}{name}{port}{}", uri.path().trim_end_matches('/'));
+            let agent = ureq::Agent::with_parts(config.proxy(None).build(), DefaultConnector::new(), Elsewhere(uri));
+            Ok(Connection { agent, base, shown })
         }
     }
 }
@@ -73,13 +119,13 @@ fn cryptography() -> Arc<rustls::crypto::CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 
-fn tls() -> Result<TlsConfig, String> {
+fn tls(options: &Tls) -> Result<TlsConfig, String> {
     let mut roots = Vec::new();
-    if let Some(file) = variable("NOMAD_CACERT") {
+    if let Some(file) = given(&options.ca_cert) {
         roots.extend(certificates(file.as_ref())?);
-    } else if let Some(folder) = variable("NOMAD_CAPATH") {
-        for entry in fs::read_dir(&folder).map_err(|e| format!("NOMAD_CAPATH {folder}: {e}"))? {
-            let path = entry.map_err(|e| format!("NOMAD_CAPATH {folder}: {e}"))?.path();
+    } else if let Some(folder) = given(&options.ca_path) {
+        for entry in fs::read_dir(folder).map_err(|e| format!("{folder}: {e}"))? {
+            let path = entry.map_err(|e| format!("{folder}: {e}"))?.path();
             if path.is_file() {
                 roots.extend(certificates(&path)?);
             }
@@ -89,14 +135,13 @@ fn tls() -> Result<TlsConfig, String> {
         let system = rustls_native_certs::load_native_certs().certs;
         roots.extend(system.iter().map(|der| Certificate::from_der(der).to_owned()));
     }
-    let client = match (variable("NOMAD_CLIENT_CERT"), variable("NOMAD_CLIENT_KEY")) {
-        (Some(cert), Some(key)) => Some(client_certificate(&cert, &key)?),
+    let client = match (given(&options.client_cert), given(&options.client_key)) {
+        (Some(cert), Some(key)) => Some(client_certificate(cert, key)?),
         (None, None) => None,
-        _ => return Err("set both NOMAD_CLIENT_CERT and NOMAD_CLIENT_KEY, or neither".into()),
+        _ => return Err("set both the client certificate and its key, or neither".into()),
     };
-    let skip = variable("NOMAD_SKIP_VERIFY").is_some_and(|value| ["1", "t", "true"].contains(&&*value.to_lowercase()));
     let config = TlsConfig::builder().root_certs(RootCerts::Specific(Arc::new(roots))).client_cert(client);
-    Ok(config.disable_verification(skip).unversioned_rustls_crypto_provider(cryptography()).build())
+    Ok(config.disable_verification(options.tls_skip_verify).unversioned_rustls_crypto_provider(cryptography()).build())
 }
 
 fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, String> {

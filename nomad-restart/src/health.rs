@@ -1,154 +1,204 @@
-//! Is an allocation healthy, and did it restart? Pure functions over what Nomad answered.
+//! Does an allocation serve, and did it restart? Pure functions over what Nomad and Consul answered.
 //!
 //! All times compared here come from the clock of the allocation's own node.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 
-use crate::model::{Alloc, Check, Group, TaskState};
+use crate::checks::{CheckKeys, CheckResult, Verdict};
+use crate::model::{Alloc, Group, TaskState};
+use crate::settings::Scope;
 
+/// One failed check can be a hiccup, or out of date. It has to fail for its next run and this much longer.
+const CONFIRMATION: Duration = Duration::from_secs(5);
+
+/// Each variant but the first has the reason.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Health {
+    /// Proven to serve, as far as the group has checks.
     Up,
-    /// It does not serve now, and why.
-    Down(String),
-    /// It may serve, but nothing proves it: a check has not run since the start, or its client does not answer.
+    /// Something is wrong with it, but it may serve.
+    Degraded(String),
+    /// Results are missing or out of date.
     Unproven(String),
-    /// It will not get healthy any more.
-    Failed(String),
-    /// Somebody else stopped or moved it.
-    Gone(String),
+    /// Proven not to serve.
+    Down(String),
 }
 
-/// The health of an allocation whose tasks must have started after `before`.
-///
-/// `DeploymentStatus` says nothing here: after a restart in place it keeps its old value.
-pub fn in_place(alloc: &Alloc, group: &Group, checks: &[Check], before: Option<Timestamp>) -> Health {
-    match &*alloc.client_status {
-        "complete" => return Health::Up,
-        "failed" => return Health::Failed("its tasks failed".into()),
-        "lost" | "unknown" => return Health::Unproven(format!("node {} does not answer", alloc.node_name)),
-        _ if alloc.is_leaving() => return Health::Gone(alloc.desired_description.clone()),
-        _ => {}
+impl Health {
+    pub fn problem(&self) -> Option<&str> {
+        match self {
+            Health::Up => None,
+            Health::Degraded(why) | Health::Unproven(why) | Health::Down(why) => Some(why),
+        }
     }
-    // In a batch job, one task can have done its work while others go on. A restart leaves it alone.
-    let is_done = |task: &TaskState| task.state == "dead" && !task.failed;
-    let lasting = || alloc.tasks().filter(|(name, task)| !group.is_brief(name) && !is_done(task));
-    for (name, task) in lasting() {
-        match &*task.state {
-            "dead" if task.failed => return Health::Failed(format!("task {name} failed")),
-            "running" if before.is_some() && task.started_at <= before => {
-                return Health::Down(format!("task {name} has not started again"));
+}
+
+/// The word for an allocation that is up. Only checks can show health.
+pub fn up_word(is_checked: bool) -> &'static str {
+    if is_checked { "healthy" } else { "running" }
+}
+
+/// Everything known about one allocation at one moment.
+#[derive(Clone, Debug)]
+pub struct Observation {
+    pub alloc: Alloc,
+    /// As in the allocation's own version of the job.
+    pub group: Group,
+    pub checks: Vec<CheckResult>,
+    /// The readiness checks seen to pass since its tasks started.
+    pub passed: CheckKeys,
+    /// It has checks in Consul, and no Consul is configured.
+    pub has_unseen_checks: bool,
+    /// How long its tasks have run.
+    pub age: Duration,
+    /// How long all of its checks have been seen to fail.
+    pub failing_for: Duration,
+}
+
+impl Observation {
+    /// `excused` are readiness checks that may fail. `DeploymentStatus` is of no use: a restart does not change it.
+    pub fn health(&self, excused: &CheckKeys) -> Health {
+        let Observation { alloc, group, .. } = self;
+        if ["lost", "unknown"].contains(&&*alloc.client_status) {
+            return Health::Unproven(format!("node {} does not answer", alloc.node_name));
+        }
+        if alloc.is_leaving() {
+            return Health::Unproven("it is leaving its node".into());
+        }
+        // In a batch job, one task can have done its work while others go on.
+        let idle = group.lasting_tasks().find_map(|name| match alloc.task(name) {
+            Some(task) if task.is_running() || task.is_done() => None,
+            Some(task) => Some(format!("task {name} is {}", task.state)),
+            None => Some(format!("task {name} has not started")),
+        });
+        let idle = idle.or_else(|| self.running_main_tasks().next().is_none().then(|| "no main task runs".into()));
+        if let Some(why) = idle {
+            let may_serve = alloc.tasks().any(|(_, task)| task.is_running());
+            return if may_serve { Health::Degraded(why) } else { Health::Down(why) };
+        }
+        if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.is_running() && task.is_signalled()) {
+            return Health::Unproven(format!("task {name} is restarting"));
+        }
+        let mut health = Health::Up;
+        for check in self.gates(excused) {
+            match &check.verdict {
+                Verdict::Passing => {}
+                Verdict::Unknown(why) => return Health::Unproven(why.clone()),
+                Verdict::Failing(why) if self.fails_everywhere() => return Health::Down(why.clone()),
+                Verdict::Failing(why) | Verdict::Warning(why) => health = Health::Degraded(why.clone()),
             }
-            "running" => {}
-            state => return Health::Down(format!("task {name} is {state}")),
         }
+        health
     }
-    if lasting().next().is_none() {
-        return Health::Down("no task has started".into());
-    }
-    let started = alloc.started().map_or(0, |time| time.as_second());
-    let checks: Vec<&Check> = checks.iter().filter(|check| check.mode != "readiness").collect();
-    for check in &checks {
-        // The result of the old process stays until the next check. Results have whole seconds.
-        if check.timestamp <= started {
-            return Health::Unproven(format!("{} has not run since the start", check.check));
-        }
-        if check.status != "success" {
-            return Health::Down(format!("{} is {}: {}", check.check, check.status, check.output.trim()));
-        }
-    }
-    match group.checks().saturating_sub(checks.len()) {
-        0 => Health::Up,
-        missing => Health::Unproven(format!("{missing} of {} checks have no result", group.checks())),
-    }
-}
 
-/// The health of a replacement, as its client reports it. `has_health` is false for batch jobs, which have none.
-pub fn replacement(alloc: &Alloc, group: &Group, has_health: bool) -> Health {
-    match alloc.deployment_status.as_ref().and_then(|status| status.healthy) {
-        _ if !has_health => in_place(alloc, group, &[], None),
-        Some(true) => Health::Up,
-        Some(false) => Health::Failed("its client calls it unhealthy".into()),
-        None if alloc.client_status == "failed" => Health::Failed("its tasks failed".into()),
-        None => Health::Down(format!("its client does not call it healthy yet ({})", alloc.client_status)),
+    /// Whether checks stand behind [`Health::Up`].
+    pub fn is_checked(&self, excused: &CheckKeys) -> bool {
+        !self.has_unseen_checks && self.gates(excused).next().is_some()
     }
-}
 
-/// Whether a restart reached the allocation since its tasks started at `before`.
-pub fn was_restarted(alloc: &Alloc, before: Option<Timestamp>) -> bool {
-    let signalled = |time: i64| Timestamp::from_nanosecond(time.into()).is_ok_and(|time| Some(time) > before);
-    let mut events = alloc.tasks().flat_map(|(_, task)| task.events.iter().flatten());
-    alloc.is_leaving()
-        || alloc.started() > before
-        || events.any(|event| event.kind == "Restart Signaled" && signalled(event.time))
+    /// The keys of its readiness checks that have not been seen to pass.
+    pub fn unready(&self) -> impl Iterator<Item = &String> {
+        self.checks
+            .iter()
+            .filter(|check| check.is_readiness && !self.passed.contains(&check.key))
+            .map(|check| &check.key)
+    }
+
+    fn gates(&self, excused: &CheckKeys) -> impl Iterator<Item = &CheckResult> {
+        self.checks.iter().filter(|check| {
+            let fails = matches!(check.verdict, Verdict::Failing(_) | Verdict::Warning(_));
+            !(fails && check.is_readiness && excused.contains(&check.key))
+        })
+    }
+
+    fn running_main_tasks(&self) -> impl Iterator<Item = &str> {
+        self.group.main_tasks().filter(|name| self.alloc.task(name).is_some_and(TaskState::is_running))
+    }
+
+    /// Whether every check keeps failing, and the checks leave out no task or service that could still answer.
+    fn fails_everywhere(&self) -> bool {
+        let is_alone = self.group.lasting_tasks().count() == 1;
+        let is_covered = |name: &str| {
+            self.checks
+                .iter()
+                .any(|check| !check.is_readiness && check.task.as_ref().map_or(is_alone, |task| task == name))
+        };
+        !self.has_unseen_checks
+            && self.failing_for >= self.group.check_lag().saturating_add(CONFIRMATION)
+            && !self.group.has_unchecked_service()
+            && self.checks.iter().all(|check| matches!(check.verdict, Verdict::Failing(_)))
+            && self.running_main_tasks().all(is_covered)
+    }
+
+    /// The tasks to restart that still run the process they had at `before`.
+    pub fn old_tasks(&self, scope: &Scope, before: Option<Timestamp>) -> impl Iterator<Item = (&str, &TaskState)> {
+        self.alloc.tasks().filter(move |(name, task)| {
+            let is_meant = if scope.tasks.is_empty() { !self.group.is_brief(name) } else { scope.names_task(name) };
+            is_meant && task.is_running() && task.started_at <= before
+        })
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::{from_value, json};
 
     use super::*;
+    use crate::checks;
 
-    fn alloc(started: &str, events: Value) -> Alloc {
-        let task = json!({ "State": "running", "StartedAt": started, "Events": events, "FinishedAt": null });
-        let prepare = json!({ "State": "dead", "StartedAt": "2026-12-17T15:14:50Z", "Events": null });
-        let alloc = json!({
-            "ClientStatus": "running", "DesiredStatus": "run", "NextAllocation": "", "DeploymentStatus": null,
-            "TaskStates": { "srv": task, "prepare": prepare },
-        });
-        serde_json::from_value(alloc).unwrap()
-    }
+    const STARTED: i64 = 1_800_000_000;
 
-    fn group() -> Group {
-        let checks = json!([{ "Provider": "nomad", "Checks": [{ "OnUpdate": "require_healthy" }] }]);
-        let prepare = json!({ "Name": "prepare", "Lifecycle": { "Hook": "prestart", "Sidecar": false } });
-        serde_json::from_value(json!({ "Services": checks, "Tasks": [{ "Name": "srv" }, prepare] })).unwrap()
-    }
-
-    fn check(status: &str, timestamp: i64) -> Vec<Check> {
-        let mode = "healthiness".into();
-        vec![Check { check: "web check".into(), mode, output: "refused\n".into(), status: status.into(), timestamp }]
-    }
-
-    const BEFORE: &str = "2026-12-17T15:14:57.673Z";
-    const AFTER: &str = "2026-12-17T15:15:07.921Z";
-
-    fn judge(started: &str, checks: &[Check]) -> Health {
-        in_place(&alloc(started, json!([])), &group(), checks, BEFORE.parse().ok())
+    /// With one check whose result came `after` seconds after the start.
+    fn observation(mode: &str, status: &str, after: i64) -> Observation {
+        let started = Timestamp::from_second(STARTED).ok();
+        let tasks = json!({ "srv": { "State": "running", "StartedAt": started }, "prepare": { "State": "dead" } });
+        let alloc =
+            from_value(json!({ "ClientStatus": "running", "DesiredStatus": "run", "TaskStates": tasks })).unwrap();
+        let service = json!({ "Provider": "nomad", "Checks": [{ "Name": "alive" }] });
+        let tasks = json!([{ "Name": "srv" }, { "Name": "prepare", "Lifecycle": { "Sidecar": false } }]);
+        let group = from_value(json!({ "Name": "g", "Services": [service, service], "Tasks": tasks })).unwrap();
+        let check = json!({ "Check": "alive", "Mode": mode, "Status": status, "Timestamp": STARTED + after });
+        let checks = checks::of_nomad(&group, &[from_value(check).unwrap()], started);
+        Observation {
+            alloc,
+            group,
+            checks,
+            passed: CheckKeys::new(),
+            has_unseen_checks: false,
+            age: Duration::ZERO,
+            failing_for: CONFIRMATION,
+        }
     }
 
     #[test]
-    fn an_allocation_is_healthy_when_a_check_passed_after_its_start() {
-        let started = AFTER.parse::<Timestamp>().unwrap().as_second();
-        let down = |text: &str| Health::Down(text.into());
-        let unproven = |text: &str| Health::Unproven(text.into());
-        assert_eq!(judge(BEFORE, &check("success", started + 9)), down("task srv has not started again"));
-        assert_eq!(judge(AFTER, &check("success", started - 1)), unproven("web check has not run since the start"));
-        assert_eq!(judge(AFTER, &check("failure", started + 1)), down("web check is failure: refused"));
-        assert_eq!(judge(AFTER, &[]), unproven("1 of 1 checks have no result"));
-        assert_eq!(judge(AFTER, &check("success", started + 1)), Health::Up);
+    fn only_a_result_after_the_start_proves_anything() {
+        let health = |status, after| observation("healthiness", status, after).health(&CheckKeys::new());
+        assert_eq!(health("success", 1), Health::Up);
+        assert_eq!(health("failure", 1), Health::Down("alive is failure".into()));
+        for (status, after) in [("success", 0), ("failure", -1), ("pending", 1)] {
+            assert_eq!(health(status, after), Health::Unproven("alive has not run since the start".into()));
+        }
     }
 
     #[test]
-    fn a_failed_or_stopped_allocation_is_not_waited_for() {
-        let mut alloc = alloc(AFTER, json!([]));
-        alloc.next_allocation = Some("6340b9c7".into());
-        alloc.desired_description = "alloc is being migrated".into();
-        assert_eq!(in_place(&alloc, &group(), &[], None), Health::Gone("alloc is being migrated".into()));
-        alloc.client_status = "failed".into();
-        assert!(matches!(in_place(&alloc, &group(), &[], None), Health::Failed(_)));
+    fn one_failure_does_not_prove_it_down() {
+        let seen = Observation { failing_for: Duration::ZERO, ..observation("healthiness", "failure", 1) };
+        assert_eq!(seen.health(&CheckKeys::new()), Health::Degraded("alive is failure".into()));
     }
 
     #[test]
-    fn a_signal_after_the_start_is_a_restart() {
-        let before = BEFORE.parse().ok();
-        let signal = |time: &str| {
-            let time = time.parse::<Timestamp>().unwrap().as_nanosecond() as i64;
-            alloc(BEFORE, json!([{ "Type": "Restart Signaled", "Time": time }]))
-        };
-        assert!(was_restarted(&alloc(AFTER, json!([])), before));
-        assert!(was_restarted(&signal(AFTER), before));
-        assert!(!was_restarted(&signal("2026-12-17T15:14:40Z"), before));
-        assert!(!was_restarted(&alloc(BEFORE, json!([])), before));
+    fn a_readiness_check_counts_unless_it_is_excused() {
+        let (unready, excused) = (observation("readiness", "failure", 1), ["g/alive".into()].into());
+        assert_eq!(unready.health(&CheckKeys::new()), Health::Degraded("alive is failure".into()));
+        assert_eq!((unready.health(&excused), unready.is_checked(&excused)), (Health::Up, false));
+    }
+
+    #[test]
+    fn a_task_is_old_until_it_starts_again() {
+        let (seen, scope) = (observation("healthiness", "success", 1), Scope::default());
+        let old = |before| seen.old_tasks(&scope, Timestamp::from_second(before).ok()).count();
+        assert_eq!((old(STARTED), old(STARTED - 1)), (1, 0));
     }
 }

@@ -1,4 +1,4 @@
-//! The parts of Nomad's answers that a restart needs.
+//! The parts of Nomad's and Consul's answers that a restart needs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,6 +22,9 @@ answers! {
         pub id: String,
         pub name: String,
         pub task_group: String,
+        #[serde(rename = "NodeID")]
+        pub node_id: String,
+        pub job_version: u64,
         pub node_name: String,
         pub client_status: String,
         pub desired_status: String,
@@ -32,7 +35,20 @@ answers! {
         pub desired_transition: Option<DesiredTransition>,
         pub task_states: Option<BTreeMap<String, TaskState>>,
     }
+    pub struct AllocJob {
+        pub job: Option<Job>,
+    }
+    pub struct JobName {
+        #[serde(rename = "ID")]
+        pub id: String,
+        pub namespace: String,
+    }
+    pub struct VariableName {
+        pub path: String,
+        pub namespace: String,
+    }
     pub struct DeploymentStatus {
+        pub canary: bool,
         pub healthy: Option<bool>,
     }
     pub struct DesiredTransition {
@@ -53,13 +69,28 @@ answers! {
     }
     pub struct Check {
         pub check: String,
+        pub service: String,
+        pub task: String,
         pub mode: String,
         pub output: String,
         pub status: String,
         /// Seconds since 1970.
         pub timestamp: i64,
     }
+    pub struct ConsulCheck {
+        #[serde(rename = "CheckID")]
+        pub id: String,
+        pub name: String,
+        pub node: String,
+        /// Empty for a check of the node.
+        #[serde(rename = "ServiceID")]
+        pub service_id: String,
+        pub service_name: String,
+        pub status: String,
+        pub output: String,
+    }
     pub struct Deployment {
+        pub modify_index: u64,
         #[serde(rename = "ID")]
         pub id: String,
         pub status: String,
@@ -78,6 +109,8 @@ answers! {
     pub struct Job {
         #[serde(rename = "Type")]
         pub kind: String,
+        pub version: u64,
+        pub create_index: u64,
         pub stop: bool,
         pub task_groups: Vec<Group>,
     }
@@ -87,6 +120,10 @@ answers! {
         shutdown_delay: Option<u64>,
         services: Option<Vec<Service>>,
         tasks: Vec<Task>,
+        consul: Option<ConsulBlock>,
+    }
+    struct ConsulBlock {
+        namespace: String,
     }
     struct Task {
         name: String,
@@ -98,12 +135,65 @@ answers! {
     struct Lifecycle {
         sidecar: bool,
     }
-    struct Service {
+    pub struct Service {
+        pub name: String,
+        connect: Option<Connect>,
         provider: String,
         checks: Option<Vec<CheckSpec>>,
     }
-    struct CheckSpec {
-        on_update: String,
+    struct Connect {
+        sidecar_service: Option<serde::de::IgnoredAny>,
+    }
+    pub struct CheckSpec {
+        pub name: String,
+        pub on_update: String,
+        interval: u64,
+        timeout: u64,
+        failures_before_critical: u32,
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Provider {
+    Nomad,
+    Consul,
+}
+
+/// A check in a job, with its place.
+pub struct ServiceCheck<'g> {
+    /// `None` for a service of the group.
+    pub task: Option<&'g str>,
+    pub service: &'g Service,
+    pub check: &'g CheckSpec,
+}
+
+impl Service {
+    fn provider(&self) -> Provider {
+        if self.provider == "nomad" { Provider::Nomad } else { Provider::Consul }
+    }
+}
+
+impl CheckSpec {
+    /// How long it can take to notice that a service is down.
+    pub fn lag(&self) -> Duration {
+        Duration::from_nanos(self.interval.saturating_add(self.timeout))
+            .saturating_mul(self.failures_before_critical.max(1))
+    }
+}
+
+impl TaskState {
+    pub fn is_running(&self) -> bool {
+        self.state == "running"
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.state == "dead" && !self.failed
+    }
+
+    /// Whether its present process has been told to restart.
+    pub fn is_signalled(&self) -> bool {
+        let mut signals = self.events.iter().flatten().filter(|event| event.kind == "Restart Signaled");
+        signals.any(|event| Timestamp::from_nanosecond(event.time.into()).ok() > self.started_at)
     }
 }
 
@@ -134,9 +224,26 @@ impl Alloc {
         self.task_states.iter().flatten().map(|(name, task)| (&**name, task))
     }
 
-    /// When the newest running task started.
+    pub fn task(&self, name: &str) -> Option<&TaskState> {
+        self.task_states.as_ref()?.get(name)
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.client_status == "failed" || self.tasks().any(|(_, task)| task.failed)
+    }
+
+    pub fn is_canary(&self) -> bool {
+        self.deployment_status.as_ref().is_some_and(|status| status.canary)
+    }
+
+    /// Whether its client found it healthy when it was new.
+    pub fn client_verdict(&self) -> Option<bool> {
+        self.deployment_status.as_ref()?.healthy
+    }
+
+    /// When the newest task started.
     pub fn started(&self) -> Option<Timestamp> {
-        self.tasks().filter(|(_, task)| task.state == "running").filter_map(|(_, task)| task.started_at).max()
+        self.tasks().filter_map(|(_, task)| task.started_at).max()
     }
 
     /// The last events of its tasks, oldest first.
@@ -166,32 +273,89 @@ impl Evaluation {
         let placement = self.failed_groups.as_ref()?.get(group)?;
         let reasons = [&placement.dimension_exhausted, &placement.constraint_filtered];
         let reasons: Vec<_> = reasons.into_iter().flatten().flat_map(BTreeMap::keys).map(String::as_str).collect();
+        let reasons = if reasons.is_empty() { vec!["none is eligible"] } else { reasons };
         Some(format!("no node can take the replacement: {}", reasons.join(", ")))
     }
 }
 
 impl Job {
-    /// Whether clients judge the health of its allocations.
-    pub fn has_health(&self) -> bool {
-        ["service", "system"].contains(&&*self.kind)
+    pub fn is_system(&self) -> bool {
+        self.kind == "system"
+    }
+
+    pub fn is_batch(&self) -> bool {
+        ["batch", "sysbatch"].contains(&&*self.kind)
+    }
+
+    pub fn group(&self, name: &str) -> Option<&Group> {
+        self.task_groups.iter().find(|group| group.name == name)
     }
 }
 
 impl Group {
-    fn all_checks(&self) -> impl Iterator<Item = (&str, &CheckSpec)> {
-        let services =
-            self.services.iter().chain(self.tasks.iter().filter_map(|task| task.services.as_ref())).flatten();
-        services.flat_map(|service| service.checks.iter().flatten().map(|check| (&*service.provider, check)))
+    /// The services that last as long as the allocation, each with its task.
+    fn services(&self) -> impl Iterator<Item = (Option<&str>, &Service)> {
+        let tasks = self.tasks.iter().filter(|task| !self.is_brief(&task.name));
+        let of_tasks =
+            tasks.flat_map(|task| task.services.iter().flatten().map(|service| (Some(&*task.name), service)));
+        self.services.iter().flatten().map(|service| (None, service)).chain(of_tasks)
     }
 
-    /// How many checks Nomad itself makes and counts for health.
-    pub fn checks(&self) -> usize {
-        self.all_checks().filter(|(provider, check)| *provider == "nomad" && check.on_update != "ignore").count()
+    pub fn checks(&self, provider: Provider) -> impl Iterator<Item = ServiceCheck<'_>> {
+        let services = self.services().filter(move |(_, service)| service.provider() == provider);
+        services.flat_map(|(task, service)| {
+            service.checks.iter().flatten().map(move |check| ServiceCheck { task, service, check })
+        })
     }
 
-    /// Whether Consul makes checks, whose results Nomad does not know.
-    pub fn has_consul_checks(&self) -> bool {
-        self.all_checks().any(|(provider, _)| provider != "nomad")
+    pub fn has_checks(&self, provider: Provider) -> bool {
+        self.checks(provider).next().is_some()
+    }
+
+    /// The longest [`CheckSpec::lag`] of its checks.
+    pub fn check_lag(&self) -> Duration {
+        self.services()
+            .flat_map(|(_, service)| service.checks.iter().flatten())
+            .map(CheckSpec::lag)
+            .max()
+            .unwrap_or_default()
+    }
+
+    pub fn has_any_checks(&self) -> bool {
+        self.has_checks(Provider::Nomad) || self.has_checks(Provider::Consul)
+    }
+
+    pub fn has_unchecked_service(&self) -> bool {
+        self.services().any(|(_, service)| service.checks.as_ref().is_none_or(Vec::is_empty))
+    }
+
+    /// The names of its services in Consul, with those of their Connect proxies.
+    pub fn consul_services(&self) -> Vec<String> {
+        let mut names = Vec::new();
+        for (_, service) in self.services().filter(|(_, service)| service.provider() == Provider::Consul) {
+            names.push(service.name.clone());
+            if service.connect.as_ref().is_some_and(|connect| connect.sidecar_service.is_some()) {
+                names.push(format!("{}-sidecar-proxy", service.name));
+            }
+        }
+        names
+    }
+
+    pub fn consul_namespace(&self) -> Option<&str> {
+        Some(&*self.consul.as_ref()?.namespace).filter(|name| !name.is_empty())
+    }
+
+    pub fn has_task(&self, name: &str) -> bool {
+        self.tasks.iter().any(|task| task.name == name)
+    }
+
+    pub fn main_tasks(&self) -> impl Iterator<Item = &str> {
+        self.tasks.iter().filter(|task| task.lifecycle.is_none()).map(|task| &*task.name)
+    }
+
+    /// Main tasks and sidecars.
+    pub fn lasting_tasks(&self) -> impl Iterator<Item = &str> {
+        self.tasks.iter().map(|task| &*task.name).filter(|name| !self.is_brief(name))
     }
 
     /// Whether a task runs only at the start or the end of an allocation.
@@ -210,6 +374,11 @@ impl Group {
         let tasks = self.tasks.iter().map(|task| task.kill_timeout.saturating_add(task.shutdown_delay)).max();
         self.shutdown_delay().saturating_add(Duration::from_nanos(tasks.unwrap_or(0)))
     }
+}
+
+/// By this machine's clock; zero for a time in the future.
+pub fn elapsed(since: Timestamp) -> Duration {
+    Timestamp::now().duration_since(since).try_into().unwrap_or_default()
 }
 
 pub fn short(id: &str) -> &str {

@@ -7,8 +7,17 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
-use crate::settings::{Amount, Period, Settings};
+use crate::checks::CheckKeys;
+use crate::health::Observation;
+use crate::model::{Alloc, Job};
+use crate::say::excerpt;
+use crate::settings::{OnError, Scope, Settings};
+
+pub const FOLDER: &str = "nomad-restart/";
 
 /// A driver writes at least this often.
 pub const HEARTBEAT: Duration = Duration::from_secs(15);
@@ -17,6 +26,9 @@ pub const DEAD: Duration = Duration::from_secs(45);
 
 /// Nomad allows 64 KiB for a variable.
 const ROOM: usize = 60_000;
+/// The limit for the note, and for each list of checks.
+const ITEM_BYTES: usize = 1200;
+const PATH_BYTES: usize = 128;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Status {
@@ -48,6 +60,19 @@ pub struct Intent {
     pub alloc: String,
     /// When its tasks had started.
     pub started: Option<Timestamp>,
+    /// Readiness checks that passed elsewhere but not here, and are not waited for.
+    pub unready: CheckKeys,
+}
+
+impl Intent {
+    pub fn new(seen: &Observation, excused: &CheckKeys) -> Intent {
+        let unready = seen.unready().filter(|key| !excused.contains(*key));
+        Intent { alloc: seen.alloc.id.clone(), started: seen.alloc.started(), unready: unready.cloned().collect() }
+    }
+
+    fn text(&self) -> String {
+        self.started.map_or_else(|| self.alloc.clone(), |started| format!("{}@{started}", self.alloc))
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -63,6 +88,16 @@ pub struct Record {
     pub total: usize,
     pub restarting: Vec<Intent>,
     pub restarted: Vec<String>,
+    /// Failed, and passed over with `--on-error=ask`.
+    pub skipped: Vec<Intent>,
+    /// Checks proved the last of `restarted` healthy.
+    pub checked: bool,
+    /// Consul's checks gate this restart.
+    pub consul: bool,
+    /// Readiness checks that have passed nowhere so far; `None` until a driver has looked.
+    pub never_ready: Option<CheckKeys>,
+    /// Set until the wait after that batch is over.
+    pub batch_ended: Option<Timestamp>,
     pub started: Timestamp,
     pub updated: Timestamp,
     /// What it waits for, or why it ended.
@@ -70,13 +105,37 @@ pub struct Record {
 }
 
 impl Record {
+    pub fn new(job: &str, settings: Settings, last_index: u64) -> Record {
+        let now = Timestamp::now();
+        Record {
+            id: random_id(),
+            job: job.into(),
+            status: Status::Running,
+            driver: driver(),
+            settings,
+            last_index,
+            total: 0,
+            restarting: Vec::new(),
+            restarted: Vec::new(),
+            skipped: Vec::new(),
+            checked: false,
+            consul: false,
+            never_ready: None,
+            batch_ended: None,
+            started: now,
+            updated: now,
+            note: String::new(),
+        }
+    }
+
     pub fn items(&self) -> BTreeMap<String, String> {
-        let Settings { batch_size, batch_wait, min_running, min_healthy_time, healthy_deadline, replace } =
+        let Settings { batch_size, batch_wait, min_running, min_healthy_time, healthy_deadline, on_error, scope } =
             &self.settings;
-        let intents = self.restarting.iter().map(|intent| match intent.started {
-            Some(started) => format!("{}@{started}", intent.alloc),
-            None => intent.alloc.clone(),
-        });
+        let intents = |intents: &[Intent]| intents.iter().map(Intent::text).collect::<Vec<_>>().join(" ");
+        let unready = self.restarting.iter().chain(&self.skipped).filter(|intent| !intent.unready.is_empty());
+        let unready: BTreeMap<_, _> = unready.map(|intent| (&intent.alloc, &intent.unready)).collect();
+        // The next driver can do without these lists.
+        let if_short = |list: Value| Some(list.to_string()).filter(|text| text.len() <= ITEM_BYTES).unwrap_or_default();
         let items = [
             ("id", self.id.clone()),
             ("job", self.job.clone()),
@@ -87,14 +146,25 @@ impl Record {
             ("min_running", min_running.map(|amount| amount.to_string()).unwrap_or_default()),
             ("min_healthy_time", min_healthy_time.to_string()),
             ("healthy_deadline", healthy_deadline.to_string()),
-            ("replace", replace.to_string()),
+            ("on_error", on_error.name().into()),
+            ("groups", json!(scope.groups).to_string()),
+            ("tasks", json!(scope.tasks).to_string()),
+            ("all_tasks", scope.all_tasks.to_string()),
+            ("replace", scope.replace.to_string()),
+            ("no_shutdown_delay", scope.no_shutdown_delay.to_string()),
             ("last_index", self.last_index.to_string()),
             ("total", self.total.to_string()),
-            ("restarting", intents.collect::<Vec<_>>().join(" ")),
+            ("restarting", intents(&self.restarting)),
+            ("skipped", intents(&self.skipped)),
+            ("checked", self.checked.to_string()),
+            ("consul", self.consul.to_string()),
+            ("unready", if_short(json!(unready))),
+            ("never_ready", if_short(json!(self.never_ready))),
+            ("batch_ended", self.batch_ended.map(|time| time.to_string()).unwrap_or_default()),
             ("restarted", self.restarted.join(" ")),
             ("started", self.started.to_string()),
             ("updated", self.updated.to_string()),
-            ("note", self.note.clone()),
+            ("note", excerpt(&self.note, ITEM_BYTES)),
         ];
         items.map(|(key, value)| (key.to_owned(), value)).into()
     }
@@ -102,10 +172,19 @@ impl Record {
     pub fn read(items: &BTreeMap<String, String>) -> Result<Record, String> {
         let text = |key: &str| items.get(key).map(String::as_str).unwrap_or_default();
         let status = STATUSES.iter().find(|(_, name)| *name == text("status"));
-        let intent = |text: &str| match text.split_once('@') {
-            Some((alloc, started)) => Ok(Intent { alloc: alloc.into(), started: Some(value("restarting", started)?) }),
-            None => Ok(Intent { alloc: text.into(), started: None }),
+        let unready: BTreeMap<String, CheckKeys> = structured(items, "unready")?;
+        let intents = |key: &str| -> Result<Vec<Intent>, String> {
+            let intent = |text: &str| {
+                let (alloc, started) = match text.split_once('@') {
+                    Some((alloc, started)) => (alloc, Some(value(key, started)?)),
+                    None => (text, None),
+                };
+                Ok(Intent { alloc: alloc.into(), started, unready: unready.get(alloc).cloned().unwrap_or_default() })
+            };
+            text(key).split_whitespace().map(intent).collect()
         };
+        // Records of earlier versions lack the optional items.
+        let lacks_batch_end = !items.contains_key("batch_ended") && !text("restarted").is_empty();
         Ok(Record {
             id: text("id").into(),
             job: text("job").into(),
@@ -114,17 +193,26 @@ impl Record {
             settings: Settings {
                 batch_size: value("batch_size", text("batch_size"))?,
                 batch_wait: value("batch_wait", text("batch_wait"))?,
-                min_running: match text("min_running") {
-                    "" => None,
-                    amount => Some(value::<Amount>("min_running", amount)?),
-                },
-                min_healthy_time: value::<Period>("min_healthy_time", text("min_healthy_time"))?,
+                min_running: optional(items, "min_running")?,
+                min_healthy_time: value("min_healthy_time", text("min_healthy_time"))?,
                 healthy_deadline: value("healthy_deadline", text("healthy_deadline"))?,
-                replace: value("replace", text("replace"))?,
+                on_error: optional(items, "on_error")?.unwrap_or(OnError::Fail),
+                scope: Scope {
+                    groups: structured(items, "groups")?,
+                    tasks: structured(items, "tasks")?,
+                    all_tasks: optional(items, "all_tasks")?.unwrap_or(false),
+                    replace: value("replace", text("replace"))?,
+                    no_shutdown_delay: optional(items, "no_shutdown_delay")?.unwrap_or(false),
+                },
             },
             last_index: value("last_index", text("last_index"))?,
             total: value("total", text("total"))?,
-            restarting: text("restarting").split_whitespace().map(intent).collect::<Result<_, String>>()?,
+            restarting: intents("restarting")?,
+            skipped: intents("skipped")?,
+            checked: optional(items, "checked")?.unwrap_or(false),
+            consul: optional(items, "consul")?.unwrap_or(false),
+            never_ready: structured(items, "never_ready")?,
+            batch_ended: optional(items, if lacks_batch_end { "updated" } else { "batch_ended" })?,
             restarted: text("restarted").split_whitespace().map(str::to_owned).collect(),
             started: value("started", text("started"))?,
             updated: value("updated", text("updated"))?,
@@ -136,9 +224,37 @@ impl Record {
         matches!(self.status, Status::Cancelled | Status::Complete)
     }
 
-    /// Whether a driver is at work, if the record was last written `age` ago.
-    pub fn is_driven(&self, age: Duration) -> bool {
-        !self.driver.is_empty() && age < DEAD
+    /// False if the job was purged and registered again.
+    pub fn is_of(&self, job: &Job) -> bool {
+        job.create_index <= self.last_index
+    }
+
+    pub fn is_due(&self, alloc: &Alloc) -> bool {
+        alloc.is_live()
+            && !alloc.is_leaving()
+            && alloc.create_index <= self.last_index
+            && self.settings.scope.covers(alloc)
+            && !self.restarted.contains(&alloc.id)
+            && self.skipped.iter().all(|intent| intent.alloc != alloc.id)
+    }
+
+    /// The readiness checks that may fail.
+    pub fn excused(&self) -> &CheckKeys {
+        static NONE: CheckKeys = CheckKeys::new();
+        self.never_ready.as_ref().unwrap_or(&NONE)
+    }
+
+    /// A readiness check that passes anywhere counts for the rest of the restart.
+    pub fn expect_readiness(&mut self, seen: &[Observation]) {
+        for key in seen.iter().flat_map(|seen| &seen.passed) {
+            self.never_ready.get_or_insert_default().remove(key);
+        }
+    }
+
+    /// The idempotency token of the write that replaces version `index`. Unlike the items, it reaches the raft log
+    /// unencrypted, where `raftscope restarts` reads it.
+    pub fn label(&self, index: u64) -> String {
+        format!("nomad-restart:{}:{}:{index}:{}", self.id, self.status.name(), self.job)
     }
 
     pub fn progress(&self) -> String {
@@ -155,15 +271,34 @@ fn value<T: FromStr<Err: Display>>(key: &str, text: &str) -> Result<T, String> {
     text.parse().map_err(|e| format!("its {key} is {text:?}: {e}"))
 }
 
+fn optional<T: FromStr<Err: Display>>(items: &BTreeMap<String, String>, key: &str) -> Result<Option<T>, String> {
+    items.get(key).filter(|text| !text.is_empty()).map(|text| value(key, text)).transpose()
+}
+
+/// An optional item in JSON.
+fn structured<T: DeserializeOwned + Default>(items: &BTreeMap<String, String>, key: &str) -> Result<T, String> {
+    let Some(json) = optional(items, key)? else { return Ok(T::default()) };
+    serde_json::from_value(json).map_err(|e| format!("its {key} is invalid: {e}"))
+}
+
 /// The variable of a job. Characters that its path may not have become `~` and two hex digits.
 pub fn path(job: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_/".contains(&byte);
+    // Nomad redirects a path with an empty segment.
+    let keeps_slashes = !job.starts_with('/') && !job.contains("//");
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte) || (byte == b'/' && keeps_slashes);
     let byte = |byte: u8| if plain(byte) { char::from(byte).to_string() } else { format!("~{byte:02x}") };
-    format!("nomad-restart/{}", job.bytes().map(byte).collect::<String>())
+    let mut path = format!("{FOLDER}{}", job.bytes().map(byte).collect::<String>());
+    if path.len() > PATH_BYTES {
+        let hash = Sha256::digest(job).iter().take(8).fold(0, |hash, byte| hash << 8 | u64::from(*byte));
+        let end = format!("~~{hash:016x}");
+        path.truncate(PATH_BYTES - end.len());
+        path += &end;
+    }
+    path
 }
 
 /// Eight random hex digits.
-pub fn random_id() -> String {
+fn random_id() -> String {
     format!("{:08x}", RandomState::new().build_hasher().finish() as u32)
 }
 
@@ -178,9 +313,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_read_back_and_gets_old() {
+    fn a_record_is_read_back() {
         let started: Timestamp = "2026-12-17T15:14:57.673399081Z".parse().unwrap();
-        let intent = |alloc: &str, started| Intent { alloc: alloc.into(), started };
+        let intent = |alloc: &str, started| Intent { alloc: alloc.into(), started, unready: ["g/ready".into()].into() };
         let record = Record {
             id: "4f0c11aa".into(),
             job: "web".into(),
@@ -193,9 +328,15 @@ mod tests {
             restarted: vec!["e1ccf80b".into(), "26935044".into()],
             started,
             updated: started,
+            skipped: vec![intent("7c1d9e02", Some(started))],
+            checked: true,
+            consul: true,
+            never_ready: Some(["g/a b".into()].into()),
+            batch_ended: Some(started),
             note: "5a32032b failed".into(),
         };
-        assert!(record.is_driven(Duration::from_secs(44)) && !record.is_driven(DEAD));
+        let wordy = Record { note: "ü".repeat(70_000), ..record.clone() };
+        assert!(wordy.items().values().map(String::len).sum::<usize>() < 2000);
         assert_eq!(Record::read(&record.items()), Ok(record));
     }
 
@@ -211,5 +352,13 @@ mod tests {
     fn paths_have_only_characters_that_nomad_allows() {
         assert_eq!(path("web"), "nomad-restart/web");
         assert_eq!(path("a b~c/periodic-1.ü"), "nomad-restart/a~20b~7ec/periodic-1~2e~c3~bc");
+        assert_eq!(
+            [path("a//b"), path("/a"), path("a/")],
+            ["a~2f~2fb", "~2fa", "a/"].map(|end| format!("{FOLDER}{end}"))
+        );
+        let long = |length| path(&"x".repeat(length));
+        assert_eq!(long(114), format!("{FOLDER}{}", "x".repeat(114)));
+        assert_eq!(long(115).len(), 128);
+        assert_ne!(long(115), long(116));
     }
 }

@@ -1,27 +1,35 @@
-//! The driver: restarts batch after batch, and keeps the record.
+//! The driver: restarts batch after batch.
 //!
 //! Every tick first reads or writes the record. It acts only if the record still says that this driver is at work, so
 //! a pause, a cancellation or a takeover from anywhere reaches it within a tick.
 
-use std::sync::mpsc::{Receiver, Sender, channel};
+use std::collections::HashMap;
+use std::sync::mpsc::{Receiver, channel};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use crate::api::{Api, Error, Write};
-use crate::health::{self, Health};
-use crate::model::{Alloc, Group, Job, short};
+use crate::health::up_word;
+use crate::http::Error;
+use crate::lease::{Hold, Lease};
+use crate::member::{Member, Origin, Progress};
+use crate::model::{Alloc, Deployment, Group, elapsed, short};
+use crate::observe::{JobNow, Observer};
 use crate::plan::{GroupNow, Step};
-use crate::record::{self, HEARTBEAT, Intent, Record, Status};
-use crate::say::Say;
+use crate::record::{Intent, Record, Status};
+use crate::say::{Say, is_yes, prompt, quoted};
+use crate::settings::{BatchWait, OnError};
 
-const TICK: Duration = Duration::from_millis(500);
-/// Nomad's servers learn of a restart less than a second after it began, which is after the group's `shutdown_delay`. If
-/// nothing is visible for this long after that, it did not happen.
-const LOOK: Duration = Duration::from_secs(5);
-/// How long to try to write the last state of the record.
-const FAREWELL: Duration = Duration::from_secs(10);
+pub const TICK: Duration = Duration::from_millis(500);
+/// The least time between two lines on the wait for one allocation.
+const QUIET: Duration = Duration::from_secs(5);
+/// How long a driver that has ended waits for its open requests.
+const LAST_CALLS: Duration = Duration::from_secs(3);
+/// How often to send a request that has no effect.
+const ATTEMPTS: usize = 3;
+const STOPPED: &str = "somebody stopped the job";
+const PURGED: &str = "somebody purged the job";
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum End {
@@ -44,414 +52,381 @@ impl From<Status> for End {
     }
 }
 
-/// An allocation of the present batch.
-struct Member {
-    intent: Intent,
-    call: Call,
+/// A wait before a batch, which ends with an error unless something moves.
+struct Stall {
     since: Instant,
-    healthy_since: Option<(Instant, Option<Timestamp>)>,
-    why: String,
+    best: Milestone,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-enum Call {
-    Ready,
-    Sent,
-    Answered,
-    /// Nobody knows whether the request arrived. Nothing has been visible since then.
-    Lost(Instant),
+#[derive(Clone, Copy)]
+enum Milestone {
+    /// The index of a deployment's last change.
+    Deployment(u64),
+    AllocationsUp(usize),
 }
 
 pub struct Driver<'a> {
-    api: &'a Api,
+    observer: Observer<'a>,
     say: &'a Say,
-    interrupts: &'a Receiver<()>,
-    path: String,
-    index: u64,
+    interrupts: Receiver<()>,
+    lease: Lease<'a>,
     record: Record,
-    /// The record here is newer than the one in the cluster.
-    is_dirty: bool,
-    /// When this driver last wrote the record; `None` before the first time.
-    written: Option<Instant>,
-    /// When the cluster last confirmed that this driver is at work. Unlike `Instant`, it counts a suspended laptop.
-    confirmed: SystemTime,
+    origin: Origin,
     members: Vec<Member>,
-    next_batch: Instant,
-    answers: (Sender<Answer>, Receiver<Answer>),
+    /// How often the request for an allocation had no effect.
+    attempts: HashMap<String, usize>,
+    /// The last reason printed for waiting on an allocation, and when.
+    reasons: HashMap<String, (String, Instant)>,
+    /// How many members ended without coming back.
+    gone: usize,
+    stall: Option<Stall>,
+    next_look: Instant,
 }
 
-/// An allocation, and how its restart was answered.
-type Answer = (String, Result<(), Error>);
+/// Why the loop stops.
+enum Halt {
+    /// The record is closed, or belongs to somebody else.
+    Ended(End),
+    Error(Error),
+}
+
+impl From<Error> for Halt {
+    fn from(error: Error) -> Halt {
+        Halt::Error(error)
+    }
+}
 
 impl<'a> Driver<'a> {
     /// `record` names this driver. It will replace the version `index` of the variable, or nobody gets restarted.
-    pub fn new(api: &'a Api, say: &'a Say, interrupts: &'a Receiver<()>, index: u64, record: Record) -> Driver<'a> {
-        let now = Instant::now();
-        // Whoever wrote these may have died before the call, or after it.
-        let lost = |intent: &Intent| Member::new(intent.clone(), Call::Lost(now), "its last driver saw no answer");
-        Driver {
-            api,
+    pub fn new(
+        observer: Observer<'a>,
+        say: &'a Say,
+        index: u64,
+        record: Record,
+        origin: Origin,
+    ) -> Result<Driver<'a>, Error> {
+        // Ctrl-C, and the signals that end a login or a service.
+        let (sender, interrupts) = channel();
+        ctrlc::set_handler(move || _ = sender.send(())).map_err(|e| Error::Other(e.to_string()))?;
+        Ok(Driver {
+            lease: Lease::new(observer.api, index),
+            members: record.restarting.iter().map(|intent| Member::new(intent.clone(), Origin::Inherited)).collect(),
+            observer,
             say,
             interrupts,
-            path: record::path(&record.job),
-            index,
-            members: record.restarting.iter().map(lost).collect(),
             record,
-            is_dirty: false,
-            written: None,
-            confirmed: SystemTime::now(),
-            next_batch: now,
-            answers: channel(),
-        }
+            origin,
+            attempts: HashMap::new(),
+            reasons: HashMap::new(),
+            gone: 0,
+            stall: None,
+            next_look: Instant::now(),
+        })
     }
 
     /// Restarts what is due, and says at the end how to go on and how to check what happened.
     pub fn drive(mut self) -> Result<End, Error> {
-        let end = self.run();
-        if self.written.is_none() {
+        let end = match self.run() {
+            Halt::Ended(end) => Ok(end),
+            Halt::Error(e) => Err(e),
+        };
+        if !self.lease.was_held() {
             return end;
         }
-        if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) {
+        if let Err(e) = &end
+            && self.record.status == Status::Running
+        {
+            // Unlike a paused record, a failed one does not block the next start.
+            self.close(if e.may_pass() { Status::Paused } else { Status::Failed }, &e.to_string());
+        }
+        let since = Instant::now();
+        while self.members.iter().any(Member::is_calling) && since.elapsed() < LAST_CALLS {
+            thread::sleep(TICK / 10);
+        }
+        if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.record.is_over() {
             self.say.how_to_go_on();
         }
-        let job = &self.record.job;
+        let job = quoted(&self.record.job);
         self.say.hint(&format!("To see it in a server's log: raftscope restarts --filter job={job} /opt/nomad/data"));
         end
     }
 
-    fn run(&mut self) -> Result<End, Error> {
-        let mut trouble: Option<Instant> = None;
+    fn run(&mut self) -> Halt {
+        let mut trouble: Option<(Instant, &str)> = None;
         loop {
+            let began = Instant::now();
             match self.tick() {
-                Ok(end) => {
-                    if trouble.take().is_some() {
-                        self.say.fact("connected", &[], "Nomad answers again");
-                    }
-                    if let Some(end) = end {
-                        return Ok(end);
+                Ok(()) => {
+                    if let Some((_, server)) = trouble.take() {
+                        self.say.fact("connected", &[], &format!("{server} answers again"));
                     }
                 }
-                Err(e) if e.may_pass() && trouble.is_none_or(|since| since.elapsed() < self.deadline()) => {
+                Err(Halt::Error(e))
+                    if e.may_pass() && trouble.is_none_or(|(since, _)| since.elapsed() < self.deadline()) =>
+                {
                     if trouble.is_none() {
                         self.say.fact("trouble", &[], &format!("{e}; trying again"));
+                        trouble = Some((began, if matches!(e, Error::Consul(_)) { "Consul" } else { "Nomad" }));
                     }
-                    trouble.get_or_insert(Instant::now());
+                    self.members.iter_mut().for_each(|member| member.discount(began.elapsed() + TICK));
                 }
-                Err(e) => {
-                    if self.written.is_some() {
-                        self.close(Status::Paused, &e.to_string());
-                    }
-                    return Err(e);
-                }
+                Err(halt) => return halt,
             }
-            if self.interrupts.recv_timeout(TICK).is_ok() {
-                self.say.fact("interrupted", &[], "interrupted: leaving the record paused");
-                let end = self.close(Status::Paused, "interrupted");
-                self.say.still_restarting(&self.record.restarting);
-                return Ok(end);
+            if let Err(halt) = self.sleep(TICK) {
+                return halt;
             }
         }
+    }
+
+    fn sleep(&mut self, time: Duration) -> Result<(), Halt> {
+        if self.interrupts.recv_timeout(time).is_err() {
+            return Ok(());
+        }
+        self.say.fact("interrupted", &[], "interrupted: leaving the record paused");
+        let halt = self.close(Status::Paused, "interrupted");
+        self.say.still_restarting(&self.record.restarting);
+        Err(halt)
     }
 
     fn deadline(&self) -> Duration {
         self.record.settings.healthy_deadline.0
     }
 
-    fn tick(&mut self) -> Result<Option<End>, Error> {
-        if let Some(end) = self.sync()? {
-            return Ok(Some(end));
+    fn tick(&mut self) -> Result<(), Halt> {
+        self.sync()?;
+        if Instant::now() < self.next_look {
+            return Ok(());
         }
-        if self.members.is_empty() { self.next_batch() } else { self.watch_batch() }
+        let now = self.observer.job(&self.record.job)?.filter(|now| self.record.is_of(&now.job));
+        let Some(now) = now else {
+            self.drop_batch(PURGED);
+            self.close(Status::Cancelled, PURGED);
+            return Err(Error::Other(format!("{PURGED}; the restart has ended")).into());
+        };
+        if now.job.stop {
+            self.drop_batch(STOPPED);
+            return Err(self.fail(STOPPED));
+        }
+        if self.members.is_empty() { self.next_batch(&now) } else { self.watch_batch(&now) }
     }
 
-    /// Writes the record if it changed, or else reads it. Others may change its status and its driver, nothing else.
-    fn sync(&mut self) -> Result<Option<End>, Error> {
-        loop {
-            if self.is_dirty || self.written.is_none_or(|written| written.elapsed() >= HEARTBEAT) {
-                self.record.updated = Timestamp::now();
-                if self.put(&self.record.clone())? {
-                    return Ok(None);
-                }
+    fn sync(&mut self) -> Result<(), Halt> {
+        match self.lease.renew(&self.record)? {
+            Hold::Kept => Ok(()),
+            Hold::Ordered(status) => {
+                self.say.fact(status.name(), &[], &format!("{} from elsewhere", status.name()));
+                Err(self.close(status, ""))
             }
-            let asked = SystemTime::now();
-            let Some(variable) = self.api.variable(&self.path, None)? else {
-                self.say.fact("cancelled", &[], "somebody deleted the record");
-                return Ok(Some(End::Cancelled));
-            };
-            self.confirmed = asked;
-            if variable.index == self.index && !self.is_dirty {
-                return Ok(None);
+            Hold::Ended(status) => {
+                self.say.fact(status.name(), &[], status.name());
+                Err(Halt::Ended(status.into()))
             }
-            let theirs = Record::read(&variable.items).map_err(Error::Other)?;
-            if theirs.id == self.record.id && theirs.driver.is_empty() {
-                // Somebody ended it while this driver was silent, or the answer to its own last words was lost.
-                self.say.fact(theirs.status.name(), &[], theirs.status.name());
-                return Ok(Some(End::from(theirs.status)));
-            }
-            if (&theirs.id, &theirs.driver) != (&self.record.id, &self.record.driver) {
-                let text = format!("{} restarts this job now; use --attach to follow it", theirs.driver);
-                if self.written.is_none() {
-                    return Err(Error::Other(text));
+            Hold::TakenOver(driver) => {
+                let text = format!("{driver} restarts this job now; use --attach to follow it");
+                if !self.lease.was_held() {
+                    return Err(Error::Other(text).into());
                 }
                 self.say.fact("taken_over", &[], &text);
-                return Ok(Some(End::TakenOver));
+                Err(Halt::Ended(End::TakenOver))
             }
-            self.index = variable.index;
-            if theirs.status == Status::Running {
-                continue;
-            }
-            // If this write fails, somebody resumed the restart in between.
-            if self.put(&self.last_words(theirs.status, &theirs.note))? {
-                self.say.fact(theirs.status.name(), &[], &format!("{} from elsewhere", theirs.status.name()));
-                return Ok(Some(End::from(theirs.status)));
+            Hold::Deleted => {
+                self.say.fact("cancelled", &[], "somebody deleted the record");
+                Err(Halt::Ended(End::Cancelled))
             }
         }
-    }
-
-    fn put(&mut self, record: &Record) -> Result<bool, Error> {
-        let (asked, confirmed) = (Instant::now(), SystemTime::now());
-        match self.api.put_variable(&self.path, self.index, &record.items())? {
-            Write::Conflict => Ok(false),
-            Write::Done(index) => {
-                (self.index, self.is_dirty) = (index, false);
-                (self.written, self.confirmed) = (Some(asked), confirmed);
-                Ok(true)
-            }
-        }
-    }
-
-    /// The record without a driver. Restarts that were not sent yet are no intents any more.
-    fn last_words(&self, status: Status, note: &str) -> Record {
-        let unsent = |intent: &Intent| self.members.iter().any(|m| m.intent == *intent && m.call == Call::Ready);
-        let mut record = Record { status, driver: String::new(), note: note.into(), ..self.record.clone() };
-        record.restarting.retain(|intent| !unsent(intent));
-        record.updated = Timestamp::now();
-        record
     }
 
     /// Ends this driver's work and says so in the record.
-    fn close(&mut self, status: Status, note: &str) -> End {
-        let since = Instant::now();
-        let mut record = self.last_words(status, note);
-        loop {
-            let written = self.put(&record).and_then(|written| match written {
-                true => Ok(None),
-                false => self.api.variable(&self.path, None),
-            });
-            match written {
-                Ok(None) => break,
-                Ok(Some(theirs)) => match Record::read(&theirs.items) {
-                    Ok(read) if read.driver == self.record.driver => {
-                        self.index = theirs.index;
-                        if read.status == Status::Cancelled {
-                            record.status = Status::Cancelled;
-                        }
+    fn close(&mut self, status: Status, note: &str) -> Halt {
+        self.record.restarting.retain(|intent| !self.members.iter().any(|m| m.intent == *intent && m.is_untouched()));
+        (self.record.status, self.record.note) = (status, note.into());
+        if let Err(e) = self.lease.release(&mut self.record) {
+            self.say.fact("trouble", &[], &format!("could not write the record: {e}; it looks abandoned after 45 s"));
+        }
+        Halt::Ended(self.record.status.into())
+    }
+
+    fn next_batch(&mut self, now: &JobNow) -> Result<(), Halt> {
+        let has_due =
+            |group: &&Group| now.want(group) > 0 && now.live(&group.name).any(|alloc| self.record.is_due(alloc));
+        let Some(group) = now.job.task_groups.iter().find(has_due) else { return Err(self.complete()) };
+        if self.rests()? {
+            return Ok(());
+        }
+        if let Some(deployment) = self.observer.api.deployment(&self.record.job)?.filter(Deployment::is_active) {
+            let text = format!("waiting for deployment {}, which is {}", short(&deployment.id), deployment.status);
+            return self.stall(&text, Milestone::Deployment(deployment.modify_index));
+        }
+        let seen = self.observer.group(now, group)?;
+        self.record.expect_readiness(&seen);
+        let survey = GroupNow::new(&group.name, now.want(group), &seen, &self.record.settings, self.record.excused());
+        match survey.next(|alloc| self.record.is_due(alloc)) {
+            Step::Wait(why) => self.stall(&format!("waiting: {why}"), Milestone::AllocationsUp(survey.up())),
+            Step::Stop(why) => {
+                Err(self.fail(&format!("{why}; scale the group up, or resume with a lower --min-running")))
+            }
+            Step::Restart(batch) => {
+                self.record.restarting =
+                    batch.into_iter().map(|seen| Intent::new(seen, self.record.excused())).collect();
+                self.members =
+                    self.record.restarting.iter().map(|intent| Member::new(intent.clone(), self.origin)).collect();
+                self.record.note.clear();
+                self.stall = None;
+                // The intents are in the cluster before the first call.
+                self.sync()?;
+                self.sleep(Duration::ZERO)?;
+                self.watch_batch(now)
+            }
+        }
+    }
+
+    /// Whether this tick goes to `--batch-wait`.
+    fn rests(&mut self) -> Result<bool, Halt> {
+        let Some(ended) = self.record.batch_ended else { return Ok(false) };
+        match self.record.settings.batch_wait {
+            BatchWait::Fixed(wait) if elapsed(ended) < wait.0 => self.wait(&format!("waiting {wait} between batches")),
+            BatchWait::Ask if !self.say.yes => {
+                let answer = self.ask("Go on with the next batch? [Y/n/time to wait between batches]")?;
+                match (&*answer, answer.parse()) {
+                    ("" | "y" | "yes", _) => self.record.batch_ended = None,
+                    ("n" | "no", _) => {
+                        self.say.fact("paused", &[], &format!("paused: {}", self.record.progress()));
+                        return Err(self.close(Status::Paused, "the next batch was declined"));
                     }
-                    // This was written already and the answer lost, or another driver goes on.
-                    _ => break,
-                },
-                Err(e) if e.may_pass() && since.elapsed() < FAREWELL => thread::sleep(TICK),
-                Err(e) => {
-                    let text = format!("could not write the record: {e}; it looks abandoned after 45 s");
-                    self.say.fact("trouble", &[], &text);
-                    break;
+                    (_, Ok(wait)) => self.record.settings.batch_wait = wait,
+                    (_, Err(e)) => self.say.fact("warning", &[], &e),
                 }
             }
-        }
-        self.record = record;
-        End::from(self.record.status)
-    }
-
-    fn next_batch(&mut self) -> Result<Option<End>, Error> {
-        if Instant::now() < self.next_batch {
-            return Ok(None);
-        }
-        let job = self.api.job(&self.record.job)?;
-        if job.stop {
-            return Ok(Some(self.fail(None, "somebody stopped the job")));
-        }
-        if let Some(deployment) = self.api.deployment(&self.record.job)?.filter(|deployment| deployment.is_active()) {
-            let text = format!("waiting for deployment {}, which is {}", short(&deployment.id), deployment.status);
-            return self.wait(&text);
-        }
-        let allocs = self.api.allocs(&self.record.job)?;
-        let is_due = |alloc: &Alloc| {
-            alloc.is_live()
-                && !alloc.is_leaving()
-                && alloc.create_index <= self.record.last_index
-                && !self.record.restarted.contains(&alloc.id)
-        };
-        let has_due = |group: &&Group| allocs.iter().any(|alloc| alloc.task_group == group.name && is_due(alloc));
-        let Some(group) = job.task_groups.iter().find(has_due) else {
-            return Ok(Some(self.complete()));
-        };
-        match survey(self.api, &job, group, &allocs)?.next(&self.record.settings, is_due) {
-            Step::Wait(why) => self.wait(&format!("waiting: {why}")),
-            Step::Restart(batch) => {
-                let intents = batch.iter().map(|alloc| Intent { alloc: alloc.id.clone(), started: alloc.started() });
-                self.record.restarting = intents.collect();
-                self.record.note.clear();
-                self.members =
-                    self.record.restarting.iter().map(|intent| Member::new(intent.clone(), Call::Ready, "")).collect();
-                self.is_dirty = true;
-                // The intents are in the cluster before the first call.
-                self.tick()
+            _ => {
+                self.record.batch_ended = None;
+                return Ok(false);
             }
         }
+        Ok(true)
     }
 
-    fn wait(&mut self, why: &str) -> Result<Option<End>, Error> {
+    /// Keeps the record alive, and obeys it, while a person thinks.
+    fn ask(&mut self, question: &'static str) -> Result<String, Halt> {
+        self.record.note = "waiting for an answer at the driver's terminal".into();
+        let (sender, answers) = channel();
+        thread::spawn(move || sender.send(prompt(question)));
+        loop {
+            if let Ok(answer) = answers.recv_timeout(TICK) {
+                self.record.note.clear();
+                return Ok(answer);
+            }
+            match self.sync() {
+                Err(Halt::Error(e)) if e.may_pass() => {}
+                synced => synced?,
+            }
+            self.sleep(Duration::ZERO)?;
+        }
+    }
+
+    fn wait(&mut self, why: &str) {
         if self.record.note != why {
             self.say.fact("waiting", &[], why);
-            self.record.note = why.to_owned();
-            self.is_dirty = true;
+            why.clone_into(&mut self.record.note);
         }
         // Counting can mean a request for each allocation.
-        self.next_batch = Instant::now() + 2 * TICK;
-        Ok(None)
+        self.next_look = Instant::now() + 2 * TICK;
     }
 
-    fn watch_batch(&mut self) -> Result<Option<End>, Error> {
-        let job = self.api.job(&self.record.job)?;
-        for (id, answer) in self.answers.1.try_iter().collect::<Vec<_>>() {
+    fn stall(&mut self, why: &str, reached: Milestone) -> Result<(), Halt> {
+        self.stall.take_if(|stall| match (stall.best, reached) {
+            (Milestone::Deployment(old), Milestone::Deployment(new)) => new > old,
+            (Milestone::AllocationsUp(old), Milestone::AllocationsUp(new)) => new > old,
+            _ => true,
+        });
+        let waited = self.stall.get_or_insert(Stall { since: Instant::now(), best: reached }).since.elapsed();
+        if waited <= self.deadline() + self.record.settings.min_healthy_time.0 {
+            self.wait(why);
+            return Ok(());
+        }
+        let remedy = match reached {
+            Milestone::Deployment(_) => "promote, resume or fail it",
+            Milestone::AllocationsUp(_) => "repair that, or resume with a lower --min-running",
+        };
+        Err(self.fail(&format!("gave up after {} s of {why}; {remedy}", waited.as_secs())))
+    }
+
+    fn watch_batch(&mut self, now: &JobNow) -> Result<(), Halt> {
+        for id in self.batch() {
             let Some(member) = self.members.iter_mut().find(|member| member.intent.alloc == id) else { continue };
-            match answer {
-                Ok(()) => member.call = Call::Answered,
-                // Nomad also answers 404 while it cannot reach the client.
-                Err(e) if e.may_pass() || e.is_missing() => {
-                    member.call = Call::Lost(Instant::now());
-                    member.why = e.to_string();
+            let progress = member.advance(&mut self.observer, now, &self.record)?;
+            let took = member.since.elapsed();
+            match progress {
+                Progress::Sent => {
+                    let text =
+                        if self.record.settings.scope.replace { "stopping, to be replaced" } else { "restarting" };
+                    self.say.fact("restarting", &[&id], text);
                 }
-                Err(e) => return Err(e),
-            }
-        }
-        let mut members = std::mem::take(&mut self.members);
-        let mut last = Ok(Watched::Busy);
-        members.retain_mut(|member| {
-            // After a failure, nobody looks at the rest.
-            if matches!(last, Ok(Watched::Busy | Watched::Finished)) {
-                last = self.watch(member, &job);
-                return !matches!(last, Ok(Watched::Finished));
-            }
-            true
-        });
-        self.members = members;
-        if let Watched::Failed(alloc, why) = last? {
-            return Ok(Some(self.fail(Some(&alloc), &why)));
-        }
-        if self.members.is_empty() {
-            self.next_batch = Instant::now() + self.record.settings.batch_wait.0;
-        }
-        Ok(None)
-    }
-
-    fn watch(&mut self, member: &mut Member, job: &Job) -> Result<Watched, Error> {
-        let id = &member.intent.alloc;
-        if member.call == Call::Ready {
-            // A driver that was suspended since the last look at the record may have been replaced.
-            if self.confirmed.elapsed().is_ok_and(|age| age < HEARTBEAT) {
-                self.send(id);
-                member.call = Call::Sent;
-            }
-            return Ok(Watched::Busy);
-        }
-        let alloc = match self.api.alloc(id) {
-            Err(e) if e.is_missing() => return Ok(self.gone(id, "it no longer exists")),
-            alloc => alloc?,
-        };
-        let replace = self.record.settings.replace;
-        let group = job.task_groups.iter().find(|group| group.name == alloc.task_group).cloned().unwrap_or_default();
-        if let Call::Lost(since) = member.call {
-            let is_seen =
-                if replace { alloc.is_leaving() } else { health::was_restarted(&alloc, member.intent.started) };
-            if is_seen {
-                member.call = Call::Answered;
-            } else if !alloc.is_live() {
-                return Ok(self.gone(id, "it ended by itself"));
-            } else if self.api.checks(id).is_err() {
-                // While its client does not answer, the servers' view may be old.
-                member.call = Call::Lost(Instant::now());
-            } else if since.elapsed() > LOOK + group.shutdown_delay() {
-                self.say.fact("repeated", &[id], &format!("did not restart ({}); trying again", member.why));
-                member.call = Call::Ready;
-            }
-            return self.in_time(member, &alloc, &group);
-        }
-        let (health, now) = if replace {
-            self.replacement(&alloc, &group, job)?
-        } else {
-            let checks = checks(self.api, &alloc, &group)?;
-            (health::in_place(&alloc, &group, &checks, member.intent.started), alloc)
-        };
-        match health {
-            Health::Up => {
-                let started = now.started();
-                // A task that started once more in between has to prove itself again.
-                let known = member.healthy_since.filter(|(_, seen)| *seen == started);
-                let since = known.map_or_else(Instant::now, |(since, _)| since);
-                member.healthy_since = Some((since, started));
-                // A client waits by itself before it calls a replacement healthy.
-                let is_judged = replace && job.has_health();
-                if is_judged || since.elapsed() >= self.record.settings.min_healthy_time.0 {
-                    self.finish(id, &now, member.since.elapsed());
-                    return Ok(Watched::Finished);
+                Progress::Waiting(why) => self.explain(&id, why, took),
+                Progress::Up { alloc, is_checked } => {
+                    let new =
+                        if alloc == id { String::new() } else { format!("replaced by {}, ", self.say.id(&alloc)) };
+                    self.finish(&id, is_checked, &format!("{new}{} after {} s", up_word(is_checked), took.as_secs()));
                 }
-                return Ok(Watched::Busy);
+                Progress::Finished => self.finish(&id, false, "ran to its end"),
+                Progress::Gone(why) => self.gone(&id, &why),
+                Progress::Untouched(why) => {
+                    let attempts = self.attempts.entry(id.clone()).or_default();
+                    *attempts += 1;
+                    if *attempts >= ATTEMPTS {
+                        return self.member_failed(&id, now.alloc(&id), &format!("did not restart: {why}"));
+                    }
+                    self.say.fact("repeated", &[&id], &format!("did not restart ({why}); trying again"));
+                    self.remove(&id);
+                }
+                Progress::Failed { alloc, why } => return self.member_failed(&id, now.alloc(&alloc), &why),
             }
-            Health::Gone(why) => return Ok(self.gone(id, &why)),
-            Health::Failed(why) => return Ok(Watched::Failed(Box::new(now), why)),
-            Health::Down(why) | Health::Unproven(why) => member.why = why,
         }
-        member.healthy_since = None;
-        self.in_time(member, &now, &group)
+        Ok(())
     }
 
-    fn in_time(&self, member: &Member, alloc: &Alloc, group: &Group) -> Result<Watched, Error> {
-        if member.since.elapsed() < self.deadline() + group.shutdown() {
-            return Ok(Watched::Busy);
+    fn batch(&self) -> Vec<String> {
+        self.members.iter().map(|member| member.intent.alloc.clone()).collect()
+    }
+
+    /// Says why an allocation takes its time. Reasons change quickly during a start, so only `--verbose` prints them all.
+    fn explain(&mut self, id: &str, why: String, took: Duration) {
+        let last = self.reasons.get(id);
+        let quiet = last.map_or(took, |(_, time)| time.elapsed());
+        if last.is_none_or(|(said, _)| *said != why) && (self.say.verbose || quiet >= QUIET) {
+            self.say.fact("waiting", &[id], &format!("waiting: {why}"));
+            self.record.note = format!("{} waiting: {why}", short(id));
+            self.reasons.insert(id.to_owned(), (why, Instant::now()));
         }
-        let why = format!("is not healthy after {}: {}", self.record.settings.healthy_deadline, member.why);
-        Ok(Watched::Failed(Box::new(alloc.clone()), why))
     }
 
-    fn send(&self, id: &str) {
-        let (api, answers, id) = (self.api.clone(), self.answers.0.clone(), id.to_owned());
-        let replace = self.record.settings.replace;
-        self.say.fact("restarting", &[&id], if replace { "stopping, to be replaced" } else { "restarting" });
-        thread::spawn(move || {
-            let answer = if replace { api.stop(&id) } else { api.restart(&id) };
-            let _ = answers.send((id, answer));
-        });
-    }
-
-    /// The health of what replaced `alloc`, and the replacement.
-    fn replacement(&self, alloc: &Alloc, group: &Group, job: &Job) -> Result<(Health, Alloc), Error> {
-        let Some(next) = alloc.next() else {
-            let placement = self.api.evaluations(&self.record.job)?;
-            let why = placement.iter().filter(|e| e.status == "blocked").filter_map(|e| e.shortage(&group.name)).next();
-            return Ok((Health::Down(why.unwrap_or_else(|| "no replacement yet".into())), alloc.clone()));
-        };
-        let next = self.api.alloc(next)?;
-        Ok((health::replacement(&next, group, job.has_health()), next))
-    }
-
-    fn gone(&mut self, id: &str, why: &str) -> Watched {
-        self.say.fact("gone", &[id], &format!("needs no restart: {why}"));
+    fn remove(&mut self, id: &str) {
+        self.members.retain(|member| member.intent.alloc != id);
         self.record.restarting.retain(|intent| intent.alloc != id);
-        self.is_dirty = true;
-        Watched::Finished
+        self.record.note.clear();
     }
 
-    fn finish(&mut self, id: &str, now: &Alloc, took: Duration) {
-        self.record.restarting.retain(|intent| intent.alloc != id);
+    fn gone(&mut self, id: &str, why: &str) {
+        self.say.fact("gone", &[id], &format!("needs no restart: {why} (gone)"));
+        self.gone += 1;
+        self.remove(id);
+    }
+
+    fn drop_batch(&mut self, why: &str) {
+        self.batch().iter().for_each(|id| self.gone(id, why));
+    }
+
+    fn finish(&mut self, id: &str, is_checked: bool, text: &str) {
+        self.remove(id);
         self.record.restarted.push(id.to_owned());
-        self.is_dirty = true;
-        let new = if now.id == id { String::new() } else { format!("replaced by {}, ", now.short()) };
-        let text = format!("{new}healthy after {} s ({})", took.as_secs(), self.record.progress());
-        self.say.fact("healthy", &[id], &text);
+        (self.record.checked, self.record.batch_ended) = (is_checked, Some(Timestamp::now()));
+        self.say.fact(up_word(is_checked), &[id], &format!("{text} ({})", self.record.progress()));
     }
 
-    fn complete(&mut self) -> End {
+    fn complete(&mut self) -> Halt {
+        if !self.record.skipped.is_empty() {
+            let ids: Vec<_> = self.record.skipped.iter().map(|intent| self.say.id(&intent.alloc)).collect();
+            return self.fail(&format!("{} did not come back", ids.join(", ")));
+        }
         let others = match self.record.total.saturating_sub(self.record.restarted.len()) {
             0 => String::new(),
             others => format!("; {others} ended or replaced by others in between"),
@@ -460,52 +435,39 @@ impl<'a> Driver<'a> {
         self.close(Status::Complete, "")
     }
 
-    fn fail(&mut self, alloc: Option<&Alloc>, why: &str) -> End {
-        let ids: Vec<&str> = alloc.iter().map(|alloc| &*alloc.id).collect();
-        self.say.fact("failed", &ids, why);
-        for (time, text) in alloc.map(|alloc| alloc.last_events(4)).unwrap_or_default() {
-            self.say.fact("task_event", &ids, &format!("{} {text}", time.strftime("%H:%M:%S")));
+    /// `culprit` is the member's allocation or its replacement.
+    fn member_failed(&mut self, member: &str, culprit: Option<&Alloc>, why: &str) -> Result<(), Halt> {
+        let id = culprit.map_or(member, |alloc| &alloc.id);
+        self.say.fact("failed", &[id], why);
+        for (time, text) in culprit.map(|alloc| alloc.last_events(4)).unwrap_or_default() {
+            self.say.fact("task_event", &[id], &format!("{} {text}", time.strftime("%H:%M:%S")));
         }
-        let untouched = self.record.total.saturating_sub(self.record.restarted.len() + self.record.restarting.len());
+        if self.record.settings.on_error == OnError::Ask
+            && (self.say.yes || is_yes(&self.ask("Go on with the others? [y/N]")?))
+        {
+            self.say.fact("skipped", &[id], "left as it is; going on as far as --min-running allows");
+            self.record.skipped.extend(self.record.restarting.iter().find(|intent| intent.alloc == member).cloned());
+            self.record.batch_ended = Some(Timestamp::now());
+            self.remove(member);
+            return Ok(());
+        }
+        let halt = self.stop(&format!("{} {why}", short(id)));
+        if culprit.is_some_and(|alloc| alloc.is_live() && !alloc.has_failed()) {
+            let command = format!("nomad alloc restart {}{}", self.say.namespace_option(), short(id));
+            self.say.hint(&format!("If it needs another start after the repair: {command}"));
+        }
+        Err(halt)
+    }
+
+    fn fail(&mut self, why: &str) -> Halt {
+        self.say.fact("failed", &[], why);
+        self.stop(why)
+    }
+
+    fn stop(&mut self, note: &str) -> Halt {
+        let Record { total, restarted, restarting, skipped, .. } = &self.record;
+        let untouched = total.saturating_sub(restarted.len() + restarting.len() + skipped.len() + self.gone);
         self.say.fact("stopped", &[], &format!("stopped: {}, {untouched} untouched", self.record.progress()));
-        let id = alloc.map(Alloc::short).unwrap_or_default();
-        if !id.is_empty() && !self.record.settings.replace {
-            self.say.hint(&format!("If it needs another start after the repair: nomad alloc restart {id}"));
-        }
-        self.close(Status::Failed, format!("{id} {why}").trim())
-    }
-}
-
-enum Watched {
-    Busy,
-    Finished,
-    Failed(Box<Alloc>, String),
-}
-
-impl Member {
-    fn new(intent: Intent, call: Call, why: &str) -> Member {
-        Member { intent, call, since: Instant::now(), healthy_since: None, why: why.into() }
-    }
-}
-
-/// A group with the health of its live allocations.
-pub fn survey(api: &Api, job: &Job, group: &Group, allocs: &[Alloc]) -> Result<GroupNow, Error> {
-    let live = allocs.iter().filter(|alloc| alloc.task_group == group.name && alloc.is_live());
-    let judged = live.map(|alloc| {
-        let checks = checks(api, alloc, group)?;
-        Ok((alloc.clone(), health::in_place(alloc, group, &checks, None)))
-    });
-    let count = (job.kind == "service").then_some(group.count);
-    Ok(GroupNow::new(group.clone(), judged.collect::<Result<_, Error>>()?, count))
-}
-
-/// The results of an allocation's checks. An answer such as "No path to node" is no result either.
-fn checks(api: &Api, alloc: &Alloc, group: &Group) -> Result<Vec<crate::model::Check>, Error> {
-    if group.checks() == 0 {
-        return Ok(Vec::new());
-    }
-    match api.checks(&alloc.id) {
-        Err(Error::Refused { status, .. }) if status == 404 || status >= 500 => Ok(Vec::new()),
-        checks => checks,
+        self.close(Status::Failed, note)
     }
 }

@@ -1,6 +1,7 @@
 //! One line per fact: with its time for people, as JSON for machines.
 
-use std::cell::Cell;
+use std::borrow::Cow;
+use std::cell::{Cell, OnceCell};
 use std::io::{self, BufRead, IsTerminal, Write};
 
 use jiff::Timestamp;
@@ -8,20 +9,35 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use serde_json::json;
 
-use crate::model::short;
+use crate::args::Args;
+use crate::model::{JobName, short};
 use crate::record::Intent;
 
 pub struct Say {
     pub json: bool,
     /// Answer questions with yes.
     pub yes: bool,
+    pub verbose: bool,
     pub job: String,
+    namespace: String,
+    /// The ID of the restart.
+    restart: OnceCell<String>,
     day: Cell<Option<Date>>,
 }
 
 impl Say {
-    pub fn new(json: bool, yes: bool, job: &str) -> Say {
-        Say { json, yes, job: job.to_owned(), day: Cell::new(None) }
+    pub fn new(args: &Args, JobName { id: job, namespace }: JobName) -> Say {
+        let Args { json, yes, verbose, .. } = *args;
+        Say { json, yes, verbose, job, namespace, restart: OnceCell::new(), day: Cell::new(None) }
+    }
+
+    pub fn restart_is(&self, id: &str) {
+        self.restart.get_or_init(|| id.to_owned());
+    }
+
+    /// An allocation's ID as it is printed.
+    pub fn id<'i>(&self, id: &'i str) -> &'i str {
+        if self.verbose { id } else { short(id) }
     }
 
     /// Prints a fact. `event` is its kind, and `allocs` the allocations that it is about.
@@ -29,14 +45,17 @@ impl Say {
         let now = Timestamp::now();
         if self.json {
             let time = now.round(jiff::Unit::Millisecond).unwrap_or(now).to_string();
-            let fact = json!({ "time": time, "event": event, "job": self.job, "allocs": allocs, "text": text });
+            let fact = json!({
+                "time": time, "event": event, "job": self.job, "restart": self.restart.get(), "allocs": allocs,
+                "text": text,
+            });
             return line(&fact.to_string());
         }
         let time = now.to_zoned(TimeZone::UTC);
         if self.day.replace(Some(time.date())) != Some(time.date()) {
             line(&format!("{}, times are UTC", time.date()));
         }
-        let ids: Vec<_> = allocs.iter().map(|alloc| short(alloc)).collect();
+        let ids: Vec<_> = allocs.iter().map(|alloc| self.id(alloc)).collect();
         let ids = if ids.is_empty() { String::new() } else { format!("{} ", ids.join(", ")) };
         line(&format!("{}  {ids}{text}", time.strftime("%H:%M:%S")));
     }
@@ -56,8 +75,13 @@ impl Say {
         }
     }
 
+    /// For suggested commands; empty, or with a space at its end.
+    pub fn namespace_option(&self) -> String {
+        if self.namespace == "default" { String::new() } else { format!("--namespace {} ", quoted(&self.namespace)) }
+    }
+
     pub fn how_to_go_on(&self) {
-        self.hint(&format!("To go on: nomad-restart --resume {}", self.job));
+        self.hint(&format!("To go on: nomad-restart --resume {}{}", self.namespace_option(), quoted(&self.job)));
     }
 
     /// Asks a person, if there is one.
@@ -65,14 +89,38 @@ impl Say {
         if self.yes {
             return Ok(true);
         }
-        if !io::stdin().is_terminal() {
+        if !has_terminal() {
             return Err(format!("{question} Nobody can answer here; use --yes"));
         }
-        eprint!("{question} [y/N] ");
-        let mut answer = String::new();
-        io::stdin().lock().read_line(&mut answer).map_err(|e| e.to_string())?;
-        Ok(["y", "yes"].contains(&&*answer.trim().to_lowercase()))
+        Ok(is_yes(&prompt(&format!("{question} [y/N]"))))
     }
+}
+
+pub fn has_terminal() -> bool {
+    io::stdin().is_terminal()
+}
+
+/// Reads an answer, in lower case. A closed terminal says no.
+pub fn prompt(question: &str) -> String {
+    let _ = write!(io::stderr(), "{question} ");
+    let answer = io::stdin().lock().lines().next().and_then(Result::ok);
+    answer.map_or_else(|| "no".into(), |answer| answer.trim().to_lowercase())
+}
+
+pub fn is_yes(answer: &str) -> bool {
+    ["y", "yes"].contains(&answer)
+}
+
+/// One word for a shell.
+pub fn quoted(word: &str) -> Cow<'_, str> {
+    shlex::try_quote(word).unwrap_or_default()
+}
+
+/// About the first `bytes` of a text, on one line.
+pub fn excerpt(text: &str, bytes: usize) -> String {
+    let kept = text.char_indices().take_while(|(at, _)| *at < bytes);
+    let kept = kept.map(|(_, c)| if c.is_control() { ' ' } else { c });
+    kept.chain((text.len() > bytes).then_some('…')).collect()
 }
 
 /// A reader that has gone away must not stop a restart.

@@ -1,5 +1,6 @@
 //! How careful a restart is. The record keeps these settings, so that any machine can go on with them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
@@ -7,26 +8,129 @@ use std::time::Duration;
 use clap::Args;
 use jiff::SignedDuration;
 
-#[derive(Args, Clone, Debug, PartialEq)]
-pub struct Settings {
-    /// Restart this many allocations of a group at a time; a percentage is rounded down, but never to 0
-    #[arg(long, value_name = "N|P%", default_value = "1")]
-    pub batch_size: Amount,
-    /// Wait between batches
-    #[arg(long, value_name = "TIME", default_value = "0s")]
-    pub batch_wait: Period,
+use crate::model::Alloc;
+
+/// Sums of times up to this cannot overflow.
+const LONGEST: Duration = Duration::from_secs(1 << 40);
+
+// The settings that the command line gives.
+#[derive(Args, Clone, Debug, Default, PartialEq)]
+pub struct Options {
+    /// Restart this many allocations of a group at a time; a percentage is rounded down, but never to 0 [default: 1]
+    #[arg(long, value_name = "N|P%")]
+    pub batch_size: Option<Amount>,
+    /// Wait between batches, or ask before each [default: 0s]
+    #[arg(long, value_name = "TIME|ask")]
+    batch_wait: Option<BatchWait>,
     /// Never leave fewer healthy allocations in a group, whatever else is down [default: all but one batch]
     #[arg(long, value_name = "N|P%")]
-    pub min_running: Option<Amount>,
-    /// How long an allocation must stay healthy before the next batch
-    #[arg(long, value_name = "TIME", default_value = "10s")]
-    pub min_healthy_time: Period,
-    /// Stop the restart if an allocation is not healthy after this time
-    #[arg(long, value_name = "TIME", default_value = "5m")]
-    pub healthy_deadline: Period,
-    /// Stop allocations and let the scheduler place new ones, perhaps on other nodes
+    min_running: Option<Amount>,
+    /// How long an allocation must stay healthy before the next batch [default: 10s]
+    #[arg(long, value_name = "TIME")]
+    min_healthy_time: Option<Period>,
+    /// Stop if an allocation is not healthy after this time, or another wait makes no progress [default: 5m]
+    #[arg(long, value_name = "TIME")]
+    healthy_deadline: Option<Period>,
+    /// When an allocation does not come back: stop, or ask whether to go on with the others [default: fail]
+    #[arg(long, value_name = "fail|ask")]
+    pub on_error: Option<OnError>,
+    #[command(flatten)]
+    pub scope: Scope,
+}
+
+impl Options {
+    /// `base` with these options applied. It keeps its scope.
+    pub fn over(&self, base: &Settings) -> Settings {
+        let no_shutdown_delay = self.scope.no_shutdown_delay || base.scope.no_shutdown_delay;
+        Settings {
+            batch_size: self.batch_size.unwrap_or(base.batch_size),
+            batch_wait: self.batch_wait.unwrap_or(base.batch_wait),
+            min_running: self.min_running.or(base.min_running),
+            min_healthy_time: self.min_healthy_time.unwrap_or(base.min_healthy_time),
+            healthy_deadline: self.healthy_deadline.unwrap_or(base.healthy_deadline),
+            on_error: self.on_error.unwrap_or(base.on_error),
+            scope: Scope { no_shutdown_delay, ..base.scope.clone() },
+        }
+    }
+}
+
+// What is restarted, and by which request.
+#[derive(Args, Clone, Debug, Default, PartialEq)]
+pub struct Scope {
+    /// Restart only this group; can be repeated
+    #[arg(long = "group", value_name = "NAME")]
+    pub groups: Vec<String>,
+    /// Restart only this task; can be repeated
+    #[arg(long = "task", value_name = "NAME", conflicts_with_all = ["all_tasks", "replace"])]
+    pub tasks: Vec<String>,
+    /// Also run finished tasks again, such as prestart tasks
     #[arg(long)]
+    pub all_tasks: bool,
+    /// Stop allocations and let the scheduler place new ones, perhaps on other nodes
+    #[arg(long, visible_alias = "reschedule")]
     pub replace: bool,
+    /// With --replace, skip the shutdown_delay of groups and tasks
+    #[arg(long)]
+    pub no_shutdown_delay: bool,
+}
+
+impl Scope {
+    pub fn has_group(&self, name: &str) -> bool {
+        self.groups.is_empty() || self.groups.iter().any(|group| group == name)
+    }
+
+    pub fn names_task(&self, name: &str) -> bool {
+        self.tasks.iter().any(|task| task == name)
+    }
+
+    pub fn covers(&self, alloc: &Alloc) -> bool {
+        self.has_group(&alloc.task_group)
+            && (self.tasks.is_empty() || alloc.tasks().any(|(name, _)| self.names_task(name)))
+    }
+
+    /// Nomad restarts in place only what is running.
+    pub fn can_restart(&self, alloc: &Alloc) -> bool {
+        let mut named = alloc.tasks().filter(|(name, _)| self.names_task(name));
+        self.replace || (alloc.client_status == "running" && named.all(|(_, task)| task.is_running()))
+    }
+
+    /// An option of this scope that contradicts a restart under way.
+    pub fn conflict(&self, begun: &Scope) -> Option<&'static str> {
+        let differs =
+            |new: &[String], old: &[String]| !new.is_empty() && BTreeSet::from_iter(new) != BTreeSet::from_iter(old);
+        let options = [
+            ("--group", differs(&self.groups, &begun.groups)),
+            ("--task", differs(&self.tasks, &begun.tasks)),
+            ("--all-tasks", self.all_tasks && !begun.all_tasks),
+            ("--replace", self.replace && !begun.replace),
+        ];
+        options.into_iter().find_map(|(option, conflicts)| conflicts.then_some(option))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Settings {
+    pub batch_size: Amount,
+    pub batch_wait: BatchWait,
+    pub min_running: Option<Amount>,
+    pub min_healthy_time: Period,
+    pub healthy_deadline: Period,
+    pub on_error: OnError,
+    pub scope: Scope,
+}
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings {
+            batch_size: Amount::Number(1),
+            batch_wait: BatchWait::Fixed(Period(Duration::ZERO)),
+            min_running: None,
+            min_healthy_time: Period(Duration::from_secs(10)),
+            healthy_deadline: Period(Duration::from_secs(300)),
+            on_error: OnError::Fail,
+            scope: Scope::default(),
+        }
+    }
 }
 
 impl Settings {
@@ -43,6 +147,52 @@ impl Settings {
             Some(Amount::Number(number)) => number,
             Some(Amount::Percent(percent)) => (count * percent).div_ceil(100),
             None => count.saturating_sub(self.batch(count)),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum OnError {
+    Fail,
+    Ask,
+}
+
+impl OnError {
+    pub fn name(self) -> &'static str {
+        match self {
+            OnError::Fail => "fail",
+            OnError::Ask => "ask",
+        }
+    }
+}
+
+impl FromStr for OnError {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<OnError, Self::Err> {
+        [OnError::Fail, OnError::Ask].into_iter().find(|choice| choice.name() == text).ok_or("try fail or ask")
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum BatchWait {
+    Fixed(Period),
+    Ask,
+}
+
+impl FromStr for BatchWait {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<BatchWait, String> {
+        if text == "ask" { Ok(BatchWait::Ask) } else { text.parse().map(BatchWait::Fixed) }
+    }
+}
+
+impl fmt::Display for BatchWait {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        match self {
+            BatchWait::Fixed(period) => period.fmt(f),
+            BatchWait::Ask => f.write_str("ask"),
         }
     }
 }
@@ -85,7 +235,7 @@ impl FromStr for Period {
     fn from_str(text: &str) -> Result<Period, String> {
         let time = if text == "0" { Some(SignedDuration::ZERO) } else { text.parse().ok() };
         time.and_then(|time| time.try_into().ok())
-            .map(Period)
+            .map(|time| Period(LONGEST.min(time)))
             .ok_or_else(|| format!("{text:?} is not a length of time; try 30s or 5m"))
     }
 }
@@ -104,11 +254,8 @@ pub mod tests {
     pub fn settings(batch: &str, min: Option<&str>) -> Settings {
         Settings {
             batch_size: batch.parse().unwrap(),
-            batch_wait: Period(Duration::ZERO),
             min_running: min.map(|min| min.parse().unwrap()),
-            min_healthy_time: Period(Duration::from_secs(10)),
-            healthy_deadline: Period(Duration::from_secs(300)),
-            replace: false,
+            ..Settings::default()
         }
     }
 

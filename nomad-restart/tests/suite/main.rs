@@ -1,7 +1,9 @@
-//! Runs the program against a stand-in server, and against a real Nomad where there is one.
+//! Runs the program against a stand-in server, and with `--ignored` against real Nomad and Consul agents.
 
 #![cfg(unix)]
 
-mod real;
+mod live;
+mod options;
+mod program;
 mod scenarios;
 mod stand_in;

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use crate::program::{PROGRAM, Running, has, signal};
 use crate::stand_in::{Cluster, Fault};
 
-fn command(cluster: &Cluster, args: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_nomad-restart"));
+pub fn command(cluster: &Cluster, args: &[&str]) -> Command {
+    let mut command = Command::new(PROGRAM);
     command.args(args).env_clear().env("NOMAD_ADDR", &cluster.address).env("NOMAD_TOKEN", "secret-token");
     command.env("USER", "alice").stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
@@ -30,14 +31,6 @@ fn end(child: Child) -> (i32, String) {
 
 fn run(cluster: &Cluster, args: &[&str]) -> (i32, String) {
     end(command(cluster, args).spawn().unwrap())
-}
-
-fn signal(child: &Child, signal: &str) {
-    assert!(Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
-}
-
-fn has(text: &str, part: &str) {
-    assert!(text.contains(part), "{part:?} is missing in:\n{text}");
 }
 
 #[test]
@@ -122,13 +115,12 @@ fn paused_resumed_and_cancelled_from_elsewhere() {
 
     let child = command(&cluster, &["--resume", "web"]).spawn().unwrap();
     cluster.until("the second restart", |state| state.calls.len() == 2);
-    let watcher = command(&cluster, &["--attach", "web"]).spawn().unwrap();
-    std::thread::sleep(Duration::from_millis(300));
+    signal(&child, "-STOP");
+    let watcher = Running::new(command(&cluster, &["--attach", "web"])).until("driven by alice-");
     assert_eq!(run(&cluster, &["--cancel", "web"]).0, 0);
+    signal(&child, "-CONT");
     assert_eq!(end(child).0, 3);
-    let (code, text) = end(watcher);
-    assert_eq!(code, 3, "{text}");
-    has(&text, "driven by alice-");
+    watcher.exits(3);
     assert_eq!(cluster.state().calls.len(), 2);
     has(&run(&cluster, &["--pause", "web"]).1, "the restart of web is already cancelled");
 }
@@ -152,9 +144,9 @@ fn interrupted() {
 fn one_never_gets_healthy() {
     let cluster = Cluster::new("service", 4);
     cluster.state().allocs[1].is_broken = true;
-    let (code, text) = end(start(&cluster, &["--healthy-deadline", "3s"]));
+    let (code, text) = end(start(&cluster, &["--healthy-deadline", "10s"]));
     assert_eq!(code, 1, "{text}");
-    has(&text, "00000001 is not healthy after 3s: service: \"web\" check is failure: nomad: connection refused");
+    has(&text, "00000001 is not healthy after 10s: service: \"web\" check is failure: nomad: connection refused");
     has(&text, " srv: Task started by client");
     has(&text, "stopped: 1 of 4 restarted, 2 untouched");
     assert_eq!(cluster.state().calls.len(), 2);
@@ -258,6 +250,19 @@ fn an_election_and_a_conflict_in_between() {
 }
 
 #[test]
+fn a_server_that_has_just_started_knows_no_token() {
+    let cluster = Cluster::new("service", 2);
+    let driver = Running::new(command(&cluster, &["--yes", "--min-healthy-time=0", "web"]));
+    cluster.until("the first restart", |state| state.calls.len() == 1);
+    cluster.state().no_leader_until = Some(Timestamp::MAX);
+    let driver = driver.until("trying again");
+    cluster.state().denials = 3;
+    cluster.state().no_leader_until = None;
+    driver.exits(0);
+    assert_eq!(cluster.state().denials, 0);
+}
+
+#[test]
 fn it_waits_while_others_are_down() {
     let cluster = Cluster::new("service", 3);
     cluster.state().deployment = Some("running");
@@ -300,9 +305,9 @@ fn batch_and_system_jobs() {
         assert_eq!(code, 0, "{text}");
         assert!(cluster.is_each_restarted_once());
     }
-    let (code, text) = end(start(&Cluster::new("system", 2), &["--replace"]));
+    let (code, text) = end(start(&Cluster::new("sysbatch", 2), &["--replace"]));
     assert_eq!(code, 2);
-    has(&text, "Nomad does not replace allocations of system jobs; omit --replace");
+    has(&text, "Nomad does not replace allocations of sysbatch jobs; omit --replace");
 }
 
 #[test]
@@ -315,8 +320,10 @@ fn errors_say_what_to_do() {
     };
     has(&error(&["web"], "NOMAD_TOKEN", "wrong"), "Permission denied (HTTP 403)\nNOMAD_TOKEN is wrong or lacks");
     has(&error(&["web"], "NOMAD_TOKEN", "secret-\ntoken"), "NOMAD_TOKEN has characters");
-    has(&error(&["web"], "NOMAD_ADDR", "http://127.0.0.1:9"), "no answer from http://127.0.0.1:9");
-    has(&error(&["web"], "NOMAD_ADDR", "http://me:secret-token@127.0.0.1:9"), "no answer from http://127.0.0.1:9");
+    let silent = Cluster::new("service", 1);
+    silent.state().fault = Some((1, Fault::LoseRequest));
+    let address = silent.address.replace("//", "//me:secret-token@");
+    has(&error(&["web"], "NOMAD_ADDR", &address), &format!("no answer from {}", silent.address));
     has(&error(&["web"], "NOMAD_ADDR", "::"), "invalid address");
     has(&error(&["nope"], "X", ""), "no job \"nope\"");
     has(&error(&["--attach", "web"], "X", ""), "no restart of web is on record");

@@ -70,6 +70,12 @@ pub struct State {
     /// Somebody pauses just before the driver writes the record.
     pub pause_first: bool,
     pub no_leader_until: Option<Timestamp>,
+    /// How many of the next requests are denied despite their token.
+    pub denials: usize,
+    /// Of the `Date` header.
+    pub clock_ahead: Duration,
+    /// The last `Authorization` header.
+    pub login: Option<String>,
     pub deployment: Option<&'static str>,
     /// How long a restart waits before it ends the old process, without a trace in the API.
     pub shutdown_delay: Duration,
@@ -173,7 +179,7 @@ impl State {
         self.lowest = self.lowest.min(self.allocs.iter().filter(|alloc| alloc.serves()).count());
     }
 
-    fn put(&mut self, path: &str, items: BTreeMap<String, String>) -> u64 {
+    pub fn put(&mut self, path: &str, items: BTreeMap<String, String>) -> u64 {
         self.index += 1;
         let variable = Variable { items, index: self.index, written: Timestamp::now() };
         self.variables.insert(path.to_owned(), variable);
@@ -249,6 +255,9 @@ impl Cluster {
             requests: 0,
             pause_first: false,
             no_leader_until: None,
+            denials: 0,
+            clock_ahead: Duration::ZERO,
+            login: None,
             deployment: None,
             shutdown_delay: Duration::ZERO,
             calls: Vec::new(),
@@ -266,9 +275,9 @@ impl Cluster {
         self.state().variables["nomad-restart/web"].items.clone()
     }
 
-    /// Waits until something is true, for ten seconds at most.
+    /// Waits until something is true, for a minute at most.
     pub fn until(&self, what: &str, is_so: impl Fn(&State) -> bool) {
-        for _ in 0..1000 {
+        for _ in 0..6000 {
             if is_so(&self.state()) {
                 return;
             }
@@ -303,6 +312,9 @@ impl Cluster {
                         length = value.parse().unwrap()
                     }
                     Some((name, value)) if name.eq_ignore_ascii_case("x-nomad-token") => token = value.to_owned(),
+                    Some((name, value)) if name.eq_ignore_ascii_case("authorization") => {
+                        self.state().login = Some(value.into())
+                    }
                     Some(_) => {}
                 }
             }
@@ -311,7 +323,8 @@ impl Cluster {
             let mut words = first.split(' ');
             let (method, target) = (words.next().unwrap(), words.next().unwrap());
             let Some((status, text)) = self.answer(method, target, &token, &body) else { return };
-            let date = jiff::fmt::rfc2822::to_string(&Timestamp::now().to_zoned(jiff::tz::TimeZone::UTC)).unwrap();
+            let now = Timestamp::now() + self.state().clock_ahead;
+            let date = jiff::fmt::rfc2822::to_string(&now.to_zoned(jiff::tz::TimeZone::UTC)).unwrap();
             let head = format!("HTTP/1.1 {status} X\r\nDate: {date}\r\nContent-Length: {}\r\n\r\n", text.len());
             if output.write_all((head + &text).as_bytes()).is_err() {
                 return;
@@ -345,6 +358,10 @@ impl Cluster {
         if state.no_leader_until.is_some_and(|until| Timestamp::now() < until) {
             return refused(500, "No cluster leader");
         }
+        if state.denials > 0 {
+            state.denials -= 1;
+            return refused(403, "Permission denied");
+        }
         state.measure();
         match (method, &parts[..]) {
             ("GET", ["job", "web"]) => {
@@ -362,10 +379,6 @@ impl Cluster {
                 found(state.deployment.map_or(Value::Null, |status| json!({ "ID": "3be8f164-16e6", "Status": status })))
             }
             ("GET", ["job", _, "evaluations"]) => found(json!([])),
-            ("GET", ["allocation", id]) => match state.allocs.iter().find(|alloc| alloc.id == *id) {
-                Some(alloc) => found(alloc.json(state.kind)),
-                None => refused(404, "alloc not found"),
-            },
             ("GET", ["client", "allocation", id, "checks"]) => {
                 match state.allocs.iter().find(|alloc| alloc.id == *id)? {
                     alloc if alloc.is_unreachable => refused(404, "No path to node"),
@@ -404,6 +417,9 @@ impl Cluster {
                 state.measure();
                 found(json!({ "EvalID": "2dbf554a", "Index": index }))
             }
+            ("GET", ["vars"]) => {
+                found(state.variables.keys().map(|path| json!({ "Namespace": "default", "Path": path })).collect())
+            }
             ("GET", ["var", rest @ ..]) => {
                 let path = rest.join("/");
                 let newer_than: u64 = query.get("index").map_or(0, |index| index.parse().unwrap());
@@ -432,6 +448,9 @@ impl Cluster {
                     return refused(409, &present.to_string());
                 }
                 let body: Value = serde_json::from_slice(body).unwrap();
+                let items = ["id", "status", "job"].map(|key| body["Items"][key].as_str().unwrap());
+                let label = ["nomad-restart", items[0], items[1], query["cas"], items[2]].join("%3A");
+                assert_eq!(query["idempotency_token"], label);
                 state.put(&path, serde_json::from_value(body["Items"].clone()).unwrap());
                 found(state.variable(&path)?.1)
             }

@@ -1,0 +1,164 @@
+//! What the results of Nomad's and Consul's checks prove about the processes that run now. Pure functions.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use crate::model::{Check, ConsulCheck, Group, Provider, ServiceCheck};
+use crate::say::excerpt;
+
+/// How long a Consul agent may take to pass a result on to its servers.
+const CONSUL_SYNC: Duration = Duration::from_secs(2);
+const OUTPUT_BYTES: usize = 200;
+
+/// Checks by their [`CheckResult::key`].
+pub type CheckKeys = BTreeSet<String>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Verdict {
+    Passing,
+    /// Something is wrong, but the service may answer.
+    Warning(String),
+    Failing(String),
+    /// There is no result, or it may be that of an earlier process.
+    Unknown(String),
+}
+
+#[derive(Clone, Debug)]
+pub struct CheckResult {
+    /// Names the check across the allocations of a job.
+    pub key: String,
+    /// `None` for a service of the group.
+    pub task: Option<String>,
+    /// It has `on_update = "ignore"`.
+    pub is_readiness: bool,
+    pub verdict: Verdict,
+}
+
+impl CheckResult {
+    fn missing(why: String) -> CheckResult {
+        CheckResult { key: String::new(), task: None, is_readiness: false, verdict: Verdict::Unknown(why) }
+    }
+}
+
+/// `started` is by the clock of the allocation's node, as the results are.
+pub fn of_nomad(group: &Group, checks: &[Check], started: Option<Timestamp>) -> Vec<CheckResult> {
+    let result = |check: &Check| {
+        let name = &check.check;
+        let verdict = match &*check.status {
+            // The result of the old process stays until the next check. Results have whole seconds.
+            status if status == "pending" || started.is_some_and(|time| check.timestamp <= time.as_second()) => {
+                Verdict::Unknown(format!("{name} has not run since the start"))
+            }
+            "success" => Verdict::Passing,
+            status => Verdict::Failing(describe(name, status, &check.output)),
+        };
+        // A result that several services share names any one of them.
+        let is_ambiguous = checks.iter().filter(|other| other.check == *name && other.mode == check.mode).count() > 1;
+        let service = if is_ambiguous { format!("{}/", check.service) } else { String::new() };
+        CheckResult {
+            key: format!("{}/{service}{name}", group.name),
+            task: Some(check.task.clone()).filter(|task| !task.is_empty()),
+            is_readiness: check.mode == "readiness",
+            verdict,
+        }
+    };
+    let mut results: Vec<_> = checks.iter().filter(|check| !group.is_brief(&check.task)).map(result).collect();
+    // Identical checks share one result, so only different names are sure to have their own.
+    let expected = group.checks(Provider::Nomad).map(|spec| &spec.check.name).collect::<BTreeSet<_>>().len();
+    if let missing @ 1.. = expected.saturating_sub(results.len()) {
+        results.push(CheckResult::missing(format!("{missing} of {expected} checks have no result")));
+    }
+    results
+}
+
+/// Consul's results have no time, and a new registration proves nothing: Nomad registers a group's services again before
+/// it ends the old process, and not at all when one task restarts. So a result counts once the tasks' `age` covers a run
+/// of the check, or if the check has recovered: `was_critical` has the IDs of those seen critical since the start.
+pub fn of_consul(
+    group: &Group,
+    checks: &[ConsulCheck],
+    age: Duration,
+    was_critical: &BTreeSet<String>,
+) -> Vec<CheckResult> {
+    let is_of = |spec: &ServiceCheck, check: &ConsulCheck| {
+        fits(&spec.service.name, &check.service_name) && fits(&spec.check.name, &check.name)
+    };
+    let result = |check: &ConsulCheck| {
+        let specs: Vec<_> = group.checks(Provider::Consul).filter(|spec| is_of(spec, check)).collect();
+        let on_update = |mode: &str| !specs.is_empty() && specs.iter().all(|spec| spec.check.on_update == mode);
+        let lag = specs.iter().map(|spec| spec.check.lag()).max().unwrap_or_default();
+        let has_run = age >= lag.saturating_add(CONSUL_SYNC);
+        // An `initial_status` has no output.
+        let has_recovered = was_critical.contains(&check.id) && !check.output.is_empty();
+        let is_passing = check.status == "passing" || (check.status == "warning" && on_update("ignore_warnings"));
+        let name = format!("Consul's check {}", check.name);
+        let problem = describe(&name, &check.status, &check.output);
+        let verdict = match is_passing {
+            true if has_run || has_recovered => Verdict::Passing,
+            true => Verdict::Unknown(format!("{name} may not have run since the start")),
+            false if !has_run => Verdict::Unknown(problem),
+            false if check.status == "critical" && !specs.is_empty() => Verdict::Failing(problem),
+            false => Verdict::Warning(problem),
+        };
+        CheckResult {
+            key: format!("{}/{}/{}", group.name, check.service_name, check.name),
+            task: specs.iter().find_map(|spec| spec.task).map(str::to_owned),
+            is_readiness: on_update("ignore"),
+            verdict,
+        }
+    };
+    let missing = group.checks(Provider::Consul).filter(|spec| !checks.iter().any(|check| is_of(spec, check)));
+    let missing = missing.map(|ServiceCheck { service, check, .. }| {
+        CheckResult::missing(format!(
+            "Consul has no check {} of {}, or its token cannot read it",
+            check.name, service.name
+        ))
+    });
+    checks.iter().map(result).chain(missing).collect()
+}
+
+fn describe(name: &str, status: &str, output: &str) -> String {
+    match output.trim() {
+        "" => format!("{name} is {status}"),
+        output => format!("{name} is {status}: {}", excerpt(output, OUTPUT_BYTES)),
+    }
+}
+
+/// Whether interpolating the `${…}` in a template can give this name.
+fn fits(template: &str, name: &str) -> bool {
+    match template.split_once("${").zip(template.rsplit_once('}')) {
+        Some(((head, _), (_, tail))) => name.starts_with(head) && name.ends_with(tail),
+        None => template == name,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_pass_in_consul_counts_only_if_it_is_of_the_new_process() {
+        let spec = json!({ "Name": "alive", "Interval": 10_000_000_000_u64, "FailuresBeforeCritical": 3 });
+        let group =
+            from_value(json!({ "Services": [{ "Name": "web-${NOMAD_ALLOC_INDEX}", "Checks": [spec] }] })).unwrap();
+        let passes = |service: &str, output: &str, age: u64, was_critical: &str| {
+            let check = json!({ "CheckID": "c", "Name": "alive", "ServiceName": service, "Status": "passing", "Output": output });
+            let results = of_consul(
+                &group,
+                &[from_value(check).unwrap()],
+                Duration::from_secs(age),
+                &[was_critical.into()].into(),
+            );
+            results.iter().all(|result| result.verdict == Verdict::Passing)
+        };
+        assert!(!passes("web-0", "200 OK", 29, ""));
+        assert!(passes("web-0", "200 OK", 32, ""));
+        assert!(passes("web-0", "200 OK", 1, "c"));
+        assert!(!passes("web-0", "", 1, "c"));
+        assert!(!passes("other", "200 OK", 32, ""));
+    }
+}

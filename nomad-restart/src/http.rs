@@ -1,0 +1,122 @@
+//! Requests to Nomad or Consul, and their errors in words.
+
+use std::time::Duration;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use jiff::Timestamp;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use ureq::http::{HeaderValue, Request};
+
+use crate::connect::{self, Connection, Tls};
+
+/// Reads are answered at once; a server that takes longer is as good as gone.
+pub const TIMEOUT: Duration = Duration::from_secs(15);
+const MAX_BODY: u64 = 256 << 20;
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{text} (HTTP {status})")]
+    Refused { status: u16, text: String },
+    #[error("no answer from {address}: {text}")]
+    NoAnswer { address: String, text: String },
+    #[error("Nomad refuses the token after connection trouble (HTTP 403)")]
+    TokenNotLoaded,
+    #[error("cannot read checks from Consul: {0}")]
+    Consul(Box<Error>),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl Error {
+    /// Whether the same request may work a little later: a lost connection, an election, an overloaded server.
+    pub fn may_pass(&self) -> bool {
+        match self {
+            Error::Refused { status, .. } => *status == 429 || *status >= 500,
+            Error::NoAnswer { .. } | Error::TokenNotLoaded => true,
+            Error::Consul(cause) => cause.may_pass(),
+            Error::Other(_) => false,
+        }
+    }
+
+    pub fn is_denied(&self) -> bool {
+        matches!(self, Error::Refused { status: 403, .. })
+    }
+
+    pub fn is_missing(&self) -> bool {
+        matches!(self, Error::Refused { status: 404, .. })
+    }
+}
+
+#[derive(Clone)]
+pub struct Client {
+    connection: Connection,
+    headers: Vec<(&'static str, String)>,
+}
+
+pub struct Answer {
+    text: String,
+    /// The `Date` header.
+    pub time: Option<Timestamp>,
+}
+
+impl Client {
+    /// `login` is `user:password` for basic authentication.
+    pub fn new(address: &str, tls: &Tls, login: Option<String>) -> Result<Client, Error> {
+        let connection = connect::connect(address, tls).map_err(Error::Other)?;
+        let login = login.map(|login| if login.contains(':') { login } else { login + ":" });
+        let header = login.map(|login| ("Authorization", format!("Basic {}", BASE64_STANDARD.encode(login))));
+        Ok(Client { connection, headers: header.into_iter().collect() })
+    }
+
+    /// `source` names the token in an error.
+    pub fn with_token(mut self, header: &'static str, token: Option<String>, source: &str) -> Result<Client, Error> {
+        if token.as_ref().is_some_and(|token| HeaderValue::from_str(token).is_err()) {
+            return Err(Error::Other(format!("{source} has characters that no token has, such as a line break")));
+        }
+        self.headers.extend(token.map(|token| (header, token)));
+        Ok(self)
+    }
+
+    pub fn send(&self, method: &str, path: &str, body: Option<Value>, timeout: Duration) -> Result<Answer, Error> {
+        let Connection { agent, base, shown } = &self.connection;
+        let mut request = Request::builder().method(method).uri(format!("{base}/v1/{path}"));
+        for (name, value) in &self.headers {
+            request = request.header(*name, value);
+        }
+        let body = body.map(|body| body.to_string()).unwrap_or_default();
+        let request = request.body(body).map_err(|e| Error::Other(format!("{shown}: {e}")))?;
+        let request = agent.configure_request(request).timeout_global(Some(timeout)).build();
+        let no_answer = |e: ureq::Error| Error::NoAnswer { address: shown.clone(), text: e.to_string() };
+        let mut response = agent.run(request).map_err(no_answer)?;
+        let status = response.status();
+        let text = response.body_mut().with_config().limit(MAX_BODY).lossy_utf8(true).read_to_string();
+        let text = text.map_err(no_answer)?;
+        if !status.is_success() {
+            let text = text.trim();
+            let text = if text.is_empty() { status.canonical_reason().unwrap_or("no reason given") } else { text };
+            return Err(Error::Refused { status: status.as_u16(), text: text.to_owned() });
+        }
+        let date = response.headers().get("Date").and_then(|date| date.to_str().ok());
+        let time = date.and_then(|date| jiff::fmt::rfc2822::parse(date).ok()).map(|date| date.timestamp());
+        Ok(Answer { text, time })
+    }
+
+    pub fn read<T: DeserializeOwned>(&self, path: &str, answer: &Answer) -> Result<T, Error> {
+        let address = &self.connection.shown;
+        serde_json::from_str(&answer.text)
+            .map_err(|e| Error::Other(format!("{address} answered /v1/{path} with something else: {e}")))
+    }
+}
+
+/// Appends a query parameter, if it has a value.
+pub fn with_query(path: &str, key: &str, value: Option<&str>) -> String {
+    let and = if path.contains('?') { '&' } else { '?' };
+    value.map_or_else(|| path.to_owned(), |value| format!("{path}{and}{key}={}", escape(value)))
+}
+
+/// Percent-encodes one part of a path or query. Job names may have slashes and spaces.
+pub fn escape(text: &str) -> String {
+    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte);
+    text.bytes().map(|b| if plain(b) { char::from(b).to_string() } else { format!("%{b:02X}") }).collect()
+}

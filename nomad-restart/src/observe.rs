@@ -1,0 +1,183 @@
+//! Gathers from Nomad and Consul what `health.rs` judges.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+
+use crate::api::Api;
+use crate::checks::{self, CheckKeys, Verdict};
+use crate::consul::Consul;
+use crate::health::Observation;
+use crate::http::Error;
+use crate::model::{Alloc, Check, ConsulCheck, Group, Job, Provider, elapsed};
+
+/// A job with all of its allocations.
+pub struct JobNow {
+    pub job: Job,
+    pub allocs: Vec<Alloc>,
+}
+
+impl JobNow {
+    pub fn alloc(&self, id: &str) -> Option<&Alloc> {
+        self.allocs.iter().find(|alloc| alloc.id == id)
+    }
+
+    pub fn live(&self, group: &str) -> impl Iterator<Item = &Alloc> {
+        self.allocs.iter().filter(move |alloc| alloc.task_group == group && alloc.is_live())
+    }
+
+    /// How many allocations a group should have.
+    pub fn want(&self, group: &Group) -> usize {
+        let live = || self.live(&group.name);
+        match &*self.job.kind {
+            "service" => group.count,
+            "system" => {
+                let failed = self.allocs.iter().filter(|alloc| {
+                    alloc.task_group == group.name && alloc.client_status == "failed" && !alloc.is_leaving()
+                });
+                let mut nodes: HashSet<_> = failed.map(|alloc| &alloc.node_id).collect();
+                nodes.retain(|node| live().all(|alloc| alloc.node_id != **node));
+                live().count() + nodes.len()
+            }
+            _ => live().count(),
+        }
+    }
+}
+
+/// The present start of an allocation's tasks.
+struct TaskStart {
+    time: Option<Timestamp>,
+    first_seen: Instant,
+    /// Its age when first seen. This compares the clocks of two machines.
+    earlier: Duration,
+    /// IDs of Consul's checks.
+    was_critical: BTreeSet<String>,
+    passed: CheckKeys,
+    failing_since: Option<Instant>,
+}
+
+impl TaskStart {
+    fn new(time: Option<Timestamp>, earlier: Duration) -> TaskStart {
+        TaskStart {
+            time,
+            first_seen: Instant::now(),
+            earlier,
+            was_critical: BTreeSet::new(),
+            passed: CheckKeys::new(),
+            failing_since: None,
+        }
+    }
+}
+
+pub struct Observer<'a> {
+    pub api: &'a Api,
+    /// Set up on first use, so that Consul's settings do not matter to jobs without its checks.
+    consul: Option<Consul>,
+    versions: HashMap<u64, Job>,
+    starts: HashMap<String, TaskStart>,
+    /// Nodes that have already cost a timeout in this round.
+    silent_nodes: HashSet<String>,
+}
+
+impl<'a> Observer<'a> {
+    pub fn new(api: &'a Api) -> Observer<'a> {
+        Observer { api, consul: None, versions: HashMap::new(), starts: HashMap::new(), silent_nodes: HashSet::new() }
+    }
+
+    pub fn uses_consul(&self) -> bool {
+        self.consul.is_some()
+    }
+
+    /// Begins a round of observations. `None` if the job does not exist.
+    pub fn job(&mut self, id: &str) -> Result<Option<JobNow>, Error> {
+        self.consul.iter_mut().for_each(Consul::forget);
+        self.silent_nodes.clear();
+        // In this order, so that the job explains why an allocation was stopped.
+        let allocs = self.api.allocs(id)?;
+        Ok(self.api.job(id)?.map(|job| JobNow { job, allocs }))
+    }
+
+    pub fn group(&mut self, now: &JobNow, group: &Group) -> Result<Vec<Observation>, Error> {
+        now.live(&group.name).map(|alloc| self.alloc(&now.job, alloc)).collect()
+    }
+
+    /// Observes an allocation that has just restarted. Its age is only the time that it was seen to run.
+    pub fn restarted(&mut self, job: &Job, alloc: &Alloc) -> Result<Observation, Error> {
+        let start = self.starts.entry(alloc.id.clone()).or_insert_with(|| TaskStart::new(None, Duration::ZERO));
+        start.earlier = Duration::ZERO;
+        self.alloc(job, alloc)
+    }
+
+    fn alloc(&mut self, job: &Job, alloc: &Alloc) -> Result<Observation, Error> {
+        let group = self.own_group(job, alloc)?;
+        let time = alloc.started();
+        let mut start = match self.starts.remove(&alloc.id) {
+            Some(start) if start.time == time => start,
+            Some(_) => TaskStart::new(time, Duration::ZERO),
+            None => TaskStart::new(time, time.map(elapsed).unwrap_or_default()),
+        };
+        let observation = self.with_checks(alloc, group, &mut start);
+        self.starts.insert(alloc.id.clone(), start);
+        observation
+    }
+
+    fn with_checks(&mut self, alloc: &Alloc, group: Group, start: &mut TaskStart) -> Result<Observation, Error> {
+        let age = start.earlier + start.first_seen.elapsed();
+        let mut checks = Vec::new();
+        if group.has_checks(Provider::Nomad) {
+            checks = checks::of_nomad(&group, &self.nomad_checks(alloc)?.unwrap_or_default(), start.time);
+        }
+        let has_unseen_checks = group.has_checks(Provider::Consul) && !Consul::is_configured();
+        if group.has_checks(Provider::Consul) && !has_unseen_checks {
+            let results = self.consul_checks(alloc, &group).map_err(|e| Error::Consul(Box::new(e)))?;
+            checks.extend(checks::of_consul(&group, &results, age, &start.was_critical));
+            start
+                .was_critical
+                .extend(results.into_iter().filter(|check| check.status == "critical").map(|check| check.id));
+        }
+        let ready = checks.iter().filter(|check| check.is_readiness && check.verdict == Verdict::Passing);
+        start.passed.extend(ready.map(|check| check.key.clone()));
+        let all_fail = checks.iter().all(|check| matches!(check.verdict, Verdict::Failing(_)));
+        start.failing_since = all_fail.then(|| start.failing_since.unwrap_or_else(Instant::now));
+        let failing_for = start.failing_since.map(|since| since.elapsed()).unwrap_or_default();
+        Ok(Observation {
+            alloc: alloc.clone(),
+            group,
+            checks,
+            passed: start.passed.clone(),
+            has_unseen_checks,
+            age,
+            failing_for,
+        })
+    }
+
+    /// After a failed deployment, allocations run another version than the job's latest.
+    fn own_group(&mut self, job: &Job, alloc: &Alloc) -> Result<Group, Error> {
+        if alloc.job_version != job.version && !self.versions.contains_key(&alloc.job_version) {
+            self.versions.extend(self.api.job_of(&alloc.id)?.map(|own| (own.version, own)));
+        }
+        let own = self.versions.get(&alloc.job_version).unwrap_or(job);
+        Ok(own.group(&alloc.task_group).cloned().unwrap_or_default())
+    }
+
+    /// `None` if the allocation's client does not answer.
+    pub fn nomad_checks(&mut self, alloc: &Alloc) -> Result<Option<Vec<Check>>, Error> {
+        if self.silent_nodes.contains(&alloc.node_id) {
+            return Ok(None);
+        }
+        match self.api.checks(&alloc.id) {
+            Err(Error::NoAnswer { .. }) => {
+                self.silent_nodes.insert(alloc.node_id.clone());
+                Ok(None)
+            }
+            Err(Error::Refused { status: 404 | 500.., .. }) => Ok(None),
+            checks => checks.map(Some),
+        }
+    }
+
+    fn consul_checks(&mut self, alloc: &Alloc, group: &Group) -> Result<Vec<ConsulCheck>, Error> {
+        let consul = self.consul.take().map_or_else(Consul::from_environment, Ok)?;
+        self.consul.insert(consul).checks(&alloc.id, group)
+    }
+}

@@ -1,0 +1,205 @@
+//! Before a driver goes to work: what can be refused is refused, and the plan is printed.
+
+use jiff::Timestamp;
+
+use crate::api::Api;
+use crate::checks::CheckKeys;
+use crate::consul::Consul;
+use crate::health::{Observation, up_word};
+use crate::http::Error;
+use crate::lookup::{self, StoredRecord};
+use crate::member::Origin;
+use crate::model::{Alloc, Group, Job};
+use crate::observe::{JobNow, Observer};
+use crate::plan::GroupNow;
+use crate::record::{self, Record, Status};
+use crate::run::{Driver, End};
+use crate::say::{Say, has_terminal};
+use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
+
+pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
+    let id = &say.job;
+    let settings = options.over(&Settings { scope: options.scope.clone(), ..Settings::default() });
+    check_settings(say, &settings)?;
+    let mut observer = Observer::new(api);
+    let now = observer.job(id)?.ok_or_else(|| Error::Other(format!("no job {id:?} in this namespace")))?;
+    check_scope(&now, &settings.scope).map_err(Error::Other)?;
+    let earlier = lookup::record_of(api, id)?;
+    if let Some(text) = earlier.as_ref().and_then(|earlier| obstacle(earlier, &now.job)) {
+        return Err(Error::Other(text));
+    }
+    let last_index = now.allocs.iter().map(|alloc| alloc.create_index).max().unwrap_or(0);
+    let mut record = Record::new(id, settings, last_index.max(now.job.create_index));
+    let total = plan(&mut observer, say, &now, &mut record)?;
+    if total == 0 {
+        say.fact("complete", &[], "nothing to restart: no allocation is running");
+        return Ok(End::Complete);
+    }
+    if !record::has_room(total, record.settings.batch(total)) {
+        return Err(Error::Other(format!(
+            "{total} allocations are too many for one record; use --group or a smaller --batch-size"
+        )));
+    }
+    // This is how scripts tell `nomad job restart` that nobody can be asked.
+    let is_script = options.on_error == Some(OnError::Fail) && !has_terminal();
+    if !is_script && !say.ask(&format!("Restart {id}?")).map_err(Error::Other)? {
+        return Ok(End::Cancelled);
+    }
+    check_evaluation(api, &now.job, &record)?;
+    record.total = total;
+    say.restart_is(&record.id);
+    say.fact("started", &[], &format!("restart {} of {id}", record.id));
+    Driver::new(observer, say, earlier.map_or(0, |earlier| earlier.index), record, Origin::FirstDriver)?.drive()
+}
+
+/// Continues a restart that nobody drives.
+pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> Result<End, Error> {
+    let mut record = stored.record;
+    record.settings = options.over(&record.settings);
+    check_settings(say, &record.settings)?;
+    if record.consul && !Consul::is_configured() {
+        return Err(Error::Other("this restart waits for Consul's checks; set CONSUL_HTTP_ADDR".into()));
+    }
+    (record.status, record.driver, record.note) = (Status::Running, record::driver(), String::new());
+    record.restarting.append(&mut record.skipped);
+    // The last driver's clock may be ahead.
+    record.batch_ended = record.batch_ended.map(|ended| ended.min(Timestamp::now()));
+    let mut observer = Observer::new(api);
+    // If the job is gone, the driver ends the record.
+    if let Some(now) = observer.job(&record.job)?.filter(|now| record.is_of(&now.job) && !now.job.stop) {
+        plan(&mut observer, say, &now, &mut record)?;
+        check_evaluation(api, &now.job, &record)?;
+    }
+    say.fact("resumed", &[], &format!("going on: {}", record.progress()));
+    Driver::new(observer, say, stored.index, record, Origin::LaterDriver)?.drive()
+}
+
+/// Why an earlier restart has to end first.
+fn obstacle(earlier: &StoredRecord, job: &Job) -> Option<String> {
+    let (Record { job: id, driver, status, .. }, progress) = (&earlier.record, earlier.record.progress());
+    match status {
+        _ if !earlier.record.is_of(job) => None,
+        Status::Paused => Some(format!("a restart of {id} is paused ({progress}); use --resume or --cancel")),
+        Status::Running if earlier.looks_driven() => {
+            Some(format!("{driver} is restarting {id} ({progress}); use --attach to follow it"))
+        }
+        Status::Running => {
+            Some(format!("a restart of {id} seems to have lost its driver ({progress}); use --resume or --cancel"))
+        }
+        _ => None,
+    }
+}
+
+fn check_settings(say: &Say, settings: &Settings) -> Result<(), Error> {
+    let (scope, asks_between) = (&settings.scope, settings.batch_wait == BatchWait::Ask);
+    for (asks, option) in [(asks_between, "--batch-wait"), (settings.on_error == OnError::Ask, "--on-error")] {
+        if asks && !say.yes && !has_terminal() {
+            return Err(Error::Other(format!("{option}=ask needs a terminal; use --yes or another {option}")));
+        }
+    }
+    for (applies, text) in [
+        (asks_between && say.yes, "--yes answers --batch-wait=ask, so there is no wait between batches"),
+        (scope.no_shutdown_delay && !scope.replace, "--no-shutdown-delay has no effect without --reschedule"),
+        (scope.all_tasks && scope.replace, "--all-tasks has no effect: a replacement runs all tasks anyway"),
+    ] {
+        if applies {
+            say.fact("warning", &[], text);
+        }
+    }
+    Ok(())
+}
+
+fn check_scope(now: &JobNow, scope: &Scope) -> Result<(), String> {
+    if scope.replace && now.job.kind == "sysbatch" {
+        return Err("Nomad does not replace allocations of sysbatch jobs; omit --replace".into());
+    }
+    if let Some(name) = scope.groups.iter().find(|name| now.job.group(name).is_none()) {
+        let known: Vec<_> = now.job.task_groups.iter().map(|group| &*group.name).collect();
+        return Err(format!("the job has no group {name:?}; it has {}", known.join(", ")));
+    }
+    for name in &scope.tasks {
+        if !now.job.task_groups.iter().any(|group| scope.has_group(&group.name) && group.has_task(name)) {
+            return Err(format!("no task {name:?} in the groups to restart"));
+        }
+        let mut chosen = now.allocs.iter().filter(|alloc| alloc.is_live() && scope.covers(alloc));
+        if let Some(alloc) = chosen.find(|alloc| alloc.task(name).is_some_and(|task| task.is_done())) {
+            return Err(format!("task {name:?} of {} has finished; use --all-tasks to run it again", alloc.short()));
+        }
+    }
+    Ok(())
+}
+
+/// Only an evaluation replaces a stopped system allocation, so the token must prove first that it can ask for one.
+fn check_evaluation(api: &Api, job: &Job, record: &Record) -> Result<(), Error> {
+    if !(job.is_system() && record.settings.scope.replace) {
+        return Ok(());
+    }
+    api.evaluate(&record.job).map_err(|e| match e.is_denied() {
+        true => Error::Other("replacing the allocations of a system job needs the capability submit-job".into()),
+        false => e,
+    })
+}
+
+/// Notes in the record which checks gate the restart, prints the plan, and returns the number of allocations.
+fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -> Result<usize, Error> {
+    let mut groups = Vec::new();
+    for group in &now.job.task_groups {
+        if now.want(group) > 0 && now.live(&group.name).any(|alloc| record.settings.scope.covers(alloc)) {
+            groups.push((group, observer.group(now, group)?));
+        } else if say.verbose {
+            say.fact("skipped", &[], &format!("{}: nothing to restart in this group", group.name));
+        }
+    }
+    record.consul |= observer.uses_consul();
+    let unready = groups.iter().flat_map(|(_, seen)| seen).flat_map(Observation::unready);
+    record.never_ready.get_or_insert_with(|| unready.cloned().collect::<CheckKeys>());
+    let mut total = 0;
+    for (group, seen) in &groups {
+        record.expect_readiness(seen);
+        total += plan_group(say, now, record, group, seen)?;
+    }
+    for key in record.excused() {
+        say.fact("warning", &[], &format!("readiness check {key} passes nowhere; it gates nothing until it does"));
+    }
+    Ok(total)
+}
+
+fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[Observation]) -> Result<usize, Error> {
+    let is_ahead =
+        |alloc: &&Alloc| record.is_due(alloc) && record.restarting.iter().all(|intent| intent.alloc != alloc.id);
+    let ids: Vec<_> = now.live(&group.name).filter(is_ahead).map(|alloc| &*alloc.id).collect();
+    if ids.is_empty() {
+        return Ok(0);
+    }
+    let (settings, name, want) = (&record.settings, &group.name, now.want(group));
+    let survey = GroupNow::new(name, want, seen, settings, record.excused());
+    if let Some(why) = survey.dead_end() {
+        return Err(Error::Other(why));
+    }
+    let (count, floor) = (ids.len(), settings.floor(want));
+    let batch = settings.batch(want).min(want - floor);
+    let how = if settings.scope.replace { "replace" } else { "restart in place" };
+    let (plural, word, up) = (if count == 1 { "" } else { "s" }, up_word(survey.is_checked), survey.up());
+    let text = format!(
+        "{name}: {how} {count} allocation{plural}, {batch} at a time, keeping {floor} of {want} {word} ({up} now)"
+    );
+    say.fact("plan", if say.json { &ids } else { &[] }, &text);
+    let warn = |text: &str| say.fact("warning", &[], &format!("{name}: {text}"));
+    if floor == 0 && !now.job.is_batch() {
+        warn("all of its allocations may be down at once");
+    }
+    if seen.iter().any(|seen| seen.has_unseen_checks) {
+        warn(
+            "its checks in Consul cannot be seen through Nomad; set CONSUL_HTTP_ADDR, or give it time with --min-healthy-time",
+        );
+    } else if !survey.is_checked {
+        warn(&format!(
+            "no check gates it; an allocation counts after running for {}, serving or not",
+            settings.min_healthy_time
+        ));
+    }
+    if !group.shutdown_delay().is_zero() && !settings.scope.replace {
+        warn("despite its shutdown_delay, Nomad registers its services while they restart; --replace avoids that");
+    }
+    Ok(count)
+}

@@ -1,0 +1,116 @@
+//! Allocations fail, jobs change and nodes vanish during a restart; and the options that choose what restarts.
+
+use serde_json::{Value, json};
+
+use super::lab::{Lab, job_file, until};
+use super::probe::{Probe, keeps};
+use super::{LONG_GRACE, NOMAD, side_by_side, system_job, web};
+use crate::program::{Running, has, lacks, signal};
+
+#[test]
+#[ignore = "needs Nomad and python3"]
+fn every_restart_comes_to_an_end() {
+    let mut lab = Lab::new(NOMAD);
+    lab.start_server(LONG_GRACE);
+    side_by_side(&lab, &[resumed_after_failure, unhealthy_replacement, scaled, stopped_and_purged, parts, system]);
+}
+
+fn resumed_after_failure(lab: &Lab) {
+    lab.deploy(&job_file("resume-failed"));
+    keeps(lab, "resume-failed", 2, 3, || {
+        has(&lab.restart("resume-failed").exits(1), "its tasks failed");
+        has(&lab.restart("-resume resume-failed").exits(0), "replaced by");
+    });
+}
+
+fn unhealthy_replacement(lab: &Lab) {
+    lab.deploy(&job_file("replace-unhealthy"));
+    keeps(lab, "replace-unhealthy", 1, 2, || {
+        has(&lab.restart("-replace replace-unhealthy").exits(1), "its client calls it unhealthy");
+        has(&lab.restart("-resume replace-unhealthy").exits(0), "done: 2 of 2");
+    });
+}
+
+/// A restart that stays in its first batch.
+fn held(lab: &Lab, args: &str) -> Running {
+    lab.restart(&format!("-verbose -min-healthy-time=5m {args}")).until("it has to stay up")
+}
+
+fn is_gone(text: &str) {
+    has(text, "(gone)");
+    lacks(text, "healthy after");
+    lacks(text, "unhealthy");
+}
+
+fn scaled(lab: &Lab) {
+    let scale = |count: usize| {
+        // Nomad refuses it during a deployment.
+        let request = json!({ "Count": count, "Target": { "Group": "g" } });
+        until("the job is scaled", || lab.request("PUT", "job/scaled/scale", &request).is_ok());
+    };
+    lab.deploy(&web("scaled", 3));
+    let driver = lab.restart("-min-running=2 scaled").until(" restarting");
+    signal(&driver.child, "-STOP");
+    scale(2);
+    signal(&driver.child, "-CONT");
+    has(&driver.exits(1), "--min-running 2 of 2 leaves nothing to restart");
+    keeps(lab, "scaled", 1, 2, || has(&lab.restart("-resume -min-running=1 scaled").exits(0), "done: "));
+    let driver = held(lab, "-replace scaled");
+    scale(0);
+    is_gone(&driver.exits(0));
+}
+
+fn stopped_and_purged(lab: &Lab) {
+    lab.deploy(&web("ended", 1));
+    let driver = held(lab, "ended");
+    lab.nomad("job stop -detach -purge ended");
+    has(&driver.exits(2), "somebody purged the job");
+    lab.deploy(&web("ended", 1));
+    let driver = held(lab, "-replace ended");
+    lab.nomad("job stop -detach ended");
+    is_gone(&driver.exits(1));
+}
+
+fn parts(lab: &Lab) {
+    lab.deploy(&job_file("parts"));
+    let tasks = |name: &str| -> Vec<Value> {
+        lab.list("job/parts/allocations").iter().filter_map(|alloc| alloc["TaskStates"].get(name).cloned()).collect()
+    };
+    let restarts = || ["a", "b", "c", "prepare", "slow"].map(|name| tasks(name)[0]["Restarts"].as_u64().unwrap());
+    lab.restart("-yes=false -on-error=fail -task=a -task=b par").exits(0);
+    assert_eq!(restarts(), [1, 1, 0, 0, 0]);
+    has(&lab.restart("-task=prepare parts").exits(2), "use --all-tasks");
+    lab.restart("-group=front -all-tasks parts").exits(0);
+    assert_eq!(restarts(), [2, 2, 1, 1, 0]);
+    lab.restart("-group=back -reschedule -no-shutdown-delay parts").exits(0);
+    until("the old task ends without its delay", || tasks("slow").iter().any(|task| task["State"] == "dead"));
+    assert_eq!((tasks("a").len(), tasks("slow").len()), (1, 2));
+}
+
+fn system(lab: &Lab) {
+    lab.submit(&system_job());
+    let nodes = lab.list("nodes").len();
+    keeps(lab, "system", nodes - 1, nodes, || {
+        assert_eq!(lab.restart("-reschedule system").exits(0).matches("replaced by").count(), nodes);
+    });
+}
+
+#[test]
+#[ignore = "needs Nomad and python3"]
+fn two_nodes_of_which_one_is_lost() {
+    let mut lab = Lab::new("1.7.7");
+    lab.start_server("30s");
+    lab.start_client();
+    lab.deploy(&job_file("lost"));
+    system(&lab);
+    assert_eq!(lab.list("job/lost/allocations")[0]["NodeName"], "b2");
+    let mut probe = Probe::new(&lab, "lost", 1);
+    let driver = held(&lab, "lost");
+    signal(&lab.agents[1], "-STOP");
+    signal(&driver.child, "-INT");
+    driver.exits(4);
+    lab.restart("-resume -healthy-deadline=1s -min-healthy-time=5m lost").exits(1);
+    has(&lab.restart("-resume -healthy-deadline=5m lost").exits(0), "replaced by");
+    assert_eq!(probe.recount(&lab), 1);
+    signal(&lab.agents[1], "-CONT");
+}

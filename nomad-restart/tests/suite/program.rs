@@ -1,0 +1,63 @@
+//! Runs the program and looks at what it printed.
+
+use std::io::{BufRead, BufReader, PipeReader, Read};
+use std::process::{Child, Command, Stdio};
+
+pub const PROGRAM: &str = env!("CARGO_BIN_EXE_nomad-restart");
+
+/// A process whose output is read as it comes.
+pub struct Running {
+    pub child: Child,
+    output: BufReader<PipeReader>,
+    text: String,
+}
+
+impl Running {
+    pub fn new(mut command: Command) -> Running {
+        let (reader, writer) = std::io::pipe().unwrap();
+        let child = command.stdin(Stdio::piped()).stdout(writer.try_clone().unwrap()).stderr(writer).spawn().unwrap();
+        Running { child, output: BufReader::new(reader), text: String::new() }
+    }
+
+    /// Reads up to the next line with this part.
+    #[track_caller]
+    pub fn until(mut self, part: &str) -> Running {
+        loop {
+            let from = self.text.len();
+            assert!(self.output.read_line(&mut self.text).unwrap() > 0, "{part:?} never came:\n{}", self.text);
+            if self.text[from..].contains(part) {
+                return self;
+            }
+        }
+    }
+
+    /// Waits for the end, checks the exit code, and returns all output.
+    #[track_caller]
+    pub fn exits(mut self, code: i32) -> String {
+        self.output.read_to_string(&mut self.text).unwrap();
+        assert_eq!(self.child.wait().unwrap().code(), Some(code), "{}", self.text);
+        println!("{}", self.text);
+        std::mem::take(&mut self.text)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+pub fn signal(child: &Child, signal: &str) {
+    assert!(Command::new("kill").args([signal, &child.id().to_string()]).status().unwrap().success());
+}
+
+#[track_caller]
+pub fn has(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is missing in:\n{text}");
+}
+
+#[track_caller]
+pub fn lacks(text: &str, part: &str) {
+    assert!(!text.contains(part), "{part:?} is in:\n{text}");
+}
