@@ -76,7 +76,13 @@ impl RecordWrite {
         self.label.as_ref().map(|label| &*label.run)
     }
 
-    fn is_final(&self) -> bool {
+    pub(super) fn ends_for_good(&self) -> bool {
+        self.label
+            .as_ref()
+            .is_some_and(|label| matches!(label.status, RestartStatus::Complete | RestartStatus::Cancelled))
+    }
+
+    fn is_idle(&self) -> bool {
         self.label.as_ref().is_some_and(|label| label.status != RestartStatus::Running)
     }
 
@@ -141,7 +147,7 @@ impl DriverRecord {
     /// The last write of a working driver before an entry, and all writes after that one.
     pub(super) fn split_at(&self, index: Index) -> Option<(&RecordWrite, &[RecordWrite])> {
         let before = self.writes.get(..self.writes.partition_point(|write| write.at.index <= index))?;
-        self.writes.get(before.iter().rposition(|write| !write.is_final())?..)?.split_first()
+        self.writes.get(before.iter().rposition(|write| !write.is_idle())?..)?.split_first()
     }
 
     /// Whether a driver sent this: it wrote the record shortly before, and had not finished.

@@ -28,7 +28,7 @@ impl DriverRecord {
         let ending = match intent.run() {
             Some(run) => {
                 let own = later.take_while(|write| write.run().is_none_or(|other| other == run));
-                labelled(own.last().unwrap_or(intent), bench)
+                labelled(own.clone().find(|write| write.ends_for_good()).or(own.last()).unwrap_or(intent), bench)
             }
             None => self.inferred(&restart, batch, intent, later, bench),
         };

@@ -130,6 +130,19 @@ fn a_run_without_labels_has_a_sender_and_only_a_proven_ending() {
 }
 
 #[test]
+fn a_run_with_labels_has_its_senders_its_id_and_its_ending() {
+    let log = fixture("nomad_restart/labelled.raft.db.xz");
+    let found = run_to(0, &["restarts", "--json", &log]).json();
+    check_schema("restarts", &found);
+    assert_eq!(statuses(&found, "web"), ["complete", "cancelled", "paused"]);
+    assert_eq!(statuses(&found, "resume-failed"), ["failed"]);
+    assert_eq!(statuses(&found, &"x".repeat(115)), ["complete"]);
+    let resumed = &found["restarts"][0];
+    assert_eq!((&resumed["by"], &resumed["continued_by"]), (&json!("deploy"), &json!(["on-call"])));
+    assert_eq!(run_to(0, &["restarts", "--json", "--id", "88636", &log]).json()["restart"]["job"], "consul");
+}
+
+#[test]
 fn the_built_restart_in_place_equals_its_case() {
     let case = case("restart_inplace/case.json");
     let found = run_to(0, &["restarts", "--json", &fixture("restart_inplace")]).json();
