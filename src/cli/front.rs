@@ -35,8 +35,14 @@ impl FrontPage {
         let path = self.path.one("raftscope")?;
         let shown = path.display();
         let Some(mut replay) = self.query.open(&path, Purpose::History, &reporter.quieter())? else {
-            self.output.text(&format!("{shown}: an empty raft log of a Nomad server"))?;
-            return Ok(Exit::Success);
+            let report = audit::of_nothing(&path)?;
+            match self.output.style.format {
+                Format::Table => {
+                    self.output.ready_text(&text::report(&report, FailOn::default(), false, &self.output.style))?;
+                }
+                _ => self.output.document(&report)?,
+            }
+            return Ok(self.query.replay.exit(report.verdict));
         };
         let (fail_on, rows) = (FailOn::default(), &self.query.rows);
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };

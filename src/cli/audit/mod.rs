@@ -91,7 +91,7 @@ impl AuditCommand {
             return follow::run(&paths, &self.output, reporter, &audit);
         }
         let mut report = audit(reporter)?;
-        if self.query.replay.allow_incomplete && !report.complete {
+        if self.query.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
         if let Some(limit) = self.query.rows.limit {
