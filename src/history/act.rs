@@ -33,6 +33,8 @@ pub(super) enum Effect {
     Unknown,
     /// Only a snapshot shows the act; its entry is older than the log.
     BeforeLog,
+    /// The same for an entry in a gap of the log.
+    InGap,
 }
 
 #[derive(Clone, Debug)]

@@ -1,4 +1,4 @@
-//! What a snapshot still shows of acts whose entries are older than the log.
+//! What a snapshot still shows of acts whose entries are not in the log.
 
 use std::sync::Arc;
 
@@ -27,11 +27,17 @@ struct KeptVersion {
 }
 
 impl History<'_> {
+    /// `None` if the log has the entry.
+    fn lacks(&self, index: Index) -> Option<Effect> {
+        let is_in_gap = self.holes.iter().any(|hole| (hole.first..=hole.last).contains(&index));
+        if index < self.first_entry { Some(Effect::BeforeLog) } else { is_in_gap.then_some(Effect::InGap) }
+    }
+
     /// Adds an act unless the log has its entry. `nanos` is 0 for an unknown time.
     fn older(&mut self, index: Index, nanos: i64, sender: Sender, action: Action) {
-        if index < self.first_entry {
+        if let Some(effect) = self.lacks(index) {
             let at = Stamp { index, time: EntryTime::of_nanos(nanos).filter(|_| nanos > 0), ..Stamp::default() };
-            self.push(Act { at, sender, action, effect: Effect::BeforeLog });
+            self.push(Act { at, sender, action, effect });
         }
     }
 
@@ -62,6 +68,7 @@ impl History<'_> {
             Some(Subject::Object(object)) => self.older_object(object.kind, &object.key, state),
         }
         self.events.sort_by_key(|event| event.index);
+        self.in_gaps = self.events.split_off(self.events.partition_point(|event| event.index < self.first_entry));
     }
 
     fn older_jobs(&mut self, state: &State) {
@@ -69,8 +76,7 @@ impl History<'_> {
     }
 
     fn older_versions(&mut self, job: &Job, state: &State) {
-        let versions = state.versions(&fold(&job.key)).iter();
-        let versions = versions.filter(|version| version.key == job.key && version.job_modify_index < self.first_entry);
+        let versions = state.versions(&fold(&job.key)).iter().filter(|version| version.key == job.key);
         let mut kept: Vec<KeptVersion> = versions.filter_map(|job| self.kept_version(job)).collect();
         kept.sort_by_key(|version| version.job.version);
         while let Some(version) = kept.pop() {

@@ -41,11 +41,12 @@ impl History<'_> {
         if index <= self.at.index {
             return;
         }
+        self.events.extend(self.in_gaps.extract_if(.., |event| event.index <= index));
         if self.evidence.as_ref().is_some_and(|evidence| evidence.restored_at(index)) {
             return self.restored(index, term, RestoreStates { before: None, after: state });
         }
         let (first, spans_election) = (self.at.index.next(), term > self.at.term);
-        self.at = Stamp { index, ..self.at };
+        self.at = Stamp { index, term: self.at.term, time: None };
         if first > Index(1) {
             self.add_with(
                 Effect::Applied,

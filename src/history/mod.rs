@@ -39,6 +39,7 @@ use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::fsm::table::TableRow;
+use crate::replay::base::Hole;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
@@ -177,6 +178,9 @@ pub struct History<'b> {
     checks_job_index: bool,
     /// Only a snapshot shows what happened before this entry.
     first_entry: Index,
+    holes: Vec<Hole>,
+    /// What the snapshot shows of those holes; it waits until the log comes to them.
+    in_gaps: Vec<Event>,
     /// The last entry that is asked for.
     last_entry: Index,
     /// The current entry, and its effect.
@@ -205,6 +209,8 @@ impl<'b> History<'b> {
             groups_restarts: true,
             checks_job_index: false,
             first_entry: Index(0),
+            holes: Vec::new(),
+            in_gaps: Vec::new(),
             last_entry: Index(u64::MAX),
             at: Stamp::default(),
             effect: Effect::Applied,
@@ -225,6 +231,7 @@ impl<'b> History<'b> {
             evidence: Some(replay.evidence.clone()),
             checks_job_index: replay.chosen.rules.enforce_index_in_fsm,
             first_entry: replay.holdings.bounds.map_or(after_base, |(first, _)| first.min(after_base)),
+            holes: replay.holdings.holes.clone(),
             last_entry: replay.range.1,
             ..History::new(bodies, scope)
         };

@@ -39,10 +39,11 @@ impl From<&Act> for Event {
             Effect::Applied => {}
             Effect::Nothing => event.text += ", which changed nothing",
             Effect::Unknown => event.text += " (requested; the outcome is unknown)",
-            Effect::BeforeLog => {
+            Effect::BeforeLog | Effect::InGap => {
                 event.kind = kind::OLDER.into();
                 if matches!(act.action, Action::Job(..) | Action::Object(..)) {
-                    event.text += ", before the log begins";
+                    event.text +=
+                        if act.effect == Effect::InGap { ", in a gap of the log" } else { ", before the log begins" };
                 }
             }
         }

@@ -269,3 +269,22 @@ fn a_revert_to_a_dropped_version_does_not_name_its_author() {
     let reverted = "205 | web | version 6 created (meta mark changed), before the log begins";
     assert_has(&of(&["default/web"], "acts/reverted-by-workload.snap"), &[reverted]);
 }
+
+#[test]
+fn a_follower_that_caught_up_by_a_snapshot_has_a_gap_and_no_restore() {
+    assert_eq!(
+        of(&["a"], "three_servers/lagged.tar.xz"),
+        [
+            "10 | a | registered or updated: g ×1 | alice",
+            "66 | a | version 1 submitted (meta m changed), in a gap of the log | alice",
+            "117 | entries 16 to 117 are not in this log",
+        ]
+    );
+}
+
+#[test]
+fn a_restore_stays_an_event_after_the_server_deleted_its_snapshot() {
+    let acts = of(&[], "three_servers/restore-deleted.tar.xz");
+    assert_has(&acts, &["127 | b | purged | alice", "133 | snapshot restored", "136 | e | registered: g ×1 | alice"]);
+    assert!(!acts.concat().contains("elected"));
+}

@@ -79,3 +79,12 @@ fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
     assert_eq!((number("PRAGMA user_version"), rows()), (8, counts));
     assert_eq!(history(&["--by", "Bootstrap Token", "--until", "292", &db]), events);
 }
+
+#[test]
+fn a_ledger_follows_the_restore_of_another_clusters_backup() {
+    let (_dir, db) = ledger_of(&[]);
+    for name in ["restore-deleted", "other-backup", "other-backup"] {
+        run_to(0, &["audit", "--db", &db, &fixture(&format!("three_servers/{name}.tar.xz"))]);
+    }
+    assert_eq!(lines(&["e", &db]), ["136 | e | registered: g ×1 | alice", "438 | e | removed by a snapshot restore"]);
+}
