@@ -244,7 +244,7 @@ fn duckdb_reads_two_clusters_of_parquet_as_one_table_and_names_the_first_negativ
                  FROM 'fleet/count_change/*.parquet' JOIN 'fleet/entry/*.parquet' USING (cluster, server, idx)
                 WHERE least(pending, running, dead) < 0 AND (until_idx IS NULL OR until_idx > idx)
                 GROUP BY cluster ORDER BY cluster";
-    assert_eq!(duckdb(dir.path(), sql).unwrap(), answer);
+    assert_eq!(duckdb(dir.path(), sql), answer);
 }
 
 #[test]
