@@ -21,6 +21,17 @@ impl History<'_> {
         if self.effect == Effect::Nothing {
             self.effect = Effect::Applied;
         }
+        if let Message::ApplyPlanResults(plan) = request.message
+            && let Some(job) = &plan.job
+        {
+            // A plan stops allocations and ends deployments of its own job only.
+            let ids = plan
+                .stopped
+                .iter()
+                .map(|alloc| &alloc.id)
+                .chain(plan.deployment_updates.iter().map(|u| &u.deployment_id));
+            self.recall.owners.extend(ids.map(|id| (Id::new(id), job_key(&job.namespace, &job.id))));
+        }
         self.carried_deployments(request);
         if self.scope == Scope::Object {
             evals(request.record).iter().for_each(|eval| self.carried_eval(eval, request));

@@ -146,17 +146,17 @@ impl<'a> Script<'a> {
         let flags = format!("-detach -namespace {namespace} {name}");
         let workload = self.workload.clone();
         match (self.dice.below(12), other) {
-            (0, _) => self.act(user, "purged", target, &format!("job stop -purge {flags}")),
-            _ if job["Stop"] == true => return self.submit(user, "started", target),
-            (1, _) => self.act(user, "stopped", target, &format!("job stop {flags}")),
-            (2..=4, _) => self.act(user, "scaled", target, &format!("job scale {flags} {scale}")),
-            (5, _) => self.act(&workload, "scaled", target, &format!("job scale {flags} {scale}")),
+            (0, _) => _ = self.act(user, "purged", target, &format!("job stop -purge {flags}")),
+            _ if job["Stop"] == true => self.submit(user, "started", target),
+            (1, _) => _ = self.act(user, "stopped", target, &format!("job stop {flags}")),
+            (2..=4, _) => _ = self.act(user, "scaled", target, &format!("job scale {flags} {scale}")),
+            (5, _) => _ = self.act(&workload, "scaled", target, &format!("job scale {flags} {scale}")),
             (n @ (6 | 7), Some(other)) => {
                 let sender = if n == 6 { user } else { &workload };
-                self.act(sender, "reverted", target, &format!("job revert {flags} {}", other["Version"]))
+                self.act(sender, "reverted", target, &format!("job revert {flags} {}", other["Version"]));
             }
-            _ => return self.submit(user, "updated", target),
-        };
+            _ => self.submit(user, "updated", target),
+        }
     }
 
     /// Submits a new version, often in a way that its file alone does not reproduce.

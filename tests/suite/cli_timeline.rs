@@ -71,7 +71,9 @@ fn a_deleted_job_keeps_its_parent_for_the_filter() {
 fn unreadable_entries_make_the_answer_unsure() {
     let case = fixture("unknown_types");
     let unsure = run_to(3, &["timeline", &case]);
-    assert!(unsure.stderr.contains("17, 19, 20") && unsure.stderr.contains("12, 15"), "{}", unsure.stderr);
+    for words in ["decoded, at index 17, 19, 20:", "Enterprise, at index 12:", "do not know, at index 15:"] {
+        assert!(unsure.stderr.contains(words), "{}", unsure.stderr);
+    }
     let allowed = run_to(0, &["timeline", "--allow-incomplete", "--quiet", &case]);
     assert_eq!((allowed.stdout, &*allowed.stderr), (unsure.stdout, ""));
 }

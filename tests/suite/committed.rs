@@ -112,5 +112,5 @@ fn servers_of_other_clusters_and_paths_that_are_not_there_are_no_witnesses() {
     refused(&["audit", &new, &old], &["different clusters"]);
     refused(&["audit", &new, &new], &["twice"]);
     refused(&["audit", "5", &new], &["--until 5"]);
-    refused(&["audit", "-", &new], &["`-`"]);
+    refused(&["audit", "-", &new], &["standard input: the file is empty"]);
 }

@@ -73,7 +73,9 @@ fn what_no_state_machine_can_use_is_listed_counted_and_passed_and_the_crash_is_t
         for (index, crashes) in entries {
             let finding = findings.iter().find(|finding| finding["index"] == index).unwrap();
             let told = finding["detail"].as_str().unwrap();
-            assert_eq!(told.contains(&format!("a Nomad {rules} server crashes on it")), crashes, "{index}: {told}");
+            // Entry 12 has a type of Nomad Enterprise.
+            let server = if index == 12 { "community".to_owned() } else { format!("Nomad {rules}") };
+            assert_eq!(told.contains(&format!("a {server} server crashes on it")), crashes, "{index}: {told}");
             let why = run_to(3, &["why", &index.to_string(), "--rules", rules, &path]).stdout;
             assert!(why.contains(told) && why.contains("it changed nothing"), "{why}");
         }

@@ -288,3 +288,9 @@ fn a_restore_stays_an_event_after_the_server_deleted_its_snapshot() {
     assert_has(&acts, &["127 | b | purged | alice", "133 | snapshot restored", "136 | e | registered: g ×1 | alice"]);
     assert!(!acts.concat().contains("elected"));
 }
+
+#[test]
+fn the_front_page_of_an_empty_range_is_no_all_clear() {
+    let page = run_to(3, &[&fixture("horizontal_hey"), "--since", "2030-01-01"]).stdout;
+    assert!(page.contains("Nothing was checked"), "{page}");
+}
