@@ -26,6 +26,7 @@ mod front;
 mod history;
 mod info;
 mod json_out;
+mod legacy;
 mod logs;
 mod man;
 mod operands;

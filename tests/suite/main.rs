@@ -65,6 +65,7 @@ mod production;
 mod properties;
 mod recorded_answers;
 mod refusals;
+mod released;
 mod replay_equals_nomad;
 #[cfg(unix)]
 mod report_browser;

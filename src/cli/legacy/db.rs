@@ -1,0 +1,1 @@
+//! `--db` of `state`, `timeline` and `report`.

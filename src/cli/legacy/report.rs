@@ -1,0 +1,1 @@
+//! `report --job` and `--all`.

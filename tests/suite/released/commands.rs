@@ -1,0 +1,1 @@
+//! Released command lines keep their exit codes and JSON keys.

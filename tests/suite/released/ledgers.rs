@@ -1,0 +1,1 @@
+//! Released ledgers open whole and grow.

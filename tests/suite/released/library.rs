@@ -1,0 +1,1 @@
+//! Released library items keep compiling.

@@ -1,0 +1,1 @@
+//! Old options have the effect that they had.
