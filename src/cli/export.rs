@@ -13,6 +13,7 @@ use raftscope::rows::LogBodies;
 
 use super::exit::Exit;
 use super::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
+use super::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use super::terminal::Reporter;
 
 /// The ledger's tables as Parquet, for DuckDB, Spark, Trino, ClickHouse.
@@ -37,6 +38,8 @@ pub struct ExportCommand {
     #[arg(long, value_name = "NAME")]
     server: Option<OwnerName>,
     #[command(flatten)]
+    format: ExportFormatFlag,
+    #[command(flatten)]
     range: RangeFlags,
     #[command(flatten)]
     types: TypeNames,
@@ -48,11 +51,15 @@ impl ExportCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("export")?;
         let output = self.output.display();
-        if self.output.exists() && !self.output.is_dir() {
+        let format = self.format.choose(&self.output, self.cluster.is_some() || self.server.is_some())?;
+        if format != ExportFormat::Sqlite && self.output.exists() && !self.output.is_dir() {
             return Err(Error::Usage(format!("-o {output}: this is a file; name a folder")));
         }
         let [cluster, server] = owner::hint(&path);
-        let server = self.server.or(server).ok_or_else(|| unnamed("--server"))?;
+        let server = self.server.or(server);
+        if format == ExportFormat::Parquet && server.is_none() {
+            return Err(unnamed("--server"));
+        }
 
         if self.range.get().since.is_some() {
             return Err(Error::Usage("export always begins with the log; leave --since out".into()));
@@ -71,12 +78,20 @@ impl ExportCommand {
         writer.write_events(&history.finish());
         let (ledger, _) = writer.finish(replay.state(), &mut audit.finish(replay.state()))?;
 
-        let cluster = self.cluster.or_else(|| owner::cluster_id(replay.state())).or(cluster);
-        let owner = LogOwner { cluster: cluster.ok_or_else(|| unnamed("--cluster"))?, server };
-        parquet::write(&ledger, &owner, &self.output)?;
-        let LogOwner { cluster, server } = owner;
-        let last = replay.reached.index;
-        reporter.note(format!("exported entries up to {last} to {output}, as cluster `{cluster}`, server `{server}`"));
+        let mut note = format!("exported entries up to {} to {output}", replay.reached.index);
+        match format {
+            ExportFormat::Sqlite => ledger.export_to(&self.output)?,
+            ExportFormat::Csv => write_csv(&ledger, &self.output)?,
+            ExportFormat::Ndjson => write_ndjson(&ledger, &self.output)?,
+            ExportFormat::Parquet => {
+                let cluster = self.cluster.or_else(|| owner::cluster_id(replay.state())).or(cluster);
+                let cluster = cluster.ok_or_else(|| unnamed("--cluster"))?;
+                let server = server.ok_or_else(|| unnamed("--server"))?;
+                note += &format!(", as cluster `{cluster}`, server `{server}`");
+                parquet::write(&ledger, &LogOwner { cluster, server }, &self.output)?;
+            }
+        }
+        reporter.note(note);
         Ok(self.replay.judge(replay, reporter))
     }
 }

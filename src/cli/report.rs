@@ -25,6 +25,8 @@ use raftscope::types::{Index, JobKey, Term};
 use super::exit::Exit;
 use super::export::cannot_write;
 use super::flags::{PathArg, Query, Selection};
+use super::legacy::db::LedgerFlag;
+use super::legacy::report::ChartFlags;
 use super::terminal::Reporter;
 use super::{audit, print};
 
@@ -54,6 +56,10 @@ pub struct ReportCommand {
     #[arg(long)]
     prove: bool,
     #[command(flatten)]
+    charts: ChartFlags,
+    #[command(flatten)]
+    db: LedgerFlag,
+    #[command(flatten)]
     query: Query,
     /// Show tokens, keys, environments and other secrets.
     #[arg(long)]
@@ -71,7 +77,7 @@ impl ReportCommand {
         let is_file = self.output != Path::new("-");
         let output = is_file.then(|| OutputFile::create(&self.output, is_page)).transpose();
         let output = output.map_err(|e| cannot_write(&self.output, e))?;
-        let replay = self.query.open(&path, Purpose::History, reporter)?;
+        let replay = self.db.open(&self.query, &path, Purpose::History, reporter)?;
         let full = match replay {
             Some(mut replay) => self.page(&mut replay, reporter)?,
             None => ReportPage::new(audit::of_nothing(&path)?, LogView::default()),
@@ -110,6 +116,7 @@ impl ReportCommand {
         report.findings.truncate(limit);
         let mut tracks = Tracks::new(types.clone());
         let entries = self.explained(&report, replay, &mut tracks, reporter)?;
+        self.charts.check(&tracks)?;
         let first = replay.since().unwrap_or(replay.base.index().max(Index(1)));
         let events = events(&report, &tracks, replay);
         let mut found: Vec<Chart> = Vec::new();
@@ -126,18 +133,20 @@ impl ReportCommand {
         }
         found.iter_mut().for_each(|chart| chart.findings.sort_by_key(|finding| finding.at.index));
         // Each child of a job that is periodic and dispatched counts as a parent too.
-        tracks
-            .parents
-            .retain(|_, changes| changes.iter().any(|change| change.counts.is_some_and(|counts| counts != [0; 3])));
+        tracks.parents.retain(|parent, changes| {
+            self.charts.wants(parent)
+                || changes.iter().any(|change| change.counts.is_some_and(|counts| counts != [0; 3]))
+        });
         let is_asked_for = |(parent, changes): (JobKey, _)| {
             let mut facts = Facts::of(first, Term(0), EntryType::Snapshot);
             let [namespace, job] = [&parent.namespace, &parent.id].map(|text| Some(Cow::Borrowed(&**text)));
             facts.add_job(JobFact { namespace, parent: job.clone(), job, status: None });
-            let is_asked_for = filter.is_empty() || filter.matches(&facts, first);
+            let is_asked_for = self.charts.wants(&parent) || filter.is_empty() || filter.matches(&facts, first);
             is_asked_for.then_some(Chart { parent: Some(parent), changes, findings: Vec::new() })
         };
         let mut others: Vec<Chart> = tracks.parents.into_iter().filter_map(is_asked_for).collect();
-        others.sort_by_key(|chart| Reverse(chart.changes.len()));
+        let is_named = |chart: &Chart| chart.parent.as_ref().is_some_and(|parent| self.charts.names(parent));
+        others.sort_by_key(|chart| Reverse((is_named(chart), chart.changes.len())));
         let mut types: Vec<_> = tracks.types.into_iter().map(|(name, tally)| (name.to_string(), tally)).collect();
         types.sort_by_key(|(_, tally)| Reverse(tally.bytes));
         let mut jobs: Vec<_> = tracks.jobs.iter().map(|(job, tally)| (words::job_name(job), *tally)).collect();

@@ -23,6 +23,7 @@ use serde_json::{Map, Value};
 
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query, Selection};
+use super::legacy::db::LedgerFlag;
 use super::terminal::Reporter;
 
 /// The whole server state right after an entry.
@@ -40,6 +41,8 @@ pub struct StateCommand {
     /// Only these tables, as in Jobs,JobSummaries. Some, such as Variables, are printed only if named here; --jq sees all.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
+    #[command(flatten)]
+    db: LedgerFlag,
     #[command(flatten)]
     query: Query,
     #[command(flatten)]
@@ -70,7 +73,7 @@ impl StateCommand {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
         }
         let path = self.path.one("state")?;
-        let Some(mut replay) = self.query.open(&path, Purpose::State, reporter)? else {
+        let Some(mut replay) = self.db.open(&self.query, &path, Purpose::State, reporter)? else {
             let empty: Vec<TableRows> = tables.into_iter().map(|table| (table, Vec::new())).collect();
             self.print(&empty, &mut |_, _| Ok(()))?;
             return Ok(Exit::Success);

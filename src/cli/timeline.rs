@@ -17,6 +17,7 @@ use raftscope::types::{Index, JobKey, Term};
 
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query, Selection};
+use super::legacy::db::LedgerFlag;
 use super::logs::resolve::parent;
 use super::terminal::Reporter;
 
@@ -61,6 +62,8 @@ pub struct TimelineCommand {
     #[command(flatten)]
     path: PathArg,
     #[command(flatten)]
+    db: LedgerFlag,
+    #[command(flatten)]
     query: Query,
     #[command(flatten)]
     output: Output,
@@ -70,7 +73,7 @@ impl TimelineCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("timeline")?;
         let out = self.output.rows(FIELDS);
-        let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
+        let Some(mut replay) = self.db.open(&self.query, &path, Purpose::History, reporter)? else {
             out.write_all([])?;
             return Ok(Exit::Success);
         };

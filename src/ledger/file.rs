@@ -9,7 +9,7 @@ use rusqlite::{Connection, OpenFlags};
 use tempfile::NamedTempFile;
 
 use super::output::OutputFile;
-use super::{APPLICATION_ID, LedgerProblem, SCHEMA_VERSION, create, migrate};
+use super::{APPLICATION_ID, LedgerProblem, SCHEMA_VERSION, create, export, migrate};
 
 /// A new ledger. It has no name before it is complete, so whatever ends the run leaves nothing behind.
 #[derive(Debug)]
@@ -48,6 +48,7 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     check(&conn)?;
+    export::adopt(&conn)?;
     migrate::to_newest(&conn)?;
     Ok(conn)
 }

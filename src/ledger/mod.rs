@@ -5,6 +5,7 @@
 //! log from another one's; it must not know what a command prints.
 
 mod error;
+mod export;
 mod file;
 mod findings;
 mod migrate;
@@ -26,6 +27,7 @@ use rusqlite::Connection;
 use file::NewLedger;
 
 pub use error::{LedgerError, LedgerProblem};
+pub use export::ExportTable;
 pub use output::OutputFile;
 pub use reader::LedgerReader;
 pub use writer::LedgerWriter;

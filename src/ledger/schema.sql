@@ -11,7 +11,8 @@
 -- Tables
 
 CREATE TABLE meta (
-    key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx;
+    key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx, base_kind, base_idx, base_term;
+                               -- export if `raftscope export` wrote the file and may replace it;
                                -- cluster_id_before_N if a restore at index N replaced the ID
     value                      -- a text or a number
 ) WITHOUT ROWID;
@@ -187,8 +188,16 @@ SELECT id, idx, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history EN
        lag(status) OVER history IS NOT status OR lag(groups) OVER history IS NOT groups
            OR lag(pending) OVER history IS NOT pending OR lag(running) OVER history IS NOT running
            OR lag(dead) OVER history IS NOT dead AS in_timeline,
-       from_snapshot
+       from_snapshot, lag(groups) OVER history IS NOT groups AS regrouped
   FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id);
+
+-- The numbers of a job's task groups after each entry that changed any of them.
+CREATE VIEW group_change AS
+SELECT j.idx, j.namespace, j.job, g.key AS task_group, g.value ->> 0 AS queued, g.value ->> 1 AS complete,
+       g.value ->> 2 AS failed, g.value ->> 3 AS running, g.value ->> 4 AS starting, g.value ->> 5 AS lost,
+       g.value ->> 6 AS unknown
+  FROM job_change j, json_each(j.groups) g
+ WHERE j.regrouped;
 
 -- Unbroken runs of entries of one term.
 CREATE VIEW term_span AS

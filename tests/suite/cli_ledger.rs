@@ -53,3 +53,18 @@ fn what_is_printed_does_not_depend_on_what_the_ledger_knows() {
     }
     assert_eq!(ask(&db, "SELECT CAST(max(idx) AS TEXT) FROM entry"), ["3045"]);
 }
+
+#[test]
+fn state_timeline_and_report_save_the_whole_log_and_answer_as_without_a_ledger() {
+    let log = fixture("real-2.0.5/s1");
+    for command in [&["state"][..], &["timeline", "--limit", "2"], &["report", "-o", "-"]] {
+        let dir = tempfile::tempdir().unwrap();
+        let db = dir.path().join("ledger.db");
+        let args = [command, &["--filter", "job=web", &log]].concat();
+        let saving = run_to(0, &[&args[..], &["--db", db.to_str().unwrap()]].concat());
+        assert_eq!(saving.stdout, run_to(0, &args).stdout);
+        let sql = "SELECT (SELECT count(*) FROM entry), (SELECT count(*) FROM finding)";
+        let rows = rusqlite::Connection::open(db).unwrap().query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)));
+        assert_eq!(rows, Ok((303, 6)), "{command:?}");
+    }
+}

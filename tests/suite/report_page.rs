@@ -338,3 +338,16 @@ fn the_page_is_written_for_every_case() {
         }
     }
 }
+
+#[test]
+fn report_draws_the_parents_that_job_and_all_ask_for() {
+    let log = fixture("real-2.0.5/s1");
+    let charts = |more: &[&str]| {
+        let page = run_to(0, &[&["report", "--filter", "parent=etl", "-o", "-", &log], more].concat()).stdout;
+        page.matches("id=\"job-").count()
+    };
+    let filtered = charts(&[]);
+    assert_eq!(charts(&["--job", "nightly_rollup"]), filtered + 1);
+    assert!(charts(&["--all"]) > filtered + 1);
+    refused(&["report", "-q", "--job", "nosuch", "-o", "-", &log], &["--job nosuch"]);
+}

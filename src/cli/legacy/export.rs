@@ -1,1 +1,99 @@
 //! `export --format`.
+
+use std::fs::File;
+use std::io::{BufWriter, Read, Write};
+use std::path::Path;
+
+use clap::{Args, ValueEnum};
+use raftscope::error::Error;
+use raftscope::ledger::{ExportTable, Ledger, LedgerReader, OutputFile};
+use raftscope::render::csv::CsvRows;
+
+use crate::cli::export::cannot_write;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ExportFormat {
+    /// A folder for each table, with a file for each server.
+    Parquet,
+    /// One ledger; -o names the file.
+    Sqlite,
+    /// A file for each table, with a header; NULL is an empty cell.
+    Csv,
+    /// A file for each table, with an object on each line; NULL has no key.
+    Ndjson,
+}
+
+#[derive(Args, Debug)]
+pub struct ExportFormatFlag {
+    /// What to write: parquet by default, or sqlite if -o is a ledger or ends in .db, .sqlite or .sqlite3.
+    #[arg(long, value_name = "FORMAT", ignore_case = true, hide_short_help = true)]
+    format: Option<ExportFormat>,
+}
+
+impl ExportFormatFlag {
+    /// `has_owner` is true with `--cluster` or `--server`, for which only Parquet has columns.
+    pub fn choose(&self, output: &Path, has_owner: bool) -> Result<ExportFormat, Error> {
+        match self.format {
+            Some(format) if has_owner && format != ExportFormat::Parquet => {
+                Err(Error::Usage("--cluster and --server need --format parquet".into()))
+            }
+            Some(format) => Ok(format),
+            None if !has_owner && names_database(output) => Ok(ExportFormat::Sqlite),
+            None => Ok(ExportFormat::Parquet),
+        }
+    }
+}
+
+fn names_database(output: &Path) -> bool {
+    match output.metadata() {
+        Ok(found) => found.is_file() && (found.len() == 0 || matches!(LedgerReader::open(output), Ok(Some(_)))),
+        Err(_) => [".db", ".sqlite", ".sqlite3"].iter().any(|ending| output.to_string_lossy().ends_with(ending)),
+    }
+}
+
+pub fn write_csv(ledger: &Ledger, dir: &Path) -> Result<(), Error> {
+    write_tables(ledger, dir, "csv", |table, file| {
+        let mut out = CsvRows::new(table.columns.clone(), Box::new(file));
+        table.each_row(|json| out.row(json.as_bytes()))?;
+        out.finish()
+    })
+}
+
+pub fn write_ndjson(ledger: &Ledger, dir: &Path) -> Result<(), Error> {
+    write_tables(ledger, dir, "ndjson", |table, file| {
+        let mut out = BufWriter::new(file);
+        table.each_row(|json| writeln!(out, "{json}").map_err(Error::Output))?;
+        out.flush().map_err(Error::Output)
+    })
+}
+
+/// Writes `DIR/TABLE.EXTENSION` for each table. The files get their names when all are complete.
+fn write_tables(
+    ledger: &Ledger,
+    dir: &Path,
+    extension: &str,
+    write: impl Fn(&ExportTable<'_>, &File) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let mut complete = Vec::new();
+    for table in ledger.export_tables()? {
+        let path = dir.join(table.name).with_extension(extension);
+        let output =
+            OutputFile::create(&path, |file| is_export_of(&table, file)).map_err(|e| cannot_write(&path, e))?;
+        write(&table, &output.file).map_err(|error| match error {
+            Error::Output(e) => cannot_write(&path, e),
+            other => other,
+        })?;
+        complete.push((output, path));
+    }
+    complete.into_iter().try_for_each(|(output, path)| output.finish().map_err(|e| cannot_write(&path, e)))
+}
+
+/// In both formats, an earlier export begins with the names of the first two columns.
+fn is_export_of(table: &ExportTable<'_>, file: File) -> bool {
+    let [first, second, ..] = table.columns.as_slice() else { return false };
+    let mut head = Vec::new();
+    let is_read = file.take(256).read_to_end(&mut head).is_ok();
+    let head = String::from_utf8_lossy(&head);
+    let is_ndjson = head.starts_with(&format!("{{\"{first}\":")) && head.contains(&format!(",\"{second}\":"));
+    is_read && (is_ndjson || head.starts_with(&format!("{first},{second}")))
+}

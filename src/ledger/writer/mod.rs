@@ -152,6 +152,10 @@ impl<'b> LedgerWriter<'b> {
             conn.execute_batch(
                 "INSERT OR REPLACE INTO meta SELECT 'first_idx', min(idx) FROM entry;
                  INSERT OR REPLACE INTO meta SELECT 'last_idx', max(idx) FROM entry;
+                 INSERT OR IGNORE INTO meta
+                 SELECT 'base_kind', iif(idx = 0, 'empty', 'snapshot') FROM snapshot WHERE role = 'base'
+                 UNION ALL SELECT 'base_idx', idx FROM snapshot WHERE role = 'base'
+                 UNION ALL SELECT 'base_term', term FROM snapshot WHERE role = 'base';
                  COMMIT",
             )?;
             self.ledger.new.take().map_or(Ok(()), NewLedger::finish)?;
