@@ -31,12 +31,17 @@ pub enum LogMoment {
     Ago(SignedDuration),
     /// `today 9:30` or `yesterday`. Today is the day of the last entry.
     Day { yesterday: bool, time: Time, offset: Offset },
+    /// `@2026-11-30T15:30:00Z`: the last entry by that very instant, also at the start of a range.
+    AsOf(Timestamp),
+    /// This index, or the last entry if the log ends before it.
+    AtMost(u64),
 }
 
 impl fmt::Display for LogMoment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            LogMoment::At(n) => write!(f, "{n}"),
+            LogMoment::At(n) | LogMoment::AtMost(n) => write!(f, "{n}"),
+            LogMoment::AsOf(time) => write!(f, "@{time}"),
             LogMoment::Back(0) => f.write_str("0"),
             LogMoment::Back(n) => write!(f, "-{n}"),
             LogMoment::Time(time) => write!(f, "{time}"),
@@ -61,13 +66,14 @@ impl LogMoment {
             LogMoment::At(n) if n > last.0 => {
                 return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}")));
             }
-            LogMoment::At(n) => Some(Index(n)),
+            LogMoment::At(n) | LogMoment::AtMost(n) => Some(Index(n).min(last)),
             LogMoment::Back(n) => last.0.checked_sub(n.saturating_sub(1)).map(Index),
             _ => {
                 let times = times()?;
                 let time = times.of(self)?;
                 // People copy times that are shown in seconds.
-                let rest = if time.subsec_nanosecond() == 0 { 999_999_999 } else { 0 };
+                let is_rounded = time.subsec_nanosecond() == 0 && !matches!(self, LogMoment::AsOf(_));
+                let rest = if is_rounded { 999_999_999 } else { 0 };
                 let end = time.checked_add(SignedDuration::from_nanos(rest)).unwrap_or(time);
                 times.last_entry(|at| at <= end)
             }
@@ -81,6 +87,12 @@ impl LogMoment {
         match self {
             LogMoment::At(n) if n <= last.0 => Ok(Some(Index(n))),
             LogMoment::At(_) => self.last(times, oldest, last).map(Some),
+            LogMoment::AtMost(n) => Ok(Some(Index(n).min(last))),
+            LogMoment::AsOf(_) => {
+                let times = times()?;
+                let time = times.of(self)?;
+                Ok(Some(times.last_entry(|at| at <= time).unwrap_or_default()))
+            }
             LogMoment::Back(n) => Ok(Some(Index(last.0.saturating_sub(n.saturating_sub(1))))),
             _ => {
                 let times = times()?;
@@ -116,7 +128,7 @@ impl Range {
     pub fn plain(&self) -> IndexSpan {
         let index = |end, open| match end {
             None => Some(Index(open)),
-            Some(LogMoment::At(n)) => Some(Index(n)),
+            Some(LogMoment::At(n) | LogMoment::AtMost(n)) => Some(Index(n)),
             Some(_) => None,
         };
         Some((index(self.since, 0)?, index(self.until, u64::MAX)?))
@@ -151,13 +163,16 @@ impl Range {
             notes.note(format!("all entries are older than {since}"));
             return Ok(None);
         };
+        if matches!(since, LogMoment::AtMost(n) if n > last.0) {
+            notes.note(format!("there is no entry {since}; the last one, {last}, is used"));
+        }
         if from < oldest {
             notes.note(format!("the log begins at entry {oldest}, after {since}"));
         }
         let from = from.max(oldest);
         match self.until {
             _ if from <= to => Ok(Some((from, to))),
-            Some(LogMoment::At(_)) if matches!(since, LogMoment::At(_)) => {
+            Some(LogMoment::At(_)) if matches!(since, LogMoment::At(_) | LogMoment::AtMost(_)) => {
                 Err(Error::Usage(format!("--since {from} is after --until {to}; swap them")))
             }
             _ => {
@@ -193,7 +208,7 @@ impl LogTimes {
             return Err(Error::OutOfEvidence("no entry of this log has a time; give an index instead".into()));
         };
         Ok(match moment {
-            LogMoment::Time(time) => time,
+            LogMoment::Time(time) | LogMoment::AsOf(time) => time,
             LogMoment::Ago(duration) => last.checked_sub(duration).unwrap_or(Timestamp::MIN),
             LogMoment::Clock(clock) => {
                 let at = |day: Date| day.to_datetime(clock).to_zoned(TimeZone::UTC).map_or(*last, |at| at.timestamp());
@@ -206,7 +221,7 @@ impl LogTimes {
                 let day = if yesterday { today.yesterday().unwrap_or(today) } else { today };
                 offset.to_timestamp(day.to_datetime(time)).unwrap_or(*last)
             }
-            LogMoment::At(_) | LogMoment::Back(_) => *last,
+            LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_) => *last,
         })
     }
 

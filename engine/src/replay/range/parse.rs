@@ -19,6 +19,9 @@ impl FromStr for LogMoment {
             let n = digits.parse().map_err(|_| format!("{text} is larger than any index"))?;
             return Ok(if text.starts_with('-') || n == 0 { LogMoment::Back(n) } else { LogMoment::At(n) });
         }
+        if let Some(time) = text.strip_prefix('@').and_then(iso_time) {
+            return Ok(LogMoment::AsOf(time));
+        }
         let moment = iso_time(text).map(LogMoment::Time).or_else(|| day_and_clock(&text.to_lowercase()));
         moment.or_else(|| duration(text).map(LogMoment::Ago)).ok_or_else(|| explain(text))
     }
