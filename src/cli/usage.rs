@@ -92,7 +92,7 @@ fn no_such_command(typed: &str, command: &clap::Command) -> String {
     if (path.exists() || typed == "-" || hint.is_empty() && typed.contains(['/', '.']))
         && let Err(error) = replay::open(path)
     {
-        return format!("{error}{hint}");
+        return if path.is_file() { error.to_string() } else { format!("{error}{hint}") };
     }
     let list = names().filter(|n| *n != "help").collect::<Vec<_>>().join(", ");
     format!("there is no command `{typed}`{}", if hint.is_empty() { format!("; there are {list}") } else { hint })
