@@ -31,7 +31,7 @@ pub struct Fault {
     pub leader_change: Option<DatedEntry>,
     /// Only for what is wrong now.
     pub remedy: Option<Remedy>,
-    /// With `--fail-on new`: the ledger knew it before.
+    /// A baseline lists it or, with `--fail-on new`, the ledger knew it before.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
     pub findings: Vec<Finding>,

@@ -232,7 +232,7 @@ pub struct Finding {
     pub leader_change: Option<EntryRef>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<Cause>,
-    /// With `--fail-on new`: the ledger knew it before.
+    /// A baseline lists it or, with `--fail-on new`, the ledger knew it before.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub known: bool,
     /// The wrong counter, as faults show it.

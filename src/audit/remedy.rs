@@ -44,19 +44,24 @@ pub enum RemedyCheck {
     BreaksOthers,
 }
 
+/// Applies a reconcile as the entry after `at`.
+pub fn reconcile(fsm: &mut Fsm, at: (Index, Term), subscriber: &mut dyn Subscriber) {
+    let next = at.0.next();
+    // A message of type 10, whose body no server reads (docs/nomad/fsm.md 2.12).
+    let record = Record { index: next, term: at.1, kind: LogType::Command, data: &[10], appended_at: None };
+    let message = fsm.rules().decode(&record);
+    apply(fsm, &record, message.as_ref(), &mut [subscriber]);
+}
+
 /// Gives each lasting fault its remedy. `fsm` is at the end of the replay, after entry `at` before the call, and one
 /// entry further after it.
 pub(super) fn find(faults: &mut [Fault], fsm: &mut Fsm, at: (Index, Term)) {
     if faults.iter().all(|fault| !fault.wrong_now) {
         return;
     }
-    let next = at.0.next();
-    // A message of type 10, whose body no server reads (docs/nomad/fsm.md 2.12).
-    let record = Record { index: next, term: at.1, kind: LogType::Command, data: &[10], appended_at: None };
-    let message = fsm.rules().decode(&record);
     let mut audit = Audit::new(MessageTypes::new());
     audit.base(fsm.state(), at.0, at.1);
-    apply(fsm, &record, message.as_ref(), &mut [&mut audit]);
+    reconcile(fsm, at, &mut audit);
     let after = audit.finish(fsm.state()).faults;
     let wrong = || after.iter().filter(|fault| fault.wrong_now);
     let is_worse = |after: &Fault| {

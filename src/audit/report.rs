@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use serde::Serialize;
 
 use super::fault::Fault;
-use super::finding::{self, Finding, FindingKind, Until};
+use super::finding::{self, Finding, FindingKind, Severity, Until};
 use super::{Audited, remedy};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
@@ -167,6 +167,9 @@ pub struct AuditReport {
     /// Every parent, for the formats that list what is right too.
     #[serde(skip)]
     pub parents: Vec<JobKey>,
+    /// A baseline decided what is known.
+    #[serde(skip)]
+    pub has_baseline: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -178,15 +181,48 @@ pub enum FailOn {
     Ever,
     /// Something is wrong at the end of the range, and the ledger of --db did not know it yet.
     New,
+    /// There is an error, even one that healed.
+    #[value(hide = true)]
+    Error,
+    /// There is a warning or an error, even one that healed.
+    #[value(hide = true)]
+    Warning,
+    /// There is any finding about the state.
+    #[value(hide = true)]
+    Note,
 }
 
 impl FailOn {
+    fn least_severity(self) -> Option<Severity> {
+        match self {
+            FailOn::Now | FailOn::Ever | FailOn::New => None,
+            FailOn::Error => Some(Severity::Error),
+            FailOn::Warning => Some(Severity::Warning),
+            FailOn::Note => Some(Severity::Note),
+        }
+    }
+
+    fn verdict(self, faults: &[Fault], findings: &[Finding], complete: bool) -> AuditVerdict {
+        let fails = faults.iter().any(|fault| self.fails_by(fault)) || findings.iter().any(|f| self.fails(f));
+        match (fails, complete) {
+            (true, _) => AuditVerdict::Findings,
+            (false, true) => AuditVerdict::Clean,
+            (false, false) => AuditVerdict::Inconclusive,
+        }
+    }
+
     pub fn fails_by(self, fault: &Fault) -> bool {
+        if self.least_severity().is_some() {
+            return fault.findings.iter().any(|finding| self.fails(finding));
+        }
         !fault.known && (fault.wrong_now || self == FailOn::Ever)
     }
 
     /// Whether a finding that is no part of a fault makes the verdict `findings`.
     pub fn fails(self, finding: &Finding) -> bool {
+        if let Some(least) = self.least_severity() {
+            return finding.severity >= least && !finding.is_about_evidence() && !finding.known;
+        }
         let ever = self == FailOn::Ever;
         let is_wrong = match finding.kind {
             // Somebody asked for it.
@@ -325,12 +361,7 @@ impl AuditReport {
         let is_empty =
             evidence.entries == 0 && evidence.base.index == Index(0) && faults.is_empty() && findings.is_empty();
         let complete = reaches && !is_empty && !findings.iter().any(Finding::is_about_evidence);
-        let fails = faults.iter().any(|fault| fail_on.fails_by(fault)) || findings.iter().any(|f| fail_on.fails(f));
-        let verdict = match (fails, complete) {
-            (true, _) => AuditVerdict::Findings,
-            (false, true) => AuditVerdict::Clean,
-            (false, false) => AuditVerdict::Inconclusive,
-        };
+        let verdict = fail_on.verdict(&faults, &findings, complete);
         let wrong_now = faults.iter().filter(|fault| fault.wrong_now).count();
         let healed = faults.len() - wrong_now;
         let schema_version = SCHEMA_VERSION;
@@ -349,7 +380,20 @@ impl AuditReport {
             faults,
             findings,
             parents,
+            has_baseline: false,
         }
+    }
+
+    /// Marks the findings that a baseline lists, and decides the verdict again. A fault is known if all its findings are.
+    pub fn apply_baseline(&mut self, fail_on: FailOn, lists: impl Fn(&Finding) -> bool) {
+        for finding in self.faults.iter_mut().flat_map(|fault| &mut fault.findings).chain(&mut self.findings) {
+            finding.known |= lists(finding);
+        }
+        for fault in &mut self.faults {
+            fault.known |= fault.findings.iter().all(|finding| finding.known);
+        }
+        self.has_baseline = true;
+        self.verdict = fail_on.verdict(&self.faults, &self.findings, self.complete);
     }
 
     /// False once the list was shortened: a job without a listed fault may then have one.

@@ -330,7 +330,11 @@ pub fn totals(report: &AuditReport) -> String {
         n => format!("{} jobs are counted wrong {when}.", number(n)),
     };
     let are_known = report.wrong_now > 0 && report.faults.iter().all(|fault| fault.known || !fault.wrong_now);
-    let known = if are_known { " The ledger knew that already." } else { "" };
+    let known = match (are_known, report.has_baseline) {
+        (false, _) => "",
+        (true, false) => " The ledger knew that already.",
+        (true, true) => " The baseline lists that already.",
+    };
     let healed = match report.healed {
         0 => String::new(),
         1 => " 1 earlier fault healed.".into(),

@@ -18,6 +18,7 @@ use serde::Serialize;
 
 use super::exit::Exit;
 use super::flags::{Output, Query, ReplayFlags, one_path};
+use super::legacy::diff::{JobApart, jobs_apart};
 use super::state::{RowChoice, tables};
 use super::terminal::Reporter;
 use super::{changes, operands};
@@ -40,6 +41,7 @@ struct RulesDocument<'d> {
     first: &'d Option<EntryRef>,
     last_index: Index,
     differences: &'d [FieldApart],
+    jobs: &'d [JobApart],
 }
 
 /// What changed in the state between two moments; or how the states of two Nomad versions differ after the same log.
@@ -90,6 +92,7 @@ impl DiffCommand {
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
         let [a, b] = ends.map(|end| operands::resolve(end, &replay));
         let (a, b) = (a?, b?);
+        reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
         let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);
         reporter.run_to(&mut replay, a.min(b), &mut [])?;
         let first = wanted(&replay)?;
@@ -148,13 +151,21 @@ impl DiffCommand {
         let tables = tables(&self.tables);
         let parting = Parting::of(&mut replays, &tables, &self.query.rows.types, |index| progress.tick(index))?;
         drop(progress);
-        self.print_parting(&parting, &replays, reporter)?;
+        let is_json = self.output.style.format == Format::Json;
+        let jobs = if is_json { jobs_apart(&mut replays, &self.query.rows)? } else { Vec::new() };
+        self.print_parting(&parting, &jobs, &replays, reporter)?;
         let [replay, _] = replays;
         let judged = self.query.replay.judge(replay, reporter);
         Ok(if parting.first.is_some() { Exit::Findings } else { judged })
     }
 
-    fn print_parting(&self, parting: &Parting, replays: &[Replay; 2], reporter: &Reporter) -> Result<(), Error> {
+    fn print_parting(
+        &self,
+        parting: &Parting,
+        jobs: &[JobApart],
+        replays: &[Replay; 2],
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
         let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.version.to_string());
         let is_table = self.output.style.format == Format::Table;
         let (mut redactor, bodies) = (self.output.redactor(), LogBodies::of(&replays[0].evidence));
@@ -178,7 +189,8 @@ impl DiffCommand {
         fields.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
         if self.output.style.format == Format::Json {
             let (first, last_index) = (&parting.first, replays[0].last());
-            let document = RulesDocument { schema_version: 1, a: &a, b: &b, first, last_index, differences: &fields };
+            let document =
+                RulesDocument { schema_version: 1, a: &a, b: &b, first, last_index, differences: &fields, jobs };
             return self.output.document(&document);
         }
         if is_table {

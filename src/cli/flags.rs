@@ -13,21 +13,24 @@ use raftscope::audit::report::AuditVerdict;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
-use raftscope::filter::{Filter, StatusOwner};
+use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner};
 use raftscope::jq::{Expression, Program};
 use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
+use raftscope::replay::clock::EntryRef;
 use raftscope::replay::range::{LogMoment, Range, parse_number};
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
 use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
 use raftscope::shell::quote;
+use raftscope::types::Index;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use super::commitment;
 use super::exit::Exit;
 use super::json_out::JsonOut;
+use super::legacy::{self, append::AppendFlag, range::FromIndexFlag};
 use super::pager::{self, Out};
 use super::progress::ProgressWhen;
 use super::terminal::{self, Reporter};
@@ -125,6 +128,8 @@ pub struct ReplayFlags {
     /// Continue with a warning when part of the log is missing.
     #[arg(long)]
     pub allow_incomplete: bool,
+    #[command(flatten)]
+    pub appended: AppendFlag,
 }
 
 /// The index and the expression of `--patch`. A time has colons of its own, so the longest index before one counts.
@@ -147,7 +152,7 @@ impl ReplayFlags {
         types: &MessageTypes,
         reporter: &Reporter,
     ) -> Result<Option<Replay>, Error> {
-        self.source(&[path.to_path_buf()], reporter)?.replay(&self.plan(range, purpose, types)?, reporter)
+        self.source(&[path.to_path_buf()], types, reporter)?.replay(&self.plan(range, purpose, types)?, reporter)
     }
 
     /// The same for commands that also read the entries before the base.
@@ -159,11 +164,11 @@ impl ReplayFlags {
         reporter: &Reporter,
     ) -> Result<Option<Replay>, Error> {
         let plan = self.plan(range, Purpose::History, types)?;
-        self.source(&[path.to_path_buf()], reporter)?.replay_whole_log(&plan, reporter)
+        self.source(&[path.to_path_buf()], types, reporter)?.replay_whole_log(&plan, reporter)
     }
 
     /// Opens the log, or of several servers of a cluster the most up-to-date one.
-    fn source(&self, paths: &[PathBuf], reporter: &Reporter) -> Result<ReplaySource, Error> {
+    fn source(&self, paths: &[PathBuf], types: &MessageTypes, reporter: &Reporter) -> Result<ReplaySource, Error> {
         let alterations = self.alterations()?;
         let mut source = match paths {
             [path] => ReplaySource::open(path, reporter)?,
@@ -172,7 +177,8 @@ impl ReplayFlags {
         if self.committed_only {
             source.leave_out_uncommitted(reporter)?;
         }
-        source.altered = alterations.apply(&mut source.evidence, reporter)?;
+        source.altered = self.appended.apply(&mut source.evidence, types, reporter)?;
+        source.altered.extend(alterations.apply(&mut source.evidence, reporter)?);
         Ok(source)
     }
 
@@ -217,7 +223,7 @@ impl ReplayFlags {
 pub struct RangeFlags {
     /// Start at this entry: an index, -3 (the third last), 15:30, "2026-11-30 15:30", 10m or yesterday (both
     /// counted from the last entry). Times without a zone are UTC.
-    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
+    #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, value_parser = legacy::range::since)]
     since: Option<LogMoment>,
     /// Stop after this entry.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
@@ -225,15 +231,17 @@ pub struct RangeFlags {
     /// Nomad's name for --until. As for Nomad, 0 is the last entry and -3 is three before it.
     #[arg(long, value_name = "N", allow_hyphen_values = true, conflicts_with = "until", value_parser = nomads_index)]
     last_index: Option<LogMoment>,
+    #[command(flatten)]
+    old: FromIndexFlag,
 }
 
 impl RangeFlags {
     pub fn get(&self) -> Range {
-        Range { since: self.since, until: self.until.or(self.last_index) }
+        Range { since: self.since.or(self.old.from_index), until: self.until.or(self.last_index) }
     }
 }
 
-fn nomads_index(text: &str) -> Result<LogMoment, String> {
+pub fn nomads_index(text: &str) -> Result<LogMoment, String> {
     text.parse().map(|moment| match moment {
         LogMoment::Back(n @ 1..) => LogMoment::Back(n.saturating_add(1)),
         moment => moment,
@@ -302,6 +310,12 @@ impl Selection {
         let filter = Filter::parse(filter.iter().map(String::as_str), &types)?;
         Ok(Selection { filter, limit, types })
     }
+
+    /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.
+    pub fn wants_job(&self, job: JobFact<'_>, at: &EntryRef, last: Index) -> bool {
+        let kind = self.types.lookup(&at.entry).map_or(EntryType::Snapshot, EntryType::Command);
+        self.filter.matches(&Facts { jobs: vec![job], ..Facts::of(at.index, at.term, kind) }, last)
+    }
 }
 
 /// What is asked of a log: how to replay it, which entries of it, and which rows.
@@ -324,7 +338,7 @@ impl Query {
 
     /// The same for the logs of several servers. The most up-to-date one is replayed.
     pub fn open_one(&self, paths: &[PathBuf], purpose: Purpose, reporter: &Reporter) -> Result<Option<Replay>, Error> {
-        let source = self.replay.source(paths, reporter)?;
+        let source = self.replay.source(paths, &self.rows.types, reporter)?;
         self.rows.filter.check(&source.evidence)?;
         source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)
     }
@@ -479,6 +493,9 @@ pub struct MessageFlags {
     /// Print no notes and no progress. `audit` then prints nothing if nothing is wrong.
     #[arg(short = 'q', long, global = true)]
     pub quiet: bool,
+    /// Also say how far each replay went.
+    #[arg(short = 'v', long, global = true, conflicts_with = "quiet", hide_short_help = true)]
+    pub verbose: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

@@ -111,6 +111,10 @@ commands! {
     Completions(completions::CompletionsCommand),
     #[command(hide = true)]
     Man(man::ManCommand),
+    #[command(hide = true)]
+    Watch(legacy::audit::WatchCommand),
+    #[command(hide = true)]
+    Blame(legacy::blame::BlameCommand),
 }
 
 /// How deep a jq expression may call itself is up to its author, and jaq keeps its calls on the stack. Of this much, in
@@ -178,7 +182,8 @@ fn with_two_dashes(arg: OsString) -> OsString {
     let name = arg.to_str().and_then(|text| text.strip_prefix('-')).unwrap_or_default();
     let is_word = name.bytes().take(4).all(|c| c.is_ascii_lowercase() || c == b'-');
     let is_long = name.len() > 3 && is_word && !name.starts_with(['-', 'o']);
-    if is_long { format!("--{name}").into() } else { arg }
+    let is_listed = name.split('=').next().is_some_and(|name| legacy::ONE_DASH.contains(&name));
+    if is_long || is_listed { format!("--{name}").into() } else { arg }
 }
 
 fn finished(reporter: &Reporter, result: Result<Exit, Error>) -> Exit {

@@ -53,6 +53,7 @@ pub fn use_color(when: ColorWhen, terminal: bool) -> bool {
 pub struct Reporter {
     /// The least level that is shown; `None` for silence.
     least: Option<Level>,
+    verbose: bool,
     color: bool,
     progress: ProgressWhen,
     /// With `--quiet`, warnings wait here until it is known whether the command succeeds.
@@ -64,12 +65,12 @@ impl Reporter {
         let least = if flags.quiet { Level::Warning } else { Level::Note };
         let progress = if flags.quiet { ProgressWhen::Never } else { flags.progress.unwrap_or_default() };
         let color = use_color(flags.color.unwrap_or_default(), io::stderr().is_terminal());
-        Reporter { least: Some(least), color, progress, held: flags.quiet.then(Rc::default) }
+        Reporter { least: Some(least), verbose: flags.verbose, color, progress, held: flags.quiet.then(Rc::default) }
     }
 
     /// For what goes wrong before the options are known.
     pub fn without_options() -> Self {
-        Reporter { least: Some(Level::Note), color: false, progress: ProgressWhen::Never, held: None }
+        Reporter { least: Some(Level::Note), verbose: false, color: false, progress: ProgressWhen::Never, held: None }
     }
 
     /// The same one without notes and progress; warnings and errors stay.
@@ -95,13 +96,23 @@ impl Reporter {
     /// Replays to the end of the range, with the progress shown.
     pub fn run(&self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
-        Ok(replay.run(&mut with(&mut progress, subscribers))?)
+        replay.run(&mut with(&mut progress, subscribers))?;
+        drop(progress);
+        self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
+        Ok(())
     }
 
     /// Replays up to and with `to`, with the progress shown; a further run goes on from there.
     pub fn run_to(&self, replay: &mut Replay, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), to);
         Ok(replay.run_to(to, &mut with(&mut progress, subscribers))?)
+    }
+
+    /// Printed only with `--verbose`.
+    pub fn detail(&self, text: &str) {
+        if self.verbose && !self.is_quiet() {
+            self.line_of("detail", "2", text);
+        }
     }
 
     pub fn note(&self, text: impl Into<String>) {

@@ -19,6 +19,7 @@ use super::changes;
 use super::exit::Exit;
 use super::flags::{Output, ReplayFlags, TypeNames};
 use super::history::{self, EventLines};
+use super::legacy::keys::WhyDocument;
 use super::terminal::Reporter;
 
 /// What an entry did, or why an allocation or evaluation exists, ended or was replaced.
@@ -118,7 +119,7 @@ impl WhyCommand {
         let mut explanation = Explanation::new(entry, &bodies, &self.types.0, &mut redactor, &replay.altered)?;
         let style = &self.output.style;
         if style.format == Format::Json {
-            return self.output.document(&explanation);
+            return self.output.document(&WhyDocument::new(explanation, &*evidence.log, at)?);
         }
         if style.format == Format::Table {
             explanation.changes.retain(|line| !line.is_index_only());

@@ -65,7 +65,8 @@ pub fn log(report: &AuditReport, fail_on: FailOn, all: bool) -> Value {
     let findings = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
     let uri = uri(&report.evidence.path);
     let alerts = faults.map(Alert::of_fault).chain(findings.map(Alert::of_finding));
-    let results: Vec<Value> = alerts.map(|alert| result(alert, &uri, fail_on)).collect();
+    let has_baseline = report.has_baseline || fail_on == FailOn::New;
+    let results: Vec<Value> = alerts.map(|alert| result(alert, &uri, has_baseline)).collect();
     json!({
         "$schema": "https://json.schemastore.org/sarif-2.1.0.json",
         "version": "2.1.0",
@@ -89,7 +90,7 @@ pub fn log(report: &AuditReport, fail_on: FailOn, all: bool) -> Value {
     })
 }
 
-fn result(alert: Alert<'_>, uri: &str, fail_on: FailOn) -> Value {
+fn result(alert: Alert<'_>, uri: &str, has_baseline: bool) -> Value {
     let parts = [Some(alert.rule.0), alert.namespace, alert.subject];
     // A zero byte keeps the parts apart; no name holds one. An index would change when the log is compacted.
     let fingerprint: String = parts.iter().flat_map(|part| [part.unwrap_or_default(), "\0"]).collect();
@@ -107,7 +108,7 @@ fn result(alert: Alert<'_>, uri: &str, fail_on: FailOn) -> Value {
         "partialFingerprints": {FINGERPRINT: fingerprint},
         "properties": alert.properties.unwrap_or_default(),
     });
-    if fail_on == FailOn::New {
+    if has_baseline {
         result["baselineState"] = if alert.known { "unchanged" } else { "new" }.into();
     }
     result

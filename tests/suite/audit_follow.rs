@@ -41,8 +41,13 @@ impl Drop for Following {
 
 impl Following {
     fn start(path: &Path) -> Self {
+        Self::with(&["audit", "--follow"], path)
+    }
+
+    fn with(command: &[&str], path: &Path) -> Self {
         let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-            .args(["audit", "--follow", "--format", "ndjson"])
+            .args(command)
+            .args(["--format", "ndjson"])
             .arg(path)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -100,13 +105,22 @@ fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
 
 #[test]
 fn a_finding_is_told_once_when_its_entry_comes_and_ctrl_c_ends_with_the_summary() {
+    prints_each_new_finding_once(&["audit", "--follow"]);
+}
+
+#[test]
+fn watch_follows_a_growing_log() {
+    prints_each_new_finding_once(&["watch", "--interval", "50ms"]);
+}
+
+fn prints_each_new_finding_once(command: &[&str]) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
     let fault = Some("register_with_status@400".parse().unwrap());
     let mut history = History::new(Plot { seed: 1, fault, ..Plot::default() });
     write_bolt(&path, Layout::default(), &mut history, 350).unwrap();
 
-    let following = Following::start(&path);
+    let following = Following::with(command, &path);
     let mut findings: Vec<Value> = Vec::new();
     for _ in 0..2 {
         let mut transaction = Transaction::default();

@@ -106,7 +106,8 @@ fn words(line: &str) -> Line {
 /// What each command needs beside options, before the path; whether it takes a path.
 fn operands(command: &str, scene: &Scene) -> (Vec<Line>, bool) {
     let (lines, path): (Vec<Line>, bool) = match command {
-        "info" | "logs" | "state" | "audit" | "timeline" | "restarts" => (vec![vec![]], true),
+        "info" | "logs" | "state" | "audit" | "timeline" | "restarts" | "watch" => (vec![vec![]], true),
+        "blame" => (vec![words("invoice_mailer")], true),
         "diff" => ((1..=29).map(|at| vec![(at - 1).to_string(), at.to_string()]).collect(), true),
         "why" => ((1..=29).map(|at: u64| vec![at.to_string()]).collect(), true),
         "find" => {
@@ -171,16 +172,19 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
             "17: .Job.",
         ],
         "since" | "until" | "last-index" => &["17", "-2", "03:45:01", "2026-02-03T03:46:01Z", "1m", "99", "yesterday"],
-        "limit" => &["1", "x"],
+        "from-index" => &["17", "@2026-02-03T03:46:01Z"],
+        "append" | "baseline" | "write-baseline" => &["OUT/new", "PATH/log.ndjson"],
+        "interval" | "batch-wait" => &["1s", "x"],
+        "limit" | "batch-size" | "cancel-after" | "pause-after" => &["1", "x"],
         "message-type" => &["17=Seventeen", "5=JobGoes", "x"],
         "db" => &["OUT/kept", "PATH/log.ndjson", "PATH/none/kept"],
         "tables" => &["Jobs", "ACLTokens,Nodes", "Secrets"],
         "color" | "progress" => &["always", "never", "auto"],
-        "fail-on" => &["now", "ever", "new"],
+        "fail-on" => &["now", "ever", "new", "note"],
         "min-running" => &["50%", "x"],
         "job" | "id" => &["invoice_mailer", "default", "x"],
         "by" => &["server", "Bootstrap Token", "nobody"],
-        "namespace" => &["default", "x"],
+        "namespace" | "group" => &["default", "x"],
         "cluster" | "server" => &["c1", "a/b"],
         "output" => &["OUT/other", "PATH/log.ndjson"],
         other => panic!("say what --{other} is tried with, so that it is looked at too"),
@@ -267,7 +271,7 @@ fn said(line: &Line) -> Vec<(String, String)> {
     let files = [out.path().join(".stdout"), out.path().join(".stderr")];
     let [stdout, stderr] = files.each_ref().map(|path| fs::File::create(path).unwrap());
     let mut child = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().unwrap();
-    let (start, follows) = (Instant::now(), line.iter().any(|word| word == "--follow"));
+    let (start, follows) = (Instant::now(), line.iter().any(|word| word == "--follow" || word == "watch"));
     let status = loop {
         match child.try_wait().unwrap() {
             Some(status) => break status,

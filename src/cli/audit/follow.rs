@@ -19,10 +19,11 @@ use raftscope::types::{Index, Term};
 use super::{COLUMNS, text};
 use crate::cli::exit::Exit;
 use crate::cli::flags::Output;
+use crate::cli::legacy::baseline;
 use crate::cli::pager;
 use crate::cli::terminal::Reporter;
 
-const INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Receives Ctrl-C. A second one ends the program at once.
 fn interrupts() -> Result<Receiver<()>, Error> {
@@ -46,6 +47,15 @@ pub type LogEnds = [Option<LogEnd>; 2];
 pub fn follow(
     paths: &[PathBuf],
     reporter: &Reporter,
+    look: impl FnMut(LogEnds) -> Result<Option<Exit>, Error>,
+) -> Result<Exit, Error> {
+    follow_every(INTERVAL, paths, reporter, look)
+}
+
+fn follow_every(
+    interval: Duration,
+    paths: &[PathBuf],
+    reporter: &Reporter,
     mut look: impl FnMut(LogEnds) -> Result<Option<Exit>, Error>,
 ) -> Result<Exit, Error> {
     pager::never();
@@ -58,7 +68,7 @@ pub fn follow(
     let (mut last, mut failure) = (end()?, None);
     let mut done = look([None, last])?;
     while done.is_none() {
-        if interrupts.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Timeout) {
+        if interrupts.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
             return Ok(Exit::Interrupted);
         }
         let looked = end().and_then(|now| {
@@ -78,6 +88,7 @@ pub fn follow(
 
 /// Calls `audit` until Ctrl-C.
 pub(super) fn run(
+    interval: Duration,
     paths: &[PathBuf],
     output: &Output,
     reporter: &Reporter,
@@ -90,7 +101,7 @@ pub(super) fn run(
     let (mut last, mut printed): (Option<AuditReport>, _) = (None, HashSet::new());
     // The notes about the evidence are the same each time.
     let quiet = reporter.quieter();
-    let exit = follow(paths, reporter, |ends| {
+    let exit = follow_every(interval, paths, reporter, |ends| {
         let report = audit(if last.is_some() { &quiet } else { reporter })?;
         let before = last.as_ref().map(|last| last.evidence.cluster.clone());
         if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
@@ -145,7 +156,7 @@ fn print_new(report: &AuditReport, printed: &mut HashSet<Subject>, output: &Outp
     }
     let new: Vec<&Fault> =
         report.faults.iter().filter(|fault| fault.findings.first().is_some_and(&mut is_new)).collect();
-    let mut text = text::faults(new, &output.style);
+    let mut text = baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
     text::others(&mut text, report.findings.iter().filter(|finding| is_new(finding)), true, &output.style);
     if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
 }

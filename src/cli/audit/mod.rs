@@ -19,6 +19,10 @@ use raftscope::rows::LogBodies;
 
 use super::exit::Exit;
 use super::flags::{self, Output, Query};
+use super::legacy::audit::OldAuditFlags;
+use super::legacy::baseline;
+use super::legacy::keys::{self, AuditDocument};
+use super::legacy::preview::ReconcilePreview;
 use super::terminal::Reporter;
 
 pub mod follow;
@@ -66,12 +70,14 @@ pub struct AuditCommand {
     #[arg(long, value_name = "WHEN", default_value = "now", requires_if("new", "db"))]
     fail_on: FailOn,
     /// Save the results to this SQLite file. If it exists, new entries are added; it must be of the same cluster.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["skip", "patch"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["skip", "patch", "append"])]
     db: Option<PathBuf>,
     /// Also save each submitted specification, so that `spec` can give back a job of last month. The file then holds
     /// secrets, and only its owner can read it.
     #[arg(long, requires = "db")]
     keep_specs: bool,
+    #[command(flatten)]
+    old: OldAuditFlags,
     #[command(flatten)]
     query: Query,
     #[command(flatten)]
@@ -79,18 +85,40 @@ pub struct AuditCommand {
 }
 
 impl AuditCommand {
+    /// `audit --follow PATH`.
+    pub(super) fn following(path: PathBuf, old: OldAuditFlags, query: Query, output: Output) -> Self {
+        AuditCommand {
+            paths: vec![path],
+            all: false,
+            prove: false,
+            min_running: None,
+            follow: true,
+            exit_zero: false,
+            fail_on: FailOn::default(),
+            db: None,
+            keep_specs: false,
+            old,
+            query,
+            output,
+        }
+    }
+
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         // Nothing is said on success, so that cron sends no mail. The report names all else.
         let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
         let paths = servers(&self.paths)?;
-        let audit = |reporter: &Reporter| self.audit(&paths, reporter);
         if self.follow && paths.iter().any(|path| path.as_os_str() == "-") {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         if self.follow {
-            return follow::run(&paths, &self.output, reporter, &audit);
+            let audit = |reporter: &Reporter| self.audit(&paths, reporter).map(|document| document.report);
+            return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), &paths, &self.output, reporter, &audit);
         }
-        let mut report = audit(reporter)?;
+        let mut document = self.audit(&paths, reporter)?;
+        let report = &mut document.report;
+        if let Some(path) = &self.old.write_baseline {
+            baseline::write(report, path, reporter)?;
+        }
         if self.query.replay.allow_incomplete && !report.complete && report.nothing_checked.is_none() {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
@@ -103,17 +131,27 @@ impl AuditCommand {
             report.findings.truncate(limit);
         }
         let exit = self.query.replay.exit(report.verdict);
-        if self.output.style.format != Format::Table || exit != Exit::Success || !reporter.is_quiet() {
-            self.print(&report)?;
+        let is_wanted = self.output.style.format != Format::Table || self.old.preview_reconcile;
+        if is_wanted || exit != Exit::Success || !reporter.is_quiet() {
+            self.print(&document)?;
         }
         Ok(if self.exit_zero { Exit::Success } else { exit })
     }
 
-    fn print(&self, report: &AuditReport) -> Result<(), Error> {
-        let (output, fail_on) = (&self.output, self.fail_on);
+    fn print(&self, document: &AuditDocument) -> Result<(), Error> {
+        let (report, output, fail_on) = (&document.report, &self.output, self.fail_on);
         match output.style.format {
-            Format::Table => output.ready_text(&text::report(report, fail_on, self.all, &output.style)),
-            Format::Json => output.document(report),
+            Format::Table => {
+                if let Some(preview) = &document.preview {
+                    output.exact_text(&preview.text())?;
+                }
+                if report.has_baseline {
+                    output.exact_text(&baseline::known_jobs(&report.faults))?;
+                }
+                output.ready_text(&text::report(report, fail_on, self.all, &output.style))
+            }
+            Format::Json => output.document(document),
+            Format::Ndjson if !self.all => output.records(COLUMNS, &keys::finding_rows(report)),
             Format::Ndjson | Format::Csv => output.records(COLUMNS, report.all_findings()),
             Format::Sarif => output.document(&sarif::log(report, fail_on, self.all)),
             Format::Junit => {
@@ -123,19 +161,24 @@ impl AuditCommand {
         }
     }
 
-    fn audit(&self, paths: &[PathBuf], reporter: &Reporter) -> Result<AuditReport, Error> {
+    fn audit(&self, paths: &[PathBuf], reporter: &Reporter) -> Result<AuditDocument, Error> {
         let rows = &self.query.rows;
         let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
-            return of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path));
+            let report = of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?;
+            return Ok(AuditDocument { report, preview: None });
         };
         let plan = AuditPlan { fail_on: self.fail_on, filter: &rows.filter, types: &rows.types };
         let db = self.db.as_deref().map(|db| (db, self.keep_specs));
-        let report = audited(&plan, &mut replay, (self.prove, self.min_running, db), None, reporter);
+        let mut report = audited(&plan, &mut replay, (self.prove, self.min_running, db), None, reporter)?;
+        if let Some(baseline) = &self.old.baseline {
+            report.apply_baseline(self.fail_on, |finding| baseline.knows(finding));
+        }
+        let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay, reporter)).transpose()?;
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        report
+        Ok(AuditDocument { report, preview })
     }
 }
 

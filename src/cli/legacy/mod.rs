@@ -1,6 +1,17 @@
 //! Commands and options of the first release. They work as they did, but stay out of the short help.
 
+pub mod append;
+pub mod audit;
+pub mod baseline;
+pub mod blame;
 pub mod db;
+pub mod diff;
 pub mod export;
+pub mod keys;
 pub mod plan;
+pub mod preview;
+pub mod range;
 pub mod report;
+
+/// Long options that work with one dash although they look like a group of short ones.
+pub const ONE_DASH: &[&str] = &["all", "db", "id", "job", "jq", "output"];

@@ -1,0 +1,70 @@
+//! The old options of `audit`, and `watch`, the old name of `audit --follow`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use raftscope::error::Error;
+
+use super::baseline::{self, Baseline};
+use crate::cli::audit::AuditCommand;
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, PathArg, Query};
+use crate::cli::terminal::Reporter;
+
+#[derive(Args, Debug, Default)]
+pub struct OldAuditFlags {
+    /// Also print the counts that `nomad system reconcile summaries` would change.
+    #[arg(long, conflicts_with = "follow", hide_short_help = true)]
+    pub preview_reconcile: bool,
+    /// Do not fail on the findings that this file lists.
+    #[arg(long, value_name = "FILE", value_parser = Baseline::read, hide_short_help = true)]
+    pub baseline: Option<Baseline>,
+    /// Write the findings to this file, for --baseline.
+    #[arg(long, value_name = "FILE", value_parser = baseline::destination)]
+    #[arg(conflicts_with = "follow", hide_short_help = true)]
+    pub write_baseline: Option<PathBuf>,
+    /// Set by `watch`.
+    #[arg(skip)]
+    pub interval: Option<Duration>,
+}
+
+/// The same as `audit --follow`, with an interval.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope watch [OPTIONS] [PATH]",
+    before_help = "Examples:
+  raftscope watch server/raft
+  raftscope watch --interval 30s --filter parent=report server/raft
+  raftscope watch --format ndjson --baseline known.json server/raft"
+)]
+pub struct WatchCommand {
+    #[command(flatten)]
+    path: PathArg,
+    /// How long to wait between two looks at the log, as in 500ms, 5s or 1m.
+    #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = interval)]
+    interval: Duration,
+    /// Mark the findings that this file lists as known.
+    #[arg(long, value_name = "FILE", value_parser = Baseline::read)]
+    baseline: Option<Baseline>,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+fn interval(text: &str) -> Result<Duration, String> {
+    let duration = text.parse::<jiff::SignedDuration>().ok().and_then(|signed| Duration::try_from(signed).ok());
+    let duration = duration.filter(|duration| duration.as_millis() >= 10);
+    duration.ok_or_else(|| format!("invalid duration {text:?}; give 10ms or more, as in 500ms, 5s or 1m"))
+}
+
+impl WatchCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.query.rows.limit.is_some() {
+            return Err(Error::Usage("watch runs until Ctrl-C; leave --limit out".into()));
+        }
+        let old = OldAuditFlags { baseline: self.baseline, interval: Some(self.interval), ..OldAuditFlags::default() };
+        AuditCommand::following(self.path.one("watch")?, old, self.query, self.output).run(reporter)
+    }
+}

@@ -1,0 +1,128 @@
+//! `blame`: the entries that a parent's counters come from.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Args;
+use raftscope::entry::message_type::short;
+use raftscope::error::Error;
+use raftscope::filter::JobFact;
+use raftscope::fsm::row::Children;
+use raftscope::fsm::state::State;
+use raftscope::render::{Cell, Field, Format, Tone};
+use raftscope::replay::Purpose;
+use raftscope::types::{JobKey, suggest};
+use serde::Serialize;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query};
+use crate::cli::operands;
+use crate::cli::terminal::Reporter;
+
+mod units;
+
+use units::{CountUnit, UnitTracer};
+
+static FIELDS: &[Field<CountUnit>] = &[
+    Field::text("Counter", "counter"),
+    Field::number("Change", "change")
+        .shown(|unit| if unit.change < 0 { Cell::toned("-1", Tone::Bad) } else { "+1".into() }),
+    Field::number("Index", "index"),
+    Field::number("Term", "term").spare(),
+    Field::text("Entry", "entry").shown(|unit| short(&unit.at.entry).into()),
+    Field::text("Child", "child").shown(|unit| unit.child.as_deref().unwrap_or("not known").into()),
+    Field::text("Child now", "child_status").shown(|unit| match (&unit.child, &unit.child_status) {
+        (_, Some(status)) => status.as_str().into(),
+        (Some(_), None) => Cell::toned("(gone)", Tone::Dim),
+        (None, None) => Cell::default(),
+    }),
+];
+
+#[derive(Serialize)]
+struct BlameDocument<'d> {
+    schema_version: u32,
+    namespace: &'d str,
+    job: &'d str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    children: Option<Children>,
+    units: &'d [CountUnit],
+}
+
+/// The entries that a parent's counters come from.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope blame [OPTIONS] JOB [PATH]",
+    before_help = "Examples:
+  raftscope blame report server/raft
+  raftscope blame report --namespace default --until 1700 server/raft
+  raftscope blame report --jq '.units[] | select(.change < 0) | .index' server/raft"
+)]
+pub struct BlameCommand {
+    /// The ID of a periodic or parameterized job, then the log, `.` by default.
+    #[arg(value_name = "JOB PATH")]
+    operands: Vec<PathBuf>,
+    /// The job's namespace, if several have a job with that ID.
+    #[arg(long, value_name = "NAME")]
+    namespace: Option<String>,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl BlameCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let ([id], path) = operands::split("blame", &self.operands, ["JOB"])?;
+        let replay = self.query.open(&path, Purpose::History, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to blame".into()))?;
+        let rows = &self.query.rows;
+        let mut tracer = UnitTracer { id: &id, types: &rows.types, parents: BTreeMap::new() };
+        reporter.run(&mut replay, &mut [&mut tracer])?;
+        let parent = self.choose(&tracer, replay.state())?;
+        let mut units = tracer.parents.remove(&parent).unwrap_or_default().into_units(&parent, replay.state());
+        units.retain(|unit| {
+            let child = JobFact {
+                job: unit.child.as_deref().map(Into::into),
+                parent: Some((&*parent.id).into()),
+                status: unit.child_status.as_deref().map(Into::into),
+                ..JobFact::of(&parent)
+            };
+            Some(unit.at.index) >= replay.since() && rows.wants_job(child, &unit.at, replay.last())
+        });
+        units.truncate(rows.limit.unwrap_or(usize::MAX));
+        self.print(&parent, replay.state().summary(&parent).and_then(|summary| summary.children), &units)?;
+        Ok(self.query.replay.judge(replay, reporter))
+    }
+
+    /// Prefers a job that exists at the end to one that was purged.
+    fn choose(&self, tracer: &UnitTracer<'_>, end: &State) -> Result<JobKey, Error> {
+        let fits = |key: &&JobKey| self.namespace.as_deref().is_none_or(|namespace| *namespace == *key.namespace);
+        let (existing, purged): (Vec<&JobKey>, Vec<&JobKey>) =
+            tracer.parents.keys().filter(fits).partition(|key| end.summary(key).is_some());
+        if let ([one], _) | ([], [one]) = (existing.as_slice(), purged.as_slice()) {
+            return Ok((*one).clone());
+        }
+        let (id, namespaces) = (tracer.id, tracer.parents.keys().map(|key| &*key.namespace).collect::<Vec<_>>());
+        Err(Error::Usage(if namespaces.is_empty() {
+            let parents = end.jobs().filter(|job| job.is_parent()).map(|job| &*job.key.id);
+            format!("blame: there is no job `{id}` in this log{}", suggest::hint(id, parents))
+        } else {
+            format!("blame: the job `{id}` needs --namespace {}", namespaces.join(" or "))
+        }))
+    }
+
+    fn print(&self, parent: &JobKey, children: Option<Children>, units: &[CountUnit]) -> Result<(), Error> {
+        if self.output.style.format == Format::Json {
+            let (namespace, job) = (&*parent.namespace, &*parent.id);
+            return self.output.document(&BlameDocument { schema_version: 1, namespace, job, children, units });
+        }
+        if self.output.style.format == Format::Table {
+            self.output.text(&format!("{parent}: {}\n\n", children.map_or("no children counts".into(), counts)))?;
+        }
+        self.output.rows(FIELDS).write_all(units)
+    }
+}
+
+pub fn counts(Children { pending, running, dead }: Children) -> String {
+    format!("Pending {pending}, Running {running}, Dead {dead}")
+}

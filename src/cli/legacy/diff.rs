@@ -1,0 +1,96 @@
+//! `.jobs` of `diff --rules A --rules B`: the jobs whose status or counts differ at the end.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::error::Error;
+use raftscope::filter::JobFact;
+use raftscope::fsm::state::State;
+use raftscope::questions::timeline::{JobView, changed_jobs, differing_jobs};
+use raftscope::replay::clock::EntryRef;
+use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
+use raftscope::types::{Index, JobKey, Term};
+use serde::Serialize;
+
+use crate::cli::flags::Selection;
+
+#[derive(Serialize)]
+pub struct JobApart {
+    namespace: Arc<str>,
+    job: Arc<str>,
+    /// The job has differed ever since this entry.
+    since: EntryRef,
+    a: Option<JobView>,
+    b: Option<JobView>,
+}
+
+/// Both replays must have run. If a job differs, they run again to find out since when.
+pub fn jobs_apart(replays: &mut [Replay; 2], rows: &Selection) -> Result<Vec<JobApart>, Error> {
+    let differing = differing_jobs(replays[0].state(), replays[1].state());
+    if differing.is_empty() {
+        return Ok(Vec::new());
+    }
+    let changes = differing.into_keys().map(|job| (job, Vec::new())).collect();
+    let mut recorder = ChangeRecorder { changes, side: 0, types: &rows.types };
+    for (side, replay) in replays.iter_mut().enumerate() {
+        recorder.side = side;
+        replay.rewind()?;
+        replay.run(&mut [&mut recorder])?;
+    }
+    let jobs = recorder.changes.into_iter().filter_map(|(key, changes)| {
+        let apart = compare(&key, changes)?;
+        let job = replays.iter().find_map(|replay| replay.state().job(&key))?;
+        let (parent, status) = (Some((&*job.parent_id).into()), Some(job.status.as_str().into()));
+        rows.wants_job(JobFact { parent, status, ..JobFact::of(&key) }, &apart.since, replays[0].last())
+            .then_some(apart)
+    });
+    Ok(jobs.take(rows.limit.unwrap_or(usize::MAX)).collect())
+}
+
+fn compare(key: &JobKey, mut changes: Vec<JobChange>) -> Option<JobApart> {
+    changes.sort_by_key(|change| change.at.index);
+    let (mut views, mut since) = ([None, None], None);
+    for together in changes.chunk_by(|a, b| a.at.index == b.at.index) {
+        for change in together {
+            views[change.side] = change.view.as_ref();
+        }
+        since = since.or(together.first()).filter(|_| views[0] != views[1]);
+    }
+    let [a, b] = views.map(|view| view.cloned());
+    Some(JobApart { namespace: key.namespace.clone(), job: key.id.clone(), since: since?.at.clone(), a, b })
+}
+
+struct JobChange {
+    /// 0 for replay A, 1 for B.
+    side: usize,
+    at: EntryRef,
+    view: Option<JobView>,
+}
+
+struct ChangeRecorder<'t> {
+    changes: BTreeMap<JobKey, Vec<JobChange>>,
+    side: usize,
+    types: &'t MessageTypes,
+}
+
+impl Subscriber for ChangeRecorder<'_> {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        for (key, changes) in &mut self.changes {
+            let view = JobView::of(state.job(key).map(|job| &**job), state.summary(key).map(|summary| &**summary));
+            changes.push(JobChange { side: self.side, at: EntryRef::snapshot(index, term), view });
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.base(rebased.state, rebased.index, rebased.term);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        for (key, view) in changed_jobs(&entry) {
+            if let Some(changes) = self.changes.get_mut(&key) {
+                changes.push(JobChange { side: self.side, at: EntryRef::of(entry.record, self.types), view });
+            }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! `audit --preview-reconcile`: the counts that `nomad system reconcile summaries` would change.
+
+use std::sync::Arc;
+
+use raftscope::audit::remedy;
+use raftscope::audit::words::job_name;
+use raftscope::error::Error;
+use raftscope::fsm::row::{GroupSummary, Summary};
+use raftscope::questions::timeline::JobView;
+use raftscope::replay::{Replay, Replayed, Subscriber};
+use raftscope::types::JobKey;
+use serde::Serialize;
+
+use super::blame::counts;
+use crate::cli::terminal::Reporter;
+use crate::cli::timeline::groups;
+
+#[derive(Default, Serialize)]
+pub struct ReconcilePreview(Vec<RecountedJob>);
+
+#[derive(Serialize)]
+struct RecountedJob {
+    namespace: Arc<str>,
+    job: Arc<str>,
+    now: JobView,
+    then: JobView,
+}
+
+impl ReconcilePreview {
+    /// Replays again, because an audit leaves its own trial reconcile in the state.
+    pub fn of(replay: &mut Replay, reporter: &Reporter) -> Result<Self, Error> {
+        replay.rewind()?;
+        reporter.run(replay, &mut [])?;
+        let (mut preview, end) = (Self::default(), (replay.reached.index, replay.reached.term));
+        remedy::reconcile(replay.fsm(), end, &mut preview);
+        preview.0.sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
+        Ok(preview)
+    }
+
+    pub fn text(&self) -> String {
+        let what = if self.0.is_empty() { "no count" } else { "these counts:" };
+        let mut text = format!("`nomad system reconcile summaries` would change {what}\n");
+        for RecountedJob { namespace, job, now, then } in &self.0 {
+            let words = |view: &JobView| match view.children {
+                Some(children) if now.children != then.children && then.children.is_some() => counts(children),
+                _ => groups(view),
+            };
+            let name = job_name(&JobKey::new(namespace.clone(), job.clone()));
+            text += &format!("    {name}: from {} to {}\n", words(now), words(then));
+        }
+        text + "\n"
+    }
+}
+
+impl Subscriber for ReconcilePreview {
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.0.extend(entry.net.summaries.iter().filter_map(|row| {
+            let (job, before, after) = (entry.state.job(row.key)?, row.before?, row.after?);
+            // A reconcile always drops the groups of a parent and the children of any other job.
+            let differs =
+                if job.is_parent() { before.children != after.children } else { counted(before).ne(counted(after)) };
+            let (now, then) = (JobView::of(Some(job), Some(before))?, JobView::of(Some(job), Some(after))?);
+            differs.then(|| RecountedJob { namespace: row.key.namespace.clone(), job: row.key.id.clone(), now, then })
+        }));
+    }
+}
+
+/// The groups that count anything. Queued is left out: a scheduler inside the server decides it.
+fn counted(summary: &Summary) -> impl Iterator<Item = (&str, GroupSummary)> {
+    let groups = summary.groups.iter().map(|(name, group)| (&**name, GroupSummary { queued: None, ..*group }));
+    groups.filter(|(_, group)| *group != GroupSummary { queued: None, ..GroupSummary::default() })
+}
