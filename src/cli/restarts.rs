@@ -22,6 +22,7 @@ use self::senders::VariableSenders;
 use super::audit::follow;
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query};
+use super::legacy::plan::PlanFlags;
 use super::terminal::Reporter;
 
 mod senders;
@@ -113,6 +114,8 @@ pub struct RestartsCommand {
     query: Query,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    planning: PlanFlags,
 }
 
 impl RestartsCommand {
@@ -121,6 +124,7 @@ impl RestartsCommand {
         match &self.id {
             Some(id) if self.follow => self.follow(&path, id, reporter),
             Some(id) => self.one(&path, id, reporter),
+            None if self.planning.plan => self.planning.run(&path, &self.query, &self.output, reporter),
             None => self.list(&path, reporter),
         }
     }

@@ -66,6 +66,11 @@ pub struct FoundRestarts {
 }
 
 impl Collector {
+    /// The last entry so far, with the last known time.
+    pub fn now(&self) -> Moment {
+        self.last
+    }
+
     /// The restarts so far. `min_running` asks for the time below a threshold.
     pub fn finish(&self, min_running: Option<Amount>) -> FoundRestarts {
         let (mut found, mut singles) = (Vec::new(), Vec::new());

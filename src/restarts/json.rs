@@ -18,6 +18,16 @@ pub fn rfc3339(nanos: i64) -> String {
     GoTime::from_unix_nanos(nanos).to_string()
 }
 
+/// Nanoseconds that are written as seconds.
+#[derive(Clone, Copy, Debug)]
+pub struct Seconds(pub i64);
+
+impl Serialize for Seconds {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        seconds(&Some(self.0), serializer)
+    }
+}
+
 // serde asks for references in all of these.
 
 pub(super) fn time<S: Serializer>(nanos: &Option<i64>, serializer: S) -> Result<S::Ok, S::Error> {

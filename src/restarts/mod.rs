@@ -30,6 +30,7 @@ mod driven;
 mod ending;
 pub mod json;
 mod judge;
+pub mod plan;
 mod recorded;
 mod rings;
 mod stops;

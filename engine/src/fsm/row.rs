@@ -332,7 +332,7 @@ impl Deployment {
     }
 
     /// Not the opposite of terminal: a status that Nomad does not know is neither.
-    pub(crate) fn is_active(&self) -> bool {
+    pub fn is_active(&self) -> bool {
         matches!(self.status.as_str(), "running" | "paused" | "blocked" | "unblocking" | "initializing" | "pending")
     }
 }

@@ -1,1 +1,151 @@
 //! `restarts --plan`.
+
+use std::path::Path;
+
+use clap::Args;
+use jiff::SignedDuration;
+use raftscope::error::Error;
+use raftscope::fsm::state::State;
+use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
+use raftscope::replay::Purpose;
+use raftscope::restarts::Collector;
+use raftscope::restarts::json::SCHEMA_VERSION;
+use raftscope::restarts::plan::{
+    EmitPosition, PlanError, PlannedEnd, RestartPlan, RestartRequest, SkippedAlloc, entries, plan,
+};
+use raftscope::restarts::threshold::Amount;
+use raftscope::types::JobKey;
+use serde::Serialize;
+use serde_json::json;
+
+use crate::cli::exit::Exit;
+use crate::cli::flags::{Output, Query};
+use crate::cli::terminal::Reporter;
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Plan")]
+pub struct PlanFlags {
+    /// Print what `nomad job restart` would do after the last entry. No cluster is contacted.
+    #[arg(long, hide_short_help = true, requires = "job", conflicts_with_all = ["id", "min_running", "single"])]
+    pub plan: bool,
+    /// The job to restart.
+    #[arg(long, hide_short_help = true, requires = "plan")]
+    job: Option<String>,
+    /// The job's namespace, if several have a job of that name.
+    #[arg(long, hide_short_help = true, requires = "plan")]
+    namespace: Option<String>,
+    /// Restart only this task group.
+    #[arg(long, hide_short_help = true, requires = "plan")]
+    group: Option<String>,
+    /// Allocations in a batch: a number, or a percentage of those to restart; 1 by default.
+    #[arg(long, hide_short_help = true, requires = "plan", value_name = "N|P%")]
+    batch_size: Option<Amount>,
+    /// The wait between batches, as in 30s or 1m30s.
+    #[arg(long, hide_short_help = true, requires = "plan", value_name = "DURATION", value_parser = nanoseconds)]
+    batch_wait: Option<i64>,
+    /// Stop and replace allocations instead of restarting their tasks.
+    #[arg(long, hide_short_help = true, requires = "plan")]
+    reschedule: bool,
+    /// Print the plan as log entries, for --append with --message-type NUMBER=JobRestartRequestType.
+    #[arg(long, hide_short_help = true, requires = "plan")]
+    emit: bool,
+    /// With --emit: cancel the restart after this batch.
+    #[arg(long, hide_short_help = true, requires = "emit", value_name = "BATCH", conflicts_with = "pause_after")]
+    cancel_after: Option<usize>,
+    /// With --emit: pause the restart after this batch.
+    #[arg(long, hide_short_help = true, requires = "emit", value_name = "BATCH")]
+    pause_after: Option<usize>,
+}
+
+fn nanoseconds(text: &str) -> Result<i64, String> {
+    let nanos = text.parse::<SignedDuration>().ok().and_then(|wait| i64::try_from(wait.as_nanos()).ok());
+    nanos.filter(|nanos| *nanos >= 0).ok_or_else(|| format!("invalid duration {text:?}; try 30s or 1m30s"))
+}
+
+impl PlanFlags {
+    pub fn run(&self, path: &Path, query: &Query, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
+        let replay = query.open(path, Purpose::State, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no state to plan on".into()))?;
+        let mut collector = Collector::default();
+        reporter.run(&mut replay, &mut [&mut collector])?;
+        let request = RestartRequest {
+            job: self.key(replay.state())?,
+            group: self.group.clone(),
+            batch_size: self.batch_size.unwrap_or(Amount::Number(1)),
+            batch_wait: self.batch_wait.unwrap_or(0),
+            reschedule: self.reschedule,
+        };
+        let usage = |error: PlanError| Error::Usage(format!("--plan: {error}"));
+        let plan = plan(replay.state(), replay.reached.index, &request).map_err(usage)?;
+        if let Some(why) = &plan.refused {
+            reporter.warn(format!("nothing would be restarted: {why}"));
+        }
+        plan.notes.iter().for_each(|note| reporter.note(note.as_str()));
+        if self.emit {
+            let now = collector.now();
+            let term = replay.evidence.window.terms.last().map_or(now.term, |span| span.term);
+            let entries = entries(&plan, self.end(), EmitPosition { last: replay.last(), term, now }).map_err(usage)?;
+            output.ready_text(&entries.iter().map(|entry| entry.to_string() + "\n").collect::<String>())?;
+        } else {
+            print(&plan, output, reporter)?;
+        }
+        Ok(query.replay.judge(replay, reporter))
+    }
+
+    fn end(&self) -> PlannedEnd {
+        let cancelled = self.cancel_after.map(PlannedEnd::CancelAfter);
+        cancelled.or(self.pause_after.map(PlannedEnd::PauseAfter)).unwrap_or_default()
+    }
+
+    /// The job in the given namespace, or else in the only one that has it.
+    fn key(&self, state: &State) -> Result<JobKey, Error> {
+        let id = self.job.as_deref().unwrap_or_default();
+        let mut namespaces: Vec<&str> = match &self.namespace {
+            Some(namespace) => vec![namespace],
+            None => state.jobs().filter(|job| *job.key.id == *id).map(|job| &*job.key.namespace).collect(),
+        };
+        namespaces.sort_unstable();
+        match namespaces[..] {
+            [] => Ok(JobKey::new("default", id)),
+            [namespace] => Ok(JobKey::new(namespace, id)),
+            _ => Err(Error::Usage(format!("--job {id}: found in {}; add --namespace", namespaces.join(", ")))),
+        }
+    }
+}
+
+/// An allocation with its batch, or with the reason to skip it.
+#[derive(Serialize)]
+struct PlanRow<'p> {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    batch: Option<usize>,
+    alloc: &'p str,
+    group: &'p str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<&'p str>,
+}
+
+fn print(plan: &RestartPlan, output: &Output, reporter: &Reporter) -> Result<(), Error> {
+    if output.style.format == Format::Json {
+        return output.document(&json!({"schema_version": SCHEMA_VERSION, "plan": plan}));
+    }
+    let fields: [Field<PlanRow<'_>>; 4] = [
+        Field::text("Batch", "batch")
+            .shown(|row: &PlanRow<'_>| row.batch.map_or(Cell::toned("-", Tone::Dim), Cell::from)),
+        Field::text("Alloc", "alloc"),
+        Field::text("Group", "group"),
+        Field::text("Why", "reason"),
+    ];
+    let mut rows = RowWriter::new(&output.style, &fields, output.stdout());
+    for (number, (allocs, groups)) in (1..).zip(plan.batches.iter().zip(&plan.groups)) {
+        for (alloc, group) in allocs.iter().zip(groups) {
+            rows.row(&PlanRow { batch: Some(number), alloc, group, reason: None })?;
+        }
+    }
+    for SkippedAlloc { alloc, group, reason } in &plan.skipped {
+        rows.row(&PlanRow { batch: None, alloc, group, reason: Some(reason) })?;
+    }
+    rows.finish()?;
+    let RestartPlan { running, count, lowest_running, .. } = plan;
+    reporter.note(format!("running allocations: {running} of {count} now, {lowest_running} during the largest batch"));
+    Ok(())
+}
