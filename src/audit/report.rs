@@ -86,7 +86,7 @@ impl EvidenceSummary {
             gaps,
             undecodable: audited.undecodable,
             rejected: audited.rejected,
-            rules: chosen.rules.version.to_string(),
+            rules: chosen.rules.name(),
             rules_from: chosen.from.name().to_owned(),
             rules_also_possible: chosen.also_possible.iter().map(ToString::to_string).collect(),
             altered: replay.altered.clone(),

@@ -166,7 +166,7 @@ impl DiffCommand {
         replays: &[Replay; 2],
         reporter: &Reporter,
     ) -> Result<(), Error> {
-        let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.version.to_string());
+        let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.name());
         let is_table = self.output.style.format == Format::Table;
         let (mut redactor, bodies) = (self.output.redactor(), LogBodies::of(&replays[0].evidence));
         let filter = &self.query.rows.filter;

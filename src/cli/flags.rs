@@ -112,6 +112,8 @@ pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
 #[command(next_help_heading = "Replay")]
 pub struct ReplayFlags {
     /// Replay as this version of Nomad, such as 1.0.4. `auto`, the default, takes the newest that fits the log.
+    ///
+    /// `reset-child-status` tries a fix that Nomad never shipped.
     #[arg(long, value_name = "VERSION")]
     pub rules: Vec<RulesName>,
     /// Replay without this entry: an index or a time, as for --until.

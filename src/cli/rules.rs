@@ -4,7 +4,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::fsm::rules::{self, RuleRow};
 use raftscope::render::{Cell, Field, Tone};
-use raftscope::replay::rules::of_version;
+use raftscope::replay::rules::RulesName;
 use raftscope::types::Version;
 
 use super::exit::Exit;
@@ -43,19 +43,21 @@ fn yes_or_no(has: Option<bool>) -> Cell {
   raftscope rules 1.9.5 2.0.5 --jq '.[].pull_requests[]' -r"
 )]
 pub struct RulesCommand {
-    /// With one version, which switches it has; with two, in which they differ.
+    /// With one version, which switches it has; with two, in which they differ. `reset-child-status` counts as a version.
     #[arg(value_name = "VERSION", num_args = 0..=2)]
-    versions: Vec<Version>,
+    versions: Vec<RulesName>,
     #[command(flatten)]
     output: Output,
 }
 
 impl RulesCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let versions: Vec<_> = self.versions.iter().map(|version| of_version(*version, reporter)).collect();
+        let needs_log = || Error::Usage(format!("`auto` needs a log; name a version, such as {}", Version::NEWEST));
+        let versions: Option<Vec<_>> = self.versions.iter().map(|name| name.rules(reporter)).collect();
+        let versions = versions.ok_or_else(needs_log)?;
         let rows = rules::compare(&versions);
         if versions.len() > 1 && rows.is_empty() {
-            reporter.note(format!("{} and {} replay every log alike", self.versions[0], self.versions[1]));
+            reporter.note(format!("{} and {} replay every log alike", versions[0].name(), versions[1].name()));
         }
         let fields = [LIST, ONE, TWO][versions.len().min(2)];
         self.output.rows(fields).write_all(&rows)?;

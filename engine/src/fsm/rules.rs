@@ -11,6 +11,9 @@ use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
 use crate::types::Version;
 
+/// The name of the newest release's rules with [`Rules::reset_child_status`].
+pub const RESET_CHILD_STATUS: &str = "reset-child-status";
+
 /// One change of behaviour.
 #[derive(Clone, Copy, Debug)]
 pub struct Switch {
@@ -38,6 +41,8 @@ macro_rules! switches {
             pub version: Version,
             /// The message type that is read as a job restart (`--message-type NUMBER=JobRestartRequestType`).
             pub restart_type: Option<u8>,
+            /// Ignore the status that a new job arrives with. No release does so (docs/rules.md).
+            pub reset_child_status: bool,
             $(#[doc = $doc] pub $name: bool,)*
         }
 
@@ -45,7 +50,7 @@ macro_rules! switches {
             pub fn for_version(version: Version) -> Self {
                 let mut switches = SWITCHES.iter();
                 let mut next = || switches.next().is_some_and(|s| s.is_on(version));
-                Rules { version, restart_type: None, $($name: next(),)* }
+                Rules { version, restart_type: None, reset_child_status: false, $($name: next(),)* }
             }
         }
 
@@ -181,6 +186,11 @@ switches! {
 }
 
 impl Rules {
+    /// As `--rules` takes it. Store and print this, not the version: not all rules are those of a release.
+    pub fn name(&self) -> String {
+        if self.reset_child_status { RESET_CHILD_STATUS.to_owned() } else { self.version.to_string() }
+    }
+
     /// From 1.9.6 to 1.11.2 and in their backports, Nomad takes evaluations of "web-2" for those of "web" as well.
     pub(super) fn finds_evals_by_prefix(&self) -> bool {
         self.stop_is_dead && !self.exact_job_evals
@@ -280,6 +290,11 @@ pub fn compare(rules: &[Rules]) -> Vec<RuleRow> {
         row(words, switch.since, switch.pull_requests, &|rules| switch.is_on(rules.version))
     };
     let mut rows: Vec<RuleRow> = SWITCHES.iter().map(switch).collect();
+    if rules.iter().any(|rules| rules.reset_child_status) {
+        let words =
+            ("reset_child_status".into(), "A new job always starts without a status. No release does so.".into());
+        rows.push(row(words, &[], "#10145", &|rules| rules.reset_child_status));
+    }
     if rules.len() > 1 {
         rows.extend(KNOWN.iter().map(|MessageType { number, name, since, .. }| {
             let summary = format!("{name} is known; a server that lacks it crashes on one without the ignore flag.");

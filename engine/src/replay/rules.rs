@@ -10,12 +10,12 @@ use serde::ser::{Serialize, SerializeStruct, Serializer};
 
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Evidence, EvidenceError};
-use crate::fsm::rules::Rules;
+use crate::fsm::rules::{RESET_CHILD_STATUS, Rules};
 use crate::replay::base::Holdings;
 use crate::replay::infer;
 use crate::replay::notes::Notes;
 use crate::replay::snapshots::SnapshotCache;
-use crate::types::{Index, Version};
+use crate::types::{Index, Version, suggest};
 
 /// The last release of each line, from 0.8 on. Later ones change no rules.
 const LINES: &[Version] = &[
@@ -46,6 +46,8 @@ pub enum RulesName {
     #[default]
     Auto,
     Version(Version),
+    /// The newest release with [`Rules::reset_child_status`].
+    ResetChildStatus,
 }
 
 impl FromStr for RulesName {
@@ -54,7 +56,11 @@ impl FromStr for RulesName {
     fn from_str(text: &str) -> Result<Self, String> {
         match text {
             "auto" => Ok(RulesName::Auto),
-            _ => text.parse().map(RulesName::Version).map_err(|error| error.to_string()),
+            RESET_CHILD_STATUS => Ok(RulesName::ResetChildStatus),
+            _ => match text.parse::<Version>() {
+                Ok(version) => Ok(RulesName::Version(version)),
+                Err(error) => Err(format!("{error}{}", suggest::hint(text, [RESET_CHILD_STATUS]))),
+            },
         }
     }
 }
@@ -65,6 +71,9 @@ impl RulesName {
         match self {
             RulesName::Auto => None,
             RulesName::Version(version) => Some(of_version(version, notes)),
+            RulesName::ResetChildStatus => {
+                Some(Rules { reset_child_status: true, ..Rules::for_version(Version::NEWEST) })
+            }
         }
     }
 }
@@ -198,7 +207,7 @@ pub struct Chosen {
     /// In order; more than one after an upgrade.
     pub stretches: Vec<VersionStretch>,
     /// Snapshots that another release wrote than the leader's.
-    pub(super) foreign_snapshots: Vec<Index>,
+    pub foreign_snapshots: Vec<Index>,
 }
 
 impl Chosen {
@@ -218,6 +227,9 @@ impl Chosen {
 
     /// The versions in words, to follow "Nomad": `1.7.7 (1.7.3 to 1.7.7 fit), then 1.11.3 from entry 80`.
     pub fn versions(&self) -> String {
+        if self.rules.reset_child_status {
+            return format!("{} with {RESET_CHILD_STATUS}", self.rules.version);
+        }
         let words = self.stretches.iter().enumerate().map(|(place, stretch)| match place {
             0 => stretch.to_string(),
             _ => format!(", then {stretch} from entry {}", stretch.first_index),

@@ -209,7 +209,7 @@ pub(super) fn audited(
     }
     let mut kept = None;
     if let Some((path, keeps_specs)) = db {
-        let mut writer = Ledger::open(path)?.writer(replay.chosen.rules.version.to_string(), plan.types.clone())?;
+        let mut writer = Ledger::open(path)?.writer(replay.chosen.rules.name(), plan.types.clone())?;
         if keeps_specs {
             writer.keep_specs(&bodies);
         }

@@ -167,6 +167,9 @@ impl Txn<'_> {
         if !self.switch(|r| r.first_version_kept) {
             job.version = 0;
         }
+        if self.rules.reset_child_status {
+            job.status = Word::EMPTY;
+        }
         let job = Arc::new(job);
         let failed = |why| Refusal(format!("setting job status for {:?} failed: {why}", job.key.id));
         let changed = self.set_job_status(&job, false, None).map_err(failed)?;
