@@ -9,7 +9,9 @@
 //!
 //! The command line, `src/cli/`, belongs to the program, so a change there does not rebuild the library.
 
-pub use raftscope_engine::{entry, error, evidence, fsm, replay, rows, types};
+pub use moved::engine::{entry, evidence, fsm};
+pub use moved::root::*;
+pub use raftscope_engine::{error, replay, rows, types};
 
 pub mod audit;
 pub mod compare;
@@ -17,6 +19,7 @@ pub mod filter;
 pub mod history;
 pub mod jq;
 pub mod ledger;
+mod moved;
 pub mod questions;
 pub mod render;
 pub mod report;

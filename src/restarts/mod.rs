@@ -37,6 +37,7 @@ mod stops;
 pub mod story;
 pub mod threshold;
 
+pub use crate::moved::restarts::*;
 pub use collect::Collector;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

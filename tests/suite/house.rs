@@ -27,7 +27,7 @@ const ROOMS: &[&str] = &[
     "cli",
 ];
 
-/// The files of the house, each with its room and its lines without comments.
+/// The files of the house, each with its room and its lines without comments. The aliases in `src/moved/` are no room.
 fn files() -> Vec<(PathBuf, String, Vec<String>)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let (mut folders, mut found) = (vec![root.join("engine/src"), root.join("src")], Vec::new());
@@ -35,7 +35,7 @@ fn files() -> Vec<(PathBuf, String, Vec<String>)> {
         for entry in fs::read_dir(folder).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                folders.push(path);
+                folders.extend(Some(path).filter(|folder| !folder.ends_with("src/moved")));
             } else if path.extension().is_some_and(|extension| extension == "rs") && !path.ends_with("tests.rs") {
                 let inside = path.strip_prefix(root).unwrap().to_path_buf();
                 let room = inside.iter().skip_while(|part| *part != "src").nth(1).unwrap().to_str().unwrap();

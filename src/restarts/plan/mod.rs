@@ -13,6 +13,7 @@ use crate::types::{Index, JobKey};
 
 mod emit;
 
+pub use crate::moved::restart_plan::*;
 pub use emit::{EmitPosition, PlannedEnd, entries};
 
 /// The options of `nomad job restart`.

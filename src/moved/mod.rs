@@ -1,0 +1,27 @@
+//! Deprecated aliases for public items that have moved. Types are aliased, not re-exported: only then does rustc warn.
+
+mod body_writer;
+pub mod engine;
+pub mod root;
+
+pub mod restarts {
+    #[deprecated(note = "use `restarts::RestartKind`")]
+    pub type Kind = crate::restarts::RestartKind;
+    #[deprecated(note = "use `restarts::RestartStatus`")]
+    pub type Status = crate::restarts::RestartStatus;
+    #[deprecated(note = "use `restarts::collect::FoundRestarts`")]
+    pub type Collected = crate::restarts::collect::FoundRestarts;
+}
+
+pub mod restart_plan {
+    #[deprecated(note = "use `restarts::plan::RestartRequest`")]
+    pub type Request = crate::restarts::plan::RestartRequest;
+    #[deprecated(note = "use `restarts::plan::SkippedAlloc`")]
+    pub type Skipped = crate::restarts::plan::SkippedAlloc;
+    #[deprecated(note = "use `restarts::plan::RestartPlan`")]
+    pub type Plan = crate::restarts::plan::RestartPlan;
+    #[deprecated(note = "use `restarts::plan::PlannedEnd`")]
+    pub type End = crate::restarts::plan::PlannedEnd;
+    #[deprecated(note = "use `restarts::plan::EmitPosition`")]
+    pub type Behind = crate::restarts::plan::EmitPosition;
+}
