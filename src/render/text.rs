@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use textwrap::core::Fragment;
+use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
 /// True for characters that move the cursor, hide text or turn its direction round.
@@ -63,22 +65,32 @@ pub fn brief(text: &str) -> String {
     out
 }
 
+/// A word measured as a whole. textwrap's own words add up their characters, which is wrong for emoji and ligatures.
+#[derive(Debug)]
+struct ProseWord<'t>(&'t str);
+
+impl Fragment for ProseWord<'_> {
+    fn width(&self) -> f64 {
+        self.0.width() as f64
+    }
+
+    fn whitespace_width(&self) -> f64 {
+        1.0
+    }
+
+    fn penalty_width(&self) -> f64 {
+        0.0
+    }
+}
+
 /// `text` in lines of at most `width` columns, broken between words; one line where no width is given.
 pub fn wrapped(text: &str, width: Option<usize>) -> Vec<String> {
     let Some(width) = width else { return vec![text.to_owned()] };
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let Some(line) = lines.last_mut() else { break };
-        if !line.is_empty() && line.width() + 1 + word.width() > width {
-            lines.push(word.to_owned());
-        } else {
-            if !line.is_empty() {
-                line.push(' ');
-            }
-            line.push_str(word);
-        }
-    }
-    lines
+    let words: Vec<ProseWord> = text.trim_start_matches(' ').split(' ').map(ProseWord).collect();
+    let joined = |line: &[ProseWord]| {
+        line.iter().map(|word| word.0).skip_while(|word| word.is_empty()).collect::<Vec<_>>().join(" ")
+    };
+    wrap_first_fit(&words, &[width as f64]).into_iter().map(joined).collect()
 }
 
 /// The same, with every line but the first set in.

@@ -2,6 +2,8 @@
 
 use std::process::{Command, Stdio};
 
+use raftscope::render::table::{Heading, Table};
+use raftscope::render::{Cell, Format, Style, Tone};
 use unicode_width::UnicodeWidthStr;
 
 use crate::common::{fixture, run};
@@ -176,5 +178,55 @@ fn json_on_a_terminal_has_no_control_character_either() {
         let text = shown(100, 60, &[], words);
         assert!(text.contains("report\\u009b2J") && !text.contains('\u{9b}'), "{words:?}: {text}");
         assert!(run(words).stdout.contains("report\u{9b}2J"), "{words:?}: elsewhere the text is as it is");
+    }
+}
+
+/// A coloured table of a number, a spare column and a name. Without `finish`, only what was streamed.
+fn drawn(width: Option<usize>, rows: &[(u64, &str)], finish: bool) -> String {
+    let style = Style { format: Format::Table, pretty: false, raw: false, color: true, width, jq: None };
+    let headings =
+        ["N", "Spare", "Job"].map(|text| Heading { text, is_number: text == "N", is_spare: text == "Spare" });
+    let mut out = Vec::new();
+    let mut table = Table::new(&style, headings.into(), Box::new(&mut out));
+    for (number, name) in rows {
+        table.row(vec![number.into(), "-".into(), Cell::toned(name, Tone::Bad)]).unwrap();
+    }
+    if finish {
+        table.finish().unwrap();
+    }
+    drop(table);
+    String::from_utf8(out).unwrap()
+}
+
+#[test]
+fn a_narrow_table_wraps_then_drops_spare_columns_then_breaks_words() {
+    let at = |width| drawn(width, &[(12, "prod/report/periodic-1")], true);
+    for width in [None, Some(33), Some(usize::MAX)] {
+        assert_eq!(plain(&at(width)), " N  Spare  Job\n12  -      prod/report/periodic-1\n");
+    }
+    assert_eq!(plain(&at(Some(32))), " N  Spare  Job\n12  -      prod/report/\n           periodic-1\n");
+    assert_eq!(plain(&at(Some(20))), " N  Job\n12  prod/report/\n    periodic-1\n");
+    assert_eq!(plain(&at(Some(12))), " N  Job\n12  prod/\n    report/\n    periodic\n    -1\n");
+    assert!(at(Some(20)).ends_with("12  \x1b[1;31mprod/report/\x1b[0m\n    \x1b[1;31mperiodic-1\x1b[0m\n"));
+}
+
+#[test]
+fn a_long_table_is_streamed_and_its_numbers_stay_whole() {
+    let mut rows = vec![(1, "a"); 1001];
+    rows.push((100, "b"));
+    let start = format!("N  Spare  Job\n{}", "1  -      a\n".repeat(1001));
+    assert_eq!(plain(&drawn(None, &rows, false)), format!("{start}100  -      b\n"));
+    assert_eq!(plain(&drawn(Some(80), &rows, false)), format!("{start}  N  Spare  Job\n100  -      b\n"));
+}
+
+#[test]
+fn odd_names_lose_nothing_at_any_width() {
+    for name in ["名前/ジョブ e\u{301}❤\u{fe0f}❤\u{fe0f}", "a\x1f\x1b[2J\nb", &"x".repeat(70_000)] {
+        for width in [0, 1, 5, 9, 20, 80] {
+            let text = plain(&drawn(Some(width), &[(7, name)], true));
+            assert!(text.lines().all(|line| line.width() <= width.max(5)), "{width}: {text}");
+            let shown = text.split_once('7').unwrap().1.replace([' ', '\n', '-'], "");
+            assert_eq!(shown, raftscope::render::text::visible(name).replace(' ', ""), "{width}");
+        }
     }
 }

@@ -1,0 +1,155 @@
+//! `--format table`: fitted to the terminal; plain and whole where the output is none.
+
+use std::io::Write;
+
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
+use unicode_width::UnicodeWidthStr;
+
+use super::text::{brief, visible};
+use super::{Cell, Style, Tone, io};
+use crate::error::Error;
+
+mod piped;
+mod terminal;
+
+use terminal::TerminalLayout;
+
+/// Between two columns.
+const GAP: &str = "  ";
+
+/// The table holds back so many rows to learn the widths of its columns, and then writes rows as they come.
+const HELD_BACK: usize = 1000;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Heading {
+    pub text: &'static str,
+    pub is_number: bool,
+    /// Left out on a terminal that is too narrow for all columns.
+    pub is_spare: bool,
+}
+
+/// A heading, and how much room the cells below it need.
+struct Column {
+    heading: Heading,
+    widest_cell: usize,
+    widest_word: usize,
+}
+
+impl Column {
+    fn new(heading: Heading) -> Self {
+        Column { heading, widest_cell: heading.text.width(), widest_word: heading.text.width() }
+    }
+
+    fn measure(&mut self, cell: &Cell) {
+        self.widest_cell = self.widest_cell.max(cell.text.width());
+        self.widest_word = terminal::words(&cell.text).map(|word| word.width()).fold(self.widest_word, usize::max);
+    }
+}
+
+#[derive(PartialEq, Eq)]
+enum TableLayout {
+    Piped,
+    Terminal(TerminalLayout),
+}
+
+pub struct Table<'w> {
+    out: Box<dyn Write + 'w>,
+    style: &'w Style,
+    columns: Vec<Column>,
+    held: Vec<Vec<Cell>>,
+    /// `None` while rows are held back.
+    layout: Option<TableLayout>,
+    /// The day of the last row: times have none of their own.
+    day: Option<Date>,
+}
+
+impl<'w> Table<'w> {
+    pub fn new(style: &'w Style, headings: Vec<Heading>, out: Box<dyn Write + 'w>) -> Self {
+        let columns = headings.into_iter().map(Column::new).collect();
+        Table { out, style, columns, held: Vec::new(), layout: None, day: None }
+    }
+
+    pub fn row(&mut self, mut cells: Vec<Cell>) -> Result<(), Error> {
+        for cell in &mut cells {
+            cell.text = visible(&cell.text).into_owned();
+            if self.style.width.is_some() {
+                cell.text = match cell.time {
+                    Some(time) => time.strftime("%T").to_string(),
+                    None => brief(&cell.text),
+                };
+            }
+        }
+        if self.layout.is_none() {
+            self.columns.iter_mut().zip(&cells).for_each(|(column, cell)| column.measure(cell));
+            self.held.push(cells);
+            return if self.held.len() > HELD_BACK { self.release() } else { Ok(()) };
+        }
+        if self.style.width.is_some() {
+            self.widen_numbers(&cells)?;
+        }
+        self.write_row(&cells)
+    }
+
+    pub fn finish(&mut self) -> Result<(), Error> {
+        self.release()?;
+        io(self.out.flush())
+    }
+
+    /// Writes the heading and what was held back.
+    fn release(&mut self) -> Result<(), Error> {
+        self.lay_out()?;
+        std::mem::take(&mut self.held).iter().try_for_each(|row| self.write_row(row))
+    }
+
+    /// Indexes gain digits in a long log, and a wrapped number would read as two.
+    fn widen_numbers(&mut self, cells: &[Cell]) -> Result<(), Error> {
+        let mut grew = false;
+        for (column, cell) in self.columns.iter_mut().zip(cells) {
+            if column.heading.is_number && cell.text.width() > column.widest_cell {
+                column.measure(cell);
+                grew = true;
+            }
+        }
+        if grew { self.lay_out() } else { Ok(()) }
+    }
+
+    /// Chooses the layout, and writes the heading if the layout is new.
+    fn lay_out(&mut self) -> Result<(), Error> {
+        let layout = Some(match self.style.width {
+            Some(width) => TableLayout::Terminal(TerminalLayout::new(&self.columns, width)),
+            None => TableLayout::Piped,
+        });
+        if layout == self.layout {
+            return Ok(());
+        }
+        self.layout = layout;
+        let heading: Vec<Cell> =
+            self.columns.iter().map(|column| Cell::toned(column.heading.text, Tone::Heading)).collect();
+        self.write_row(&heading)
+    }
+
+    fn write_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
+        let Some(TableLayout::Terminal(layout)) = &self.layout else {
+            return io(piped::write_row(&mut self.out, &self.columns, cells, self.style.color));
+        };
+        let day = cells.iter().find_map(|cell| cell.time).map(|time| time.to_zoned(TimeZone::UTC).date());
+        if let Some(day) = day.filter(|day| self.day != Some(*day)) {
+            self.day = Some(day);
+            io(writeln!(self.out, "{}", painted(&day.to_string(), Tone::Dim, self.style.color)))?;
+        }
+        io(layout.write_row(&mut self.out, cells, self.style.color))
+    }
+}
+
+/// `text` between the escape codes of its tone.
+pub fn painted(text: &str, tone: Tone, color: bool) -> String {
+    let code = match tone {
+        Tone::Heading => "1",
+        Tone::Bad => "1;31",
+        Tone::Doubtful => "33",
+        Tone::Dim => "2",
+        Tone::Plain => "",
+    };
+    if color && !code.is_empty() && !text.is_empty() { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
+}
