@@ -30,7 +30,21 @@ impl Runner {
         program("raftscope", format!("exec '{}' \"$@\"", env!("CARGO_BIN_EXE_raftscope")));
         let snapshot = fixture("real-2.0.5/backup.snap");
         program("nomad", format!("[ \"$1 $2 $3\" = 'operator snapshot save' ]\ncp '{snapshot}' \"$4\""));
+        program(
+            "cargo",
+            r#"[ "$*" = "install --locked --git $RAFTSCOPE_GIT_URL raftscope" ]
+mkdir -p "$HOME/.cargo/bin"
+mv uninstalled "$HOME/.cargo/bin/raftscope""#
+                .to_owned(),
+        );
         Runner { dir }
+    }
+
+    /// raftscope is missing until the pipeline installs it with the stand-in for `cargo`.
+    fn without_raftscope() -> Self {
+        let runner = Runner::new();
+        fs::rename(runner.path("bin/raftscope"), runner.path("uninstalled")).unwrap();
+        runner
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -39,12 +53,14 @@ impl Runner {
 
     /// Runs a line as a pipeline does: in a shell that stops at the first failure, in the checkout.
     fn run(&self, line: &str, data: &str) -> Output {
-        let path = format!("{}:{}", self.path("bin").display(), std::env::var("PATH").unwrap());
+        let path = format!("{0}/bin:{0}/.cargo/bin:{1}", self.dir.path().display(), std::env::var("PATH").unwrap());
         Command::new("sh")
             .args(["-euc", line])
             .current_dir(self.dir.path())
             .env_clear()
             .env("PATH", path)
+            .env("HOME", self.dir.path())
+            .env("RAFTSCOPE_GIT_URL", "file:///raftscope.git")
             .env("NOMAD_DATA", data)
             .output()
             .unwrap()
@@ -154,7 +170,7 @@ fn the_pipelines_are_yaml_and_every_command_in_them_runs() {
 
     let steps = github["jobs"]["audit"]["steps"].as_array().unwrap();
     assert!(steps.iter().all(|step| step["run"].is_string() != step["uses"].is_string()), "{steps:#?}");
-    let runner = Runner::new();
+    let runner = Runner::without_raftscope();
     for line in steps.iter().filter_map(|step| step["run"].as_str()) {
         runner.run_to(0, line, "");
     }
@@ -163,7 +179,7 @@ fn the_pipelines_are_yaml_and_every_command_in_them_runs() {
     assert!(runner.path(uploaded).exists());
 
     let job = &gitlab["nomad-audit"];
-    let (runner, data) = (Runner::new(), data_dir("healthy"));
+    let (runner, data) = (Runner::without_raftscope(), data_dir("healthy"));
     for line in job["script"].as_array().unwrap() {
         runner.run_to(0, line.as_str().unwrap(), data.path().to_str().unwrap());
     }
