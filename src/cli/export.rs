@@ -71,7 +71,7 @@ impl ExportCommand {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut audit = Audit::new(self.types.0.clone()).naming_senders(&bodies);
-        let rules = [&[replay.chosen.rules.version.to_string()], &*replay.altered].concat().join(", ");
+        let rules = [&[replay.chosen.rules.name()], &*replay.altered].concat().join(", ");
         let mut writer = Ledger::temporary()?.writer(rules, self.types.0)?;
         let mut history = History::of_log(&replay, &bodies, Scope::Job);
         reporter.run(&mut replay, &mut [&mut audit, &mut writer, &mut history])?;

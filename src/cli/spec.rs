@@ -69,6 +69,9 @@ impl SpecCommand {
         let ([name], path) = operands::split("spec", &self.operands, ["JOB"])?;
         let range = Range { since: None, until: self.until };
         if let Some(ledger) = LedgerReader::open(&path)? {
+            if let Some(warning) = ledger.unrecorded_specs()? {
+                reporter.warn(warning);
+            }
             let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Ledger(&ledger.events))?;
             let (_, until) = ledger.resolve(&range, reporter)?.unwrap_or_default();
             let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| self.not_found(&key))?;

@@ -21,7 +21,7 @@ pub enum LedgerProblem {
     Busy,
     #[error("not a ledger of raftscope ({0}); name another file")]
     NotALedger(&'static str),
-    #[error("the ledger has schema version {0}, which this raftscope cannot extend; name another --db file")]
+    #[error("the ledger has schema version {}, {}", .0, version_advice(*.0))]
     OtherVersion(i64),
     #[error(
         "this raftscope was built without Parquet; build it with `cargo install --path . --features parquet`, or keep a \
@@ -29,11 +29,20 @@ pub enum LedgerProblem {
     )]
     WithoutParquet,
     #[error(
-        "this ledger keeps no specifications; `raftscope audit --keep-specs --db FILE` adds those that the log still has"
+        "this ledger keeps no specifications, as they were not recorded; `raftscope audit --keep-specs --db FILE` adds \
+         those that the log still has"
     )]
     WithoutSpecs,
     #[error("the ledger belongs to another cluster: {0}; name another --db file")]
     OtherCluster(String),
+}
+
+fn version_advice(version: i64) -> &'static str {
+    if version > super::SCHEMA_VERSION {
+        "which a newer raftscope wrote; upgrade raftscope to use it"
+    } else {
+        "which no release of raftscope wrote; name another file"
+    }
 }
 
 impl From<rusqlite::Error> for LedgerProblem {

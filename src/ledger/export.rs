@@ -79,7 +79,7 @@ impl Ledger {
 fn is_export(conn: &Connection) -> rusqlite::Result<bool> {
     let sql = match migrate::version(conn)? {
         // Only `--db` saved states to continue from.
-        4 => "SELECT NOT EXISTS (SELECT 1 FROM image)",
+        ..migrate::WITH_EVENTS => "SELECT NOT EXISTS (SELECT 1 FROM image)",
         _ => "SELECT EXISTS (SELECT 1 FROM meta WHERE key = 'export')",
     };
     conn.query_row(sql, [], |row| row.get(0))

@@ -5,11 +5,11 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
-use rusqlite::{Connection, OpenFlags};
+use rusqlite::{Connection, OpenFlags, ffi};
 use tempfile::NamedTempFile;
 
 use super::output::OutputFile;
-use super::{APPLICATION_ID, LedgerProblem, SCHEMA_VERSION, create, export, migrate};
+use super::{APPLICATION_ID, LedgerProblem, create, export, migrate};
 
 /// A new ledger. It has no name before it is complete, so whatever ends the run leaves nothing behind.
 #[derive(Debug)]
@@ -49,7 +49,6 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     check(&conn)?;
     export::adopt(&conn)?;
-    migrate::to_newest(&conn)?;
     Ok(conn)
 }
 
@@ -60,6 +59,13 @@ pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProb
         return Ok(None);
     }
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+    let needs_rollback = |error: rusqlite::Error| {
+        error.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_READONLY_ROLLBACK)
+    };
+    if migrate::version(&conn).is_err_and(needs_rollback) {
+        // A killed run left its journal, and only a connection that may write can restore the file from it.
+        migrate::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
+    }
     check(&conn)?;
     Ok(Some(conn))
 }
@@ -81,7 +87,7 @@ fn connect(path: &Path, how: OpenFlags) -> rusqlite::Result<Connection> {
 fn check(conn: &Connection) -> Result<(), LedgerProblem> {
     let pragma = |pragma| conn.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
     match (pragma("application_id")?, pragma("user_version")?) {
-        (APPLICATION_ID, migrate::OLDEST..=SCHEMA_VERSION) => Ok(()),
+        (APPLICATION_ID, version) if migrate::RELEASED.contains(&version) => Ok(()),
         (APPLICATION_ID, version) => Err(LedgerProblem::OtherVersion(version)),
         _ => Err(LedgerProblem::NotALedger("another program's database")),
     }

@@ -63,6 +63,24 @@ pub(super) fn replace(conn: &Connection, audited: &Audited, from: Index) -> Resu
     FINDINGS.replace(conn, audited.all_findings().into_iter().filter(|finding| finding.reaches(from)), from)
 }
 
+/// Fills in the faults that a migration derived from findings, if this run found them too.
+pub(super) fn complete(conn: &Connection, faults: &[Fault]) -> Result<()> {
+    let mut derived = conn.prepare("SELECT id, idx FROM fault WHERE counters = '{}' AND groups = '{}'")?;
+    let derived = derived.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect::<Result<Vec<(i64, i64)>>>()?;
+    let mut fill = conn.prepare(&format!(
+        "INSERT OR REPLACE INTO fault SELECT id, {} FROM fault, (SELECT ?1 AS f)
+          WHERE id = ?3 AND namespace = f ->> 'namespace' AND job = f ->> 'parent'
+            AND (lasts OR until_idx = f ->> '$.until.index')",
+        FAULTS.row
+    ))?;
+    for (id, idx) in derived {
+        for fault in faults.iter().filter(|fault| int(fault.since.at.index.0) == idx) {
+            fill.execute(params![serde_json::to_string(fault).unwrap_or_default(), idx, id])?;
+        }
+    }
+    Ok(())
+}
+
 impl Lasting {
     fn replace<T: Serialize>(&self, conn: &Connection, rows: impl Iterator<Item = T>, from: Index) -> Result<()> {
         let Lasting { table, row, subject, later: [columns, values] } = self;

@@ -17,6 +17,7 @@ pub mod parquet;
 #[path = "no_parquet.rs"]
 pub mod parquet;
 mod reader;
+mod unrecorded;
 mod writer;
 
 use std::io;
@@ -38,6 +39,9 @@ pub const SCHEMA_VERSION: i64 = 8;
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;
 
+const TABLES: &str = include_str!("schema.sql");
+const VIEWS: &str = include_str!("views.sql");
+
 /// An open ledger, in one transaction until [`LedgerWriter::finish`] ends it.
 #[derive(Debug)]
 pub struct Ledger {
@@ -45,6 +49,8 @@ pub struct Ledger {
     /// For messages.
     name: String,
     new: Option<NewLedger>,
+    /// The file has an older schema until the transaction is committed.
+    is_migrating: bool,
 }
 
 impl Ledger {
@@ -56,8 +62,8 @@ impl Ledger {
             true => NewLedger::create(path).map(|(conn, new)| (conn, Some(new))),
             false => file::open(path).map(|conn| (conn, None)),
         };
-        match opened {
-            Ok((conn, new)) => Ok(Ledger { conn, name, new }),
+        match opened.and_then(|(conn, new)| Ok((migrate::to_newest(&conn)?, conn, new))) {
+            Ok((is_migrating, conn, new)) => Ok(Ledger { conn, name, new, is_migrating }),
             Err(problem) => Err(LedgerError { file: name, problem }),
         }
     }
@@ -66,7 +72,7 @@ impl Ledger {
     pub fn temporary() -> Result<Self, LedgerError> {
         let name = "temporary ledger".to_owned();
         match Connection::open("").and_then(|conn| create(&conn).map(|()| conn)) {
-            Ok(conn) => Ok(Ledger { conn, name, new: None }),
+            Ok(conn) => Ok(Ledger { conn, name, new: None, is_migrating: false }),
             Err(error) => Err(LedgerError { file: name, problem: error.into() }),
         }
     }
@@ -99,7 +105,8 @@ fn create(conn: &Connection) -> rusqlite::Result<()> {
         "PRAGMA page_size = 16384; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -32000;
          BEGIN",
     )?;
-    conn.execute_batch(include_str!("schema.sql"))?;
+    conn.execute_batch(TABLES)?;
+    conn.execute_batch(VIEWS)?;
     conn.pragma_update(None, "application_id", APPLICATION_ID)?;
     conn.pragma_update(None, "user_version", SCHEMA_VERSION)
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
+use super::unrecorded::Unrecorded;
 use super::writer::int;
 use super::{LedgerError, LedgerProblem, file, migrate};
 use crate::error::Error;
@@ -29,10 +30,11 @@ impl LedgerReader {
         let read = || -> Result<_, LedgerProblem> {
             let Some(conn) = file::open_to_read(path)? else { return Ok(None) };
             let last = "SELECT coalesce(max(idx), 0)
-                          FROM (SELECT max(idx) AS idx FROM entry UNION ALL SELECT max(idx) FROM snapshot
-                                UNION ALL SELECT max(idx) FROM event)";
+                          FROM (SELECT max(idx) AS idx FROM entry UNION ALL SELECT max(idx) FROM snapshot)";
             let last = conn.query_row(last, [], |row| row.get::<_, i64>(0))?;
-            Ok(Some((events(&conn)?, Index(last.unsigned_abs()), conn)))
+            let events = events(&conn)?;
+            let last = events.iter().map(|event| event.index).fold(Index(last.unsigned_abs()), Index::max);
+            Ok(Some((events, last, conn)))
         };
         match read() {
             Ok(found) => Ok(found.map(|(events, last, conn)| LedgerReader { conn, name, events, last })),
@@ -47,15 +49,35 @@ impl LedgerReader {
         range.among(&mut || Ok(LogTimes { times: times(), last: self.last }), first, self.last, notes)
     }
 
+    /// A warning if an older schema left events or their accessors out.
+    pub fn unrecorded_events(&self) -> Result<Option<String>, LedgerError> {
+        let read = || Ok(Unrecorded::Events.warning(&self.conn)?.or(Unrecorded::Accessors.warning(&self.conn)?));
+        read().map_err(|problem| self.failed(problem))
+    }
+
+    /// A warning if an older schema left specifications out. Fails if the ledger has none at all.
+    pub fn unrecorded_specs(&self) -> Result<Option<String>, LedgerError> {
+        let warning = self.require_specs().and_then(|()| Ok(Unrecorded::Specs.warning(&self.conn)?));
+        warning.map_err(|problem| self.failed(problem))
+    }
+
+    fn require_specs(&self) -> Result<(), LedgerProblem> {
+        let has_specs = migrate::version(&self.conn)? >= migrate::WITH_EVENTS
+            && self.conn.query_row("SELECT EXISTS (SELECT 1 FROM spec)", [], |row| row.get::<_, bool>(0))?;
+        if has_specs { Ok(()) } else { Err(LedgerProblem::WithoutSpecs) }
+    }
+
+    fn failed(&self, problem: LedgerProblem) -> LedgerError {
+        LedgerError { file: self.name.clone(), problem }
+    }
+
     /// The wanted version of a job, or the newest, right after the entry `until`. `None` if the ledger does not have it.
     pub fn spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerError> {
-        self.read_spec(key, version, until).map_err(|problem| LedgerError { file: self.name.clone(), problem })
+        self.read_spec(key, version, until).map_err(|problem| self.failed(problem))
     }
 
     fn read_spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerProblem> {
-        if !self.conn.query_row("SELECT EXISTS (SELECT 1 FROM spec)", [], |row| row.get::<_, bool>(0))? {
-            return Err(LedgerProblem::WithoutSpecs);
-        }
+        self.require_specs()?;
         let ends = [kind::PURGED, kind::COLLECTED, kind::UNDONE];
         let is_end_or_return = |event: &&Event| {
             let is_of_job = *event.namespace == *key.namespace && *event.job == *key.id && event.object.is_empty();
@@ -90,9 +112,10 @@ impl LedgerReader {
 
 /// The stored events, and one for each specification that came from a snapshot.
 fn events(conn: &Connection) -> rusqlite::Result<Vec<Event>> {
-    let (accessor, term) = match migrate::version(conn)? >= migrate::WITH_ACCESSORS {
-        true => ("accessor", "term"),
-        false => ("NULL", "(SELECT term FROM entry WHERE entry.idx = event.idx)"),
+    let (accessor, term) = match migrate::version(conn)? {
+        ..migrate::WITH_EVENTS => return Ok(Vec::new()),
+        migrate::WITH_EVENTS => ("NULL", "(SELECT term FROM entry WHERE entry.idx = event.idx)"),
+        _ => ("accessor", "term"),
     };
     let older = kind::OLDER;
     let mut query = conn.prepare(&format!(

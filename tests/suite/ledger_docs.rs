@@ -9,7 +9,7 @@ use rusqlite::types::ValueRef;
 use rusqlite::{Connection, OpenFlags};
 
 /// The rows of a query as `sqlite3` prints them.
-fn rows(conn: &Connection, sql: &str) -> String {
+pub fn rows(conn: &Connection, sql: &str) -> String {
     let mut statement = conn.prepare(sql).unwrap_or_else(|e| panic!("{e}\n{sql}"));
     let width = statement.column_count();
     let mut text = String::new();

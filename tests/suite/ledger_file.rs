@@ -10,6 +10,15 @@ use raftscope::ledger::{Ledger, LedgerProblem, SCHEMA_VERSION};
 use rusqlite::Connection;
 use tempfile::tempdir;
 
+/// Unpacks a ledger that an earlier release wrote.
+pub fn released(schema: i64, name: &str) -> (tempfile::TempDir, String) {
+    let dir = tempdir().unwrap();
+    let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    let packed = fs::File::open(crate::common::fixture(&format!("ledgers/schema-{schema}-{name}.db.xz"))).unwrap();
+    std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut fs::File::create(&db).unwrap()).unwrap();
+    (dir, db)
+}
+
 fn names(dir: &Path) -> Vec<String> {
     let mut names: Vec<_> = fs::read_dir(dir).unwrap().map(|e| e.unwrap().file_name().into_string().unwrap()).collect();
     names.sort();

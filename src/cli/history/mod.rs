@@ -94,6 +94,13 @@ impl HistoryCommand {
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
     fn of_ledger(&self, what: Option<&str>, ledger: LedgerReader, reporter: &Reporter) -> Result<Exit, Error> {
+        if let Some(warning) = ledger.unrecorded_events()? {
+            reporter.warn(warning);
+            if ledger.events.is_empty() {
+                self.lines(Wanted::default()).finish()?;
+                return Ok(Exit::Success);
+            }
+        }
         let mut lines = self.lines(self.wanted(what, Haystack::Ledger(&ledger.events))?);
         if let Some((from, to)) = ledger.resolve(&self.range.get(), reporter)? {
             lines.range = from..=to;

@@ -13,7 +13,7 @@ use crate::types::{Index, Term};
 
 /// An entry without its payload.
 pub(super) struct EntryRow {
-    index: Index,
+    pub index: Index,
     term: Term,
     kind: LogType,
     command: Option<u8>,

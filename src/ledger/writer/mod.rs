@@ -10,7 +10,8 @@ use std::sync::Arc;
 use rusqlite::{Connection, OptionalExtension, Result as Sqlite, ToSql, params};
 
 use super::file::NewLedger;
-use super::{Ledger, LedgerError, LedgerProblem, findings};
+use super::unrecorded::Unrecorded;
+use super::{Ledger, LedgerError, LedgerProblem, findings, owner};
 use crate::audit::Audited;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, Record};
@@ -38,6 +39,8 @@ pub struct LedgerWriter<'b> {
     known: i64,
     /// Where the replay began, and how far it came.
     range: (Index, Index),
+    /// The log has every entry between this one and the base.
+    before_log: Index,
     /// The ledger and the log have an entry or the cluster's ID in common.
     is_same: bool,
     /// The ledger's last entries were replayed by others.
@@ -67,10 +70,17 @@ impl Ledger {
         let known = self.conn.query_row(last, [], |row| row.get::<_, Option<i64>>(0));
         let before = known.and_then(|known| Ok((known, meta(&self.conn, "rules")?)));
         let (known, known_rules) = before.map_err(|error| self.failed(error.into()))?;
+        // No upgrade leads to or from rules that no release has.
+        let is_release = |rules: &str| rules.starts_with(|c: char| c.is_ascii_digit());
+        if let Some(kept) = known_rules.as_deref().filter(|kept| is_release(kept) != is_release(&rules)) {
+            let text = format!("this ledger cannot continue as {rules}; give --rules {kept}, or name another file");
+            return Err(self.failed(std::io::Error::other(text).into()));
+        }
         Ok(LedgerWriter {
             last: known.unwrap_or(-1),
             known: known.unwrap_or(-1),
             range: (Index(0), Index(0)),
+            before_log: Index(0),
             is_same: known.is_none(),
             has_other_rules: known_rules.is_some_and(|known| known != rules),
             has_new_section: false,
@@ -113,10 +123,16 @@ impl<'b> LedgerWriter<'b> {
             _ if self.error.is_some() => None,
             _ if self.is_damaged => Some("this log has lost entries that the ledger has".into()),
             None if end < last => Some(format!("this run ends at entry {end}, and the ledger at {last}")),
-            // Other rules without a new entry are only somebody's question.
-            None if end == last && self.has_other_rules => Some("it has these entries under other rules".into()),
+            None if self.is_question() && !self.ledger.is_migrating && self.specs.is_none() => {
+                Some("it has these entries under other rules".into())
+            }
             _ => None,
         }
+    }
+
+    /// Other rules without a new entry are only somebody's question, which changes no finding.
+    fn is_question(&self) -> bool {
+        self.has_other_rules && self.replaced.is_none() && int(self.range.1.0) == self.last
     }
 
     /// Saves what an audit of the same replay found, adds to it what only the ledger knows, and ends the transaction.
@@ -144,10 +160,16 @@ impl<'b> LedgerWriter<'b> {
             conn.execute_batch("ROLLBACK")?;
             self.replaced = None;
         } else {
+            findings::complete(conn, &audited.faults)?;
             // Older entries were audited when their rules were in force.
             let section = "SELECT max(idx) FROM snapshot WHERE role = 'rules'";
             let section = conn.query_row(section, [], |row| row.get::<_, Option<i64>>(0))?.unwrap_or_default();
-            findings::replace(conn, audited, self.range.0.max(Index(section.unsigned_abs())))?;
+            if !self.is_question() || self.known < self.last {
+                findings::replace(conn, audited, self.range.0.max(Index(section.unsigned_abs())))?;
+            }
+            if self.specs.is_some() {
+                Unrecorded::Specs.filled_after(conn, self.before_log)?;
+            }
             put_meta(conn, "raftscope", env!("CARGO_PKG_VERSION"))?;
             conn.execute_batch(
                 "INSERT OR REPLACE INTO meta SELECT 'first_idx', min(idx) FROM entry;
@@ -200,15 +222,43 @@ impl<'b> LedgerWriter<'b> {
         let idx = int(index.0);
         self.compare_cluster(state)?;
         let before_base = self.before_base.take().unwrap_or_default();
+        let step_back = |before: Index, row: &EntryRow| if row.index == before { before.prev() } else { before };
+        self.before_log = before_base.iter().rev().fold(index, step_back);
+        self.is_same = self.is_same || (self.ledger.is_migrating && self.knows_a_child(state)?);
         self.write_before_base(&before_base)?;
         if idx <= self.known && !(self.is_same && self.is_unsure(idx)?) {
             return Ok(());
         }
         if !self.is_same {
-            return other(format!("it ends at entry {}, and this log begins after that", self.last));
+            return Err(self.unrelated(state));
         }
         self.forget_after(index)?;
         self.write_state(if self.last < 0 { "base" } else { "gap" }, (index, term), state, None)
+    }
+
+    /// Schema 4 has no cluster ID. A child's name holds its launch time, so together with its entry it serves as one.
+    fn knows_a_child(&self, state: &State) -> Sqlite<bool> {
+        let mut query = self.ledger.conn.prepare("SELECT namespace, job, idx FROM job_row WHERE parent IS NOT NULL")?;
+        let mut rows = query.query([])?;
+        while let Some(row) = rows.next()? {
+            let (key, idx) = (JobKey::new(row.get::<_, String>(0)?, row.get::<_, String>(1)?), row.get::<_, i64>(2)?);
+            if state.job(&key).is_some_and(|job| int(job.job_modify_index.0) == idx) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The refusal of a log that has nothing in common with the ledger.
+    fn unrelated(&self, state: &State) -> LedgerProblem {
+        let reason = format!("it ends at entry {}, and this log begins after that", self.last);
+        let Some(id) = owner::cluster_id(state).filter(|_| self.ledger.is_migrating) else {
+            return LedgerProblem::OtherCluster(reason);
+        };
+        LedgerProblem::Io(std::io::Error::other(format!(
+            "the ledger's cluster was not recorded, {reason}; if both are of one cluster, run \
+             `sqlite3 FILE \"INSERT INTO meta VALUES ('cluster_id', '{id}')\"` and try again"
+        )))
     }
 
     /// Whether the ledger lacks the outcome of an entry between its last snapshot and this one, and so does not know the state here.

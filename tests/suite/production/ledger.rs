@@ -1,12 +1,13 @@
 //! A ledger keeps every act of the copies that it was given.
 
-use std::fs::{self, File};
+use std::fs;
 
 use rusqlite::Connection;
 use tempfile::TempDir;
 
 use crate::cli_history::{history, lines};
 use crate::common::{fixture, run_to};
+use crate::ledger_file::released;
 
 fn copy(name: &str) -> String {
     fixture(&format!("production/{name}.tar.xz"))
@@ -62,9 +63,7 @@ fn a_restore_brings_a_job_back() {
 
 #[test]
 fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
-    let (_dir, db) = ledger_of(&[]);
-    let packed = File::open(fixture("ledgers/schema-7.db.xz")).unwrap();
-    std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&db).unwrap()).unwrap();
+    let (_dir, db) = released(7, "real-2.0.5-s1");
     let number = |sql: &str| Connection::open(&db).unwrap().query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap();
     let rows =
         || ["entry", "event", "count_row", "job_row", "fault"].map(|t| number(&format!("SELECT count(*) FROM {t}")));
