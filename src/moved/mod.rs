@@ -25,3 +25,25 @@ pub mod restart_plan {
     #[deprecated(note = "use `restarts::plan::EmitPosition`")]
     pub type Behind = crate::restarts::plan::EmitPosition;
 }
+
+pub mod render {
+    #[deprecated(note = "use `report::html`")]
+    pub mod html {
+        pub use crate::report::html::{MARK, page};
+    }
+
+    #[deprecated(note = "use `entry::json_text`")]
+    pub mod json_text {
+        pub use crate::entry::json_text::{Object, indent, members, string};
+    }
+
+    #[deprecated(note = "use `report::junit`")]
+    pub mod junit {
+        pub use crate::report::junit::write;
+    }
+
+    #[deprecated(note = "use `report::sarif`")]
+    pub mod sarif {
+        pub use crate::report::sarif::log;
+    }
+}

@@ -8,7 +8,6 @@ use std::io::{self, Write};
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::entry::json_text;
 use crate::error::Error;
 use crate::jq::Program;
 
@@ -17,6 +16,7 @@ mod json;
 pub mod table;
 pub mod text;
 
+pub use crate::moved::render::*;
 pub use json::document;
 use table::Heading;
 
@@ -209,7 +209,7 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
 
 /// The value under a key of a compact JSON object; empty if there is none.
 pub fn member<'j>(json: &'j [u8], key: &str) -> &'j [u8] {
-    json_text::members(json).get(key).map_or(b"", |value| value.get().as_bytes())
+    crate::entry::json_text::members(json).get(key).map_or(b"", |value| value.get().as_bytes())
 }
 
 fn io(result: io::Result<()>) -> Result<(), Error> {

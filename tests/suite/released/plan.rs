@@ -72,3 +72,26 @@ fn the_rejected_fix_differs_from_the_newest_release_in_one_switch() {
     refused(&["rules", "reset-child-satus"], &["did you mean `reset-child-status`?"]);
     refused(&["rules", "auto"], &["needs a log"]);
 }
+
+#[test]
+fn a_ledger_keeps_the_rejected_fix_apart_from_a_release() {
+    let (log, dir) = (fixture("horizontal_hey"), tempfile::tempdir().unwrap());
+    for (first, second) in [(RESET, "2.0.5"), ("2.0.5", RESET)] {
+        let db = dir.path().join(first);
+        let audit =
+            |rules, until| ["audit", "--json", "--db", db.to_str().unwrap(), "--rules", rules, "--until", until, &log];
+        assert_eq!(run_to(0, &audit(first, "100")).json()["evidence"]["rules"], first);
+        refused(&audit(second, "200"), &["rules"]);
+        run_to(0, &audit(first, "200"));
+    }
+}
+
+#[test]
+fn an_emitted_plan_replays_as_a_restart() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, plan(0, "--emit --cancel-after 2").stdout).unwrap();
+    let (log, file) = (fixture("real-2.0.5/s1"), file.path().to_str().unwrap());
+    let found = r#".restarts[] | select(.kind == "entry") | [.status, (.batches | length)]"#;
+    let line = ["restarts", "--append", file, "--message-type", "100=JobRestartRequestType", "--jq", found, &log];
+    assert_eq!(run_to(0, &line).json(), json!(["cancelled", 2]));
+}

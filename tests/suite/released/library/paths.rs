@@ -30,6 +30,7 @@ use raftscope::notes::{Level as _, Notes as _};
 use raftscope::parting::Parting as _;
 use raftscope::redact::place::{Form as _, Owner as _, Place as _};
 use raftscope::redact::{Form as _, Marker as _, Owner as _, Place as _, Redactor as _};
+use raftscope::render::{html::page as _, json_text::Object as _, junit::write as _, sarif::log as _};
 use raftscope::restarts::plan::{Behind as _, End as _, Plan as _, Request as _, Skipped as _};
 use raftscope::restarts::{Collected as _, Kind as _, Status as _};
 use raftscope::start::{Later as _, at as _, holdings as _};
