@@ -1,1 +1,158 @@
-//! Released command lines keep their exit codes and JSON keys.
+//! Released command lines keep their exit codes and JSON keys. `fixtures/released/README.md` describes the table.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
+use std::thread;
+
+use serde_json::Value;
+
+use crate::common::{Output, fixture};
+use crate::support::full;
+use crate::support::run::interrupt;
+
+const REFUSED: i32 = 2;
+
+/// How many names a recorded key has at most.
+const DEPTH: usize = 4;
+
+type Keys = BTreeSet<String>;
+
+struct Promise {
+    line: String,
+    exit: i32,
+    keys: Keys,
+    /// The keys of db9b751. Only a wrong answer excuses their loss.
+    standing: Keys,
+    /// Beginnings of the keys that a deviation gives up.
+    given_up: Vec<String>,
+}
+
+fn read(name: &str) -> String {
+    fs::read_to_string(fixture(&format!("released/{name}"))).unwrap()
+}
+
+fn rows<const N: usize>(table: &str) -> impl Iterator<Item = [&str; N]> {
+    table.lines().skip(1).map(|row| row.split('\t').collect::<Vec<_>>().try_into().expect(row))
+}
+
+fn promises() -> Vec<Promise> {
+    let key_sets: BTreeMap<String, Keys> = serde_json::from_str(&read("keys.json")).unwrap();
+    let mut promises = Vec::new();
+    for [line, first_exit, first_keys, second_exit, second_keys] in rows(&read("commands.tsv")) {
+        let [first, second] = [first_exit, second_exit].map(|exit| exit.parse().unwrap());
+        let exit = if second == REFUSED { first } else { second };
+        let keys = &key_sets[first_keys] | &key_sets[second_keys];
+        promises.push(Promise {
+            line: line.into(),
+            exit,
+            keys,
+            standing: key_sets[second_keys].clone(),
+            given_up: Vec::new(),
+        });
+    }
+    for [line, change, reason] in rows(&read("deviations.tsv")) {
+        let was_wrong = reason.starts_with("the old answer was wrong: ");
+        assert!(was_wrong || reason.starts_with("db9b751 stands: "), "{line}");
+        let promise = promises.iter_mut().find(|promise| promise.line == line).expect(line);
+        if was_wrong {
+            promise.standing.clear();
+        }
+        match change.split_once(' ') {
+            Some(("exit", exit)) if exit != promise.exit.to_string() => promise.exit = exit.parse().unwrap(),
+            Some(("lacks", keys)) => promise.given_up.extend(keys.split(' ').map(String::from)),
+            _ => panic!("{line}: `{change}` is not a deviation"),
+        }
+    }
+    promises
+}
+
+/// Runs a command from the project's root, with `scratch` as `$OUT`. One that waits for new entries gets Ctrl-C.
+pub fn run_line(line: &str, scratch: &Path) -> Output {
+    let words = shlex::split(line).unwrap();
+    let stdout = scratch.join("stdout");
+    let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
+        .args(words[1..].iter().map(|word| word.replace("$OUT", scratch.to_str().unwrap())))
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .env("NO_COLOR", "1")
+        .stdin(Stdio::null())
+        .stdout(File::create(&stdout).unwrap())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut stderr = String::new();
+    for note in BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap) {
+        if note.contains("waiting for new entries") {
+            interrupt(&child);
+        }
+        stderr += &(note + "\n");
+    }
+    let code = child.wait().unwrap().code().unwrap_or(-1);
+    assert!(!stderr.contains("panicked at"), "{line}\n{stderr}");
+    Output { line: line.into(), code, stdout: fs::read_to_string(stdout).unwrap(), stderr }
+}
+
+fn add_keys(value: &Value, prefix: &str, depth: usize, keys: &mut Keys) {
+    match value {
+        Value::Array(items) => items.iter().for_each(|item| add_keys(item, &format!("{prefix}[]"), depth, keys)),
+        Value::Object(fields) if depth > 0 => {
+            for (name, item) in fields {
+                let key = format!("{prefix}.{name}");
+                add_keys(item, &key, depth - 1, keys);
+                keys.insert(key);
+            }
+        }
+        _ => {}
+    }
+}
+
+fn keys_of(output: &Output) -> Keys {
+    if output.line.contains("--format csv") {
+        let header = output.stdout.lines().next().unwrap_or_default();
+        return header.split(',').enumerate().map(|(n, name)| format!("csv:{n}:{name}")).collect();
+    }
+    let mut keys = Keys::new();
+    for value in serde_json::Deserializer::from_str(&output.stdout).into_iter().map_while(Result::ok) {
+        add_keys(&value, "", DEPTH, &mut keys);
+    }
+    keys
+}
+
+impl Promise {
+    fn breach(&self) -> Option<String> {
+        let scratch = tempfile::tempdir().unwrap();
+        for name in ["a.ndjson", "base.json"] {
+            fs::write(scratch.path().join(name), read(name)).unwrap();
+        }
+        let outputs: Vec<Output> = self.line.split(" ; ").map(|line| run_line(line, scratch.path())).collect();
+        let (line, output) = (&self.line, outputs.last().unwrap());
+        if output.code != self.exit {
+            let message = output.stderr.lines().last().unwrap_or_default();
+            return Some(format!("{line}\texit {}\tnot {}; {message}", output.code, self.exit));
+        }
+        let mut gone = Vec::from_iter(&self.keys - &keys_of(output));
+        if let Some(stale) = self.given_up.iter().find(|start| !gone.iter().any(|key| key.starts_with(*start))) {
+            return Some(format!("{line}\thas {stale}; remove the deviation"));
+        }
+        gone.retain(|key| self.standing.contains(key) || !self.given_up.iter().any(|start| key.starts_with(start)));
+        (!gone.is_empty()).then(|| format!("{line}\tlacks {}", gone.join(" ")))
+    }
+}
+
+#[test]
+fn released_command_lines_keep_their_exit_codes_and_keys() {
+    let promises = promises();
+    assert!(promises.len() > 500);
+    let waiting = Mutex::new(promises.iter().step_by(if full() { 1 } else { 13 }));
+    let next = || waiting.lock().unwrap().next();
+    let work = || std::iter::from_fn(next).filter_map(Promise::breach).collect::<Vec<_>>();
+    let mut breaches: Vec<String> = thread::scope(|scope| {
+        let workers = [(); 4].map(|()| scope.spawn(work));
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
+    breaches.sort();
+    assert!(breaches.is_empty(), "{} command lines changed:\n{}", breaches.len(), breaches.join("\n"));
+}
