@@ -13,14 +13,19 @@ pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;
 pub use raftscope_engine::{error, replay, rows, types};
 
+#[cfg(unix)]
+pub mod api;
 pub mod audit;
 pub mod compare;
+pub mod doctor;
 pub mod filter;
+pub mod follow;
 pub mod history;
 pub mod jq;
 pub mod ledger;
 mod moved;
 pub mod questions;
+pub mod record;
 pub mod render;
 pub mod report;
 pub mod restarts;

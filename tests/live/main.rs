@@ -5,10 +5,13 @@
 #![cfg(unix)]
 
 mod agent;
+mod at;
+mod backups;
 mod checks;
 #[path = "../suite/support/dice.rs"]
 mod dice;
 mod identities;
+mod recorder;
 mod script;
 
 use agent::Agent;

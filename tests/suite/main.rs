@@ -3,10 +3,13 @@
 //! One binary instead of many: each would link the whole program and SQLite again, and cargo runs binaries one after
 //! another, so that the slowest test of each would be waited for.
 
+#[cfg(unix)]
+mod at;
 mod audit_findings;
 #[cfg(unix)]
 mod audit_follow;
 mod audit_mutations;
+mod backups;
 mod bad_input;
 mod bombs;
 #[cfg(unix)]
@@ -32,6 +35,7 @@ mod corners;
 mod costs;
 mod deploy;
 mod docs;
+mod doctor;
 mod entry_bodies;
 mod evidence_damage;
 mod evidence_forms;
@@ -45,6 +49,8 @@ mod evidence_tail;
 mod evidence_timelines;
 mod evidence_untouched;
 mod evidence_wal_damage;
+#[cfg(unix)]
+mod follow;
 #[path = "../../fuzz/src/lib.rs"]
 mod fuzz_targets;
 mod fuzzed;
@@ -64,6 +70,7 @@ mod parquet_fleet;
 mod production;
 mod properties;
 mod recorded_answers;
+mod recording;
 mod refusals;
 mod released;
 mod replay_equals_nomad;

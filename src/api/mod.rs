@@ -1,0 +1,1 @@
+//! Nomad's read API over one state.

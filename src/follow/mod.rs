@@ -1,0 +1,1 @@
+//! Follows a log while a server writes it.

@@ -1,0 +1,1 @@
+//! Feeds the audit, the history and the doctor of one replay to a ledger.

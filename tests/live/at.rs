@@ -1,0 +1,1 @@
+//! Nomad's commands print the same through `at` as against the server.

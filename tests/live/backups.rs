@@ -1,0 +1,1 @@
+//! The output of `spec --all` brings the jobs up on an empty cluster.

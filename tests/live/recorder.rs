@@ -1,0 +1,1 @@
+//! `audit --follow --db` beside three servers.

@@ -1,0 +1,1 @@
+//! `at`: the read API of Nomad at one moment.

@@ -1,0 +1,1 @@
+//! Comparing backups, and getting every job out of one.

@@ -1,0 +1,1 @@
+//! `doctor`: each check fires, resolves, and leaves a healthy look-alike alone.

@@ -1,0 +1,1 @@
+//! Following a log while a server writes it.

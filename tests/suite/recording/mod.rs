@@ -1,0 +1,1 @@
+//! A ledger that is filled from many copies of a log.
