@@ -11,7 +11,7 @@ use foldhash::fast::RandomState;
 
 use super::cause::{self, Contribution, Suspect};
 use super::finding::{Cause, Counter, Finding, FindingKind};
-use super::{Detector, Findings, Lasting};
+use super::{Detector, FindingList, Lasting};
 use crate::fsm::row::{Job, Summary};
 use crate::fsm::state::State;
 use crate::history::senders::TokenOwner;
@@ -58,7 +58,7 @@ pub(super) fn is_child_of(job: &Job, parent: &JobKey) -> bool {
 }
 
 impl Detector for ChildrenDetector {
-    fn base(&mut self, state: &State, at: &EntryRef, findings: &mut Findings) {
+    fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         for job in state.jobs() {
             if let (Some(parent), Some(slot)) = (job.parent(), slot(job.status.as_str())) {
                 self.parents.entry(parent).or_default().recount[slot] += 1;
@@ -81,7 +81,7 @@ impl Detector for ChildrenDetector {
         }
     }
 
-    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
+    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         for (key, moved) in concerned(entry) {
             self.update(&key, moved, entry, at, findings);
         }
@@ -117,7 +117,7 @@ fn concerned(entry: &Replayed<'_>) -> Vec<(JobKey, Counts)> {
 }
 
 impl ChildrenDetector {
-    fn update(&mut self, key: &JobKey, moved: Counts, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
+    fn update(&mut self, key: &JobKey, moved: Counts, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         let parent = self.parents.entry(key.clone()).or_default();
         let before = parent.recount;
         parent.recount = [0, 1, 2].map(|i| before[i] + moved[i]);
@@ -151,7 +151,7 @@ impl ChildrenDetector {
     }
 
     /// Opens, updates and closes the findings of one parent. `causes` are those of offsets that moved.
-    fn judge(&mut self, key: &JobKey, causes: [Option<Arc<Cause>>; 3], at: &EntryRef, findings: &mut Findings) {
+    fn judge(&mut self, key: &JobKey, causes: [Option<Arc<Cause>>; 3], at: &EntryRef, findings: &mut FindingList) {
         let Some(parent) = self.parents.get_mut(key) else { return };
         let offsets = parent.new_offsets();
         for ((i, counter), cause) in Counter::ALL.iter().enumerate().zip(causes) {

@@ -2,7 +2,7 @@
 //! that go down.
 
 use super::finding::{Finding, FindingKind, Severity};
-use super::{Detector, Findings};
+use super::{Detector, FindingList};
 use crate::entry::message::Message;
 use crate::evidence::{Damage, DamageKind};
 use crate::fsm::outcome::Outcome;
@@ -17,13 +17,13 @@ pub(super) struct EntryDetector {
 }
 
 impl Detector for EntryDetector {
-    fn base(&mut self, _: &State, at: &EntryRef, _: &mut Findings) {
+    fn base(&mut self, _: &State, at: &EntryRef, _: &mut FindingList) {
         if at.index > Index(0) {
             self.last = Some((at.index, at.term));
         }
     }
 
-    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
+    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         let term = at.term;
         if let Some((before, higher)) = self.last.filter(|(_, last)| *last > term) {
             let detail = format!(
@@ -35,7 +35,7 @@ impl Detector for EntryDetector {
         outcome(entry, at, findings);
     }
 
-    fn damage(&mut self, damage: &Damage, findings: &mut Findings) {
+    fn damage(&mut self, damage: &Damage, findings: &mut FindingList) {
         let kind = match damage.kind {
             DamageKind::Gap => FindingKind::Gap,
             DamageKind::KeyMismatch => FindingKind::KeyMismatch,
@@ -52,7 +52,7 @@ impl Detector for EntryDetector {
     }
 }
 
-fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
+fn outcome(entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
     let outcome = &entry.step.outcome;
     let kind = match outcome {
         Outcome::Refused(_) | Outcome::PartiallyApplied(_) | Outcome::Crashed(_) => FindingKind::RejectedEntry,

@@ -105,15 +105,19 @@ pub struct FaultCause {
     pub explanation: String,
 }
 
-/// The job whose counts a finding is about. `None` if it is about anything else, or if nobody sees these counts now: the
-/// job is gone, or is no parent any more.
-fn counted_job(finding: &Finding, state: &State) -> Option<JobKey> {
+/// The job whose counts a finding is about; `None` if it is about anything else.
+pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
     let name = match finding.kind {
         FindingKind::Negative | FindingKind::Drift => &finding.parent,
         FindingKind::GroupDrift => &finding.job,
         _ => return None,
     };
-    let key = JobKey::new(finding.namespace.clone()?, name.clone()?);
+    Some(JobKey::new(finding.namespace.clone()?, name.clone()?))
+}
+
+/// The same, unless nobody sees these counts now: the job is gone, or is no longer a parent.
+fn counted_job(finding: &Finding, state: &State) -> Option<JobKey> {
+    let key = job_of(finding)?;
     let is_seen = || state.job(&key).is_some_and(|job| finding.kind == FindingKind::GroupDrift || job.is_parent());
     (finding.until != Some(Until::Never) || is_seen()).then_some(key)
 }

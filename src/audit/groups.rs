@@ -7,7 +7,7 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::finding::{Cause, Finding, FindingKind};
-use super::{Detector, Findings, Lasting, cause};
+use super::{Detector, FindingList, Lasting, cause};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, GroupSummary};
 use crate::fsm::state::State;
@@ -83,7 +83,7 @@ impl GroupDetector {
         state: &State,
         unknown: bool,
         at: &EntryRef,
-        findings: &mut Findings,
+        findings: &mut FindingList,
         explain: impl Fn(GroupCounter<'_>) -> Option<Cause>,
     ) {
         let summary = state.summary(key);
@@ -112,14 +112,14 @@ impl GroupDetector {
 }
 
 impl Detector for GroupDetector {
-    fn base(&mut self, state: &State, at: &EntryRef, findings: &mut Findings) {
+    fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         state.allocs().for_each(|alloc| self.count(alloc, 1));
         let cause = cause::base(at, findings.has_mismatch(at));
         // Snapshots from before 1.3 have no Unknown and no such allocation either.
         state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings, |_| Some(cause.clone())));
     }
 
-    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
+    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         fn counted(alloc: Option<&Arc<Alloc>>) -> Option<(&str, Option<Index>)> {
             alloc.map(|a| (a.client_status.as_str(), a.job.as_ref().map(|job| job.create_index)))
         }

@@ -6,7 +6,7 @@ use std::collections::{HashMap, VecDeque};
 use foldhash::fast::RandomState;
 
 use super::finding::{Finding, FindingKind};
-use super::{Detector, Findings, Lasting};
+use super::{Detector, FindingList, Lasting};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Job, Summary};
 use crate::fsm::state::State;
@@ -15,7 +15,7 @@ use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 
 /// In entries. Less waiting is normal.
-const PATIENCE: u64 = 200;
+pub(super) const PATIENCE: u64 = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Waiting {
@@ -34,7 +34,7 @@ pub(super) struct JobDetector {
 
 impl JobDetector {
     /// A job together with its summary.
-    fn judge(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut Findings) {
+    fn judge(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut FindingList) {
         let (job, summary) = (state.job(key), state.summary(key));
         let parent = job.filter(|job| job.status != "dead").and_then(|job| job.parent());
         let lost = parent.filter(|parent| state.job(parent).is_none());
@@ -61,19 +61,19 @@ impl JobDetector {
         }
     }
 
-    fn judge_wait(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut Findings) {
+    fn judge_wait(&mut self, key: &JobKey, state: &State, at: &EntryRef, findings: &mut FindingList) {
         let waits = state.job(key).is_some_and(|job| job.status == "pending") && state.evals_of(key).next().is_none();
         self.note(|| Waiting::Job(key.clone()), waits, at, findings);
     }
 
-    fn judge_eval(&mut self, id: &Id, state: &State, at: &EntryRef, findings: &mut Findings) {
+    fn judge_eval(&mut self, id: &Id, state: &State, at: &EntryRef, findings: &mut FindingList) {
         let waits = state.eval(id).is_some_and(|eval| {
             eval.status == "pending" && eval.triggered_by != "job-deregister" && state.job(&eval.job).is_none()
         });
         self.note(|| Waiting::Eval(id.clone()), waits, at, findings);
     }
 
-    fn note(&mut self, what: impl Fn() -> Waiting, waits: bool, at: &EntryRef, findings: &mut Findings) {
+    fn note(&mut self, what: impl Fn() -> Waiting, waits: bool, at: &EntryRef, findings: &mut FindingList) {
         if waits {
             self.since.entry(what()).or_insert_with(|| {
                 self.queue.push_back((what(), at.clone()));
@@ -84,7 +84,7 @@ impl JobDetector {
         }
     }
 
-    fn report_overdue(&mut self, now: Index, state: &State, findings: &mut Findings) {
+    fn report_overdue(&mut self, now: Index, state: &State, findings: &mut FindingList) {
         while self.queue.front().is_some_and(|(_, at)| at.index.0 + PATIENCE <= now.0) {
             let Some((what, at)) = self.queue.pop_front() else { return };
             if self.since.get(&what) != Some(&at.index) {
@@ -117,7 +117,7 @@ fn shape_fault(job: &Job, summary: &Summary) -> Option<String> {
 }
 
 impl Detector for JobDetector {
-    fn base(&mut self, state: &State, at: &EntryRef, findings: &mut Findings) {
+    fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         for job in state.jobs() {
             self.judge(&job.key, state, at, findings);
             self.judge_wait(&job.key, state, at, findings);
@@ -125,7 +125,7 @@ impl Detector for JobDetector {
         state.evals().for_each(|eval| self.judge_eval(&eval.id, state, at, findings));
     }
 
-    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings) {
+    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
         let state = entry.state;
         for row in &entry.net.summaries {
             self.judge(row.key, state, at, findings);

@@ -19,35 +19,34 @@ mod children;
 mod entries;
 mod groups;
 mod jobs;
+mod lasting;
 
-use std::collections::{BTreeSet, HashMap};
-use std::hash::Hash;
-
-use foldhash::fast::RandomState;
+use std::collections::BTreeSet;
 
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, DamageKind, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::history::senders::Senders;
-use crate::replay::clock::{EntryRef, EntryTime, entry_name};
+use crate::replay::clock::{self, EntryRef, EntryTime, entry_name};
 use crate::replay::committed::{self, Committed};
-use crate::replay::{Rebased, Replayed, Subscriber};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 use fault::{Fault, FaultEnd};
 use finding::{Finding, FindingKind, Until};
+use lasting::{FindingList, Lasting, close};
 
 /// Watches a replay for one kind of fault, or a few that belong together.
 trait Detector {
     /// The state that the replay starts from.
-    fn base(&mut self, _state: &State, _at: &EntryRef, _findings: &mut Findings) {}
+    fn base(&mut self, _state: &State, _at: &EntryRef, _findings: &mut FindingList) {}
 
-    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut Findings);
+    fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList);
 
-    fn damage(&mut self, _damage: &Damage, _findings: &mut Findings) {}
+    fn damage(&mut self, _damage: &Damage, _findings: &mut FindingList) {}
 }
 
 /// Every detector, in the order in which they look at an entry.
@@ -61,83 +60,9 @@ fn detectors() -> Vec<Box<dyn Detector>> {
 }
 
 #[derive(Default)]
-struct Findings<'b> {
-    list: Vec<Finding>,
-    /// The first entry of the present leader, without its type.
-    leader_change: Option<EntryRef>,
-    senders: Senders<'b>,
-}
-
-impl Findings<'_> {
-    /// Whether the replay disagreed with the snapshot `at`.
-    fn has_mismatch(&self, at: &EntryRef) -> bool {
-        let mut here = self.list.iter().rev().take_while(|finding| finding.at == *at);
-        here.any(|finding| finding.kind == FindingKind::SnapshotMismatch)
-    }
-
-    fn add(&mut self, finding: Finding) {
-        self.list.push(Finding { leader_change: self.leader_change.clone(), ..finding });
-    }
-}
-
-/// A detector's findings that still last, by what they are about: their positions in the list of all findings.
-struct Lasting<K>(HashMap<K, usize, RandomState>);
-
-impl<K> Default for Lasting<K> {
-    fn default() -> Self {
-        Lasting(HashMap::default())
-    }
-}
-
-impl<K: Eq + Hash> Lasting<K> {
-    /// Opens a finding when something becomes wrong, and closes it when that is over. Returns the finding if it was open
-    /// before.
-    fn update<'f>(
-        &mut self,
-        key: impl FnOnce() -> K,
-        is_wrong: bool,
-        at: &EntryRef,
-        findings: &'f mut Findings,
-        finding: impl FnOnce() -> Finding,
-    ) -> Option<&'f mut Finding> {
-        if !is_wrong && self.0.is_empty() {
-            return None;
-        }
-        let key = key();
-        let Some(position) = self.0.get(&key).copied() else {
-            if is_wrong {
-                self.0.insert(key, findings.list.len());
-                findings.add(Finding { until: Some(Until::Never), ..finding() });
-            }
-            return None;
-        };
-        let finding = findings.list.get_mut(position)?;
-        if !is_wrong {
-            self.0.remove(&key);
-            close(finding, at);
-        }
-        Some(finding)
-    }
-
-    fn close(&mut self, at: &EntryRef, findings: &mut Findings, is_over: impl Fn(&K) -> bool) {
-        self.0.retain(|key, position| {
-            let is_over = is_over(key);
-            findings.list.get_mut(*position).filter(|_| is_over).into_iter().for_each(|finding| close(finding, at));
-            !is_over
-        });
-    }
-}
-
-fn close(finding: &mut Finding, at: &EntryRef) {
-    finding.until = Some(Until::Index(at.index));
-    finding.until_entry = Some(at.entry.clone());
-    finding.ended = Some(FaultEnd::Entry(at.into()));
-}
-
-#[derive(Default)]
 pub struct Audit<'b> {
     detectors: Vec<Box<dyn Detector>>,
-    findings: Findings<'b>,
+    findings: FindingList<'b>,
     types: MessageTypes,
     term: Term,
     first_term: Option<Term>,
@@ -153,11 +78,34 @@ pub struct Audit<'b> {
     /// A restore that no entry has followed yet.
     undated_restore: Option<Index>,
     audited: Audited,
+    forgotten: ForgottenFindings,
+}
+
+/// What [`Audit::forget_settled`] has dropped.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct ForgottenFindings {
+    /// The audit still has every finding that reaches this entry.
+    pub before: Index,
+    /// The number of faults.
+    pub healed: usize,
+    pub has_damage: bool,
 }
 
 impl<'b> Audit<'b> {
     pub fn new(types: MessageTypes) -> Self {
         Audit { detectors: detectors(), types, ..Audit::default() }
+    }
+
+    /// For a replay that has not run yet. With `min_running`, it also finds restarts that left fewer allocations running.
+    pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, types: MessageTypes, min_running: Option<Amount>) -> Self {
+        let base = replay.evidence.snapshots.iter().find(|snapshot| snapshot.info().index == replay.base.index());
+        Audit {
+            time: base.and_then(|snapshot| clock::taken_at(snapshot.info())),
+            proven: replay.proven,
+            restarts: min_running.map(|least| (Collector::default(), least)),
+            ..Audit::new(types).naming_senders(bodies)
+        }
     }
 
     /// Names the senders of guilty entries too. `bodies` are those of the replayed log.
@@ -189,7 +137,36 @@ impl<'b> Audit<'b> {
     }
 
     pub fn finish(mut self, state: &State) -> Audited {
-        let mut findings = std::mem::take(&mut self.findings.list);
+        let findings = std::mem::take(&mut self.findings.list);
+        self.sum_up(findings.into_values().collect(), state)
+    }
+
+    /// What [`Audit::finish`] would return now.
+    pub fn so_far(&self, state: &State) -> Audited {
+        self.sum_up(self.findings.list.values().cloned().collect(), state)
+    }
+
+    /// Stays the same as long as the findings do.
+    pub fn revision(&self) -> u64 {
+        // Any entry can change a restart.
+        self.findings.revision + if self.restarts.is_some() { self.audited.entries } else { 0 }
+    }
+
+    /// Drops the findings that no later entry can change, so that an audit can run indefinitely.
+    pub fn forget_settled(&mut self, state: &State) {
+        // A wait is reported late, under the entry at which it began.
+        self.forgotten.before = Index(self.last.0.saturating_sub(jobs::PATIENCE + 1));
+        let (faults, findings) = fault::join(self.findings.take_before(self.forgotten.before), state);
+        self.forgotten.healed += faults.len();
+        self.forgotten.has_damage |= findings.iter().any(Finding::is_about_evidence);
+        self.audited.rebased.retain(|index| *index >= self.forgotten.before);
+    }
+
+    pub fn forgotten(&self) -> ForgottenFindings {
+        self.forgotten
+    }
+
+    fn sum_up(&self, mut findings: Vec<Finding>, state: &State) -> Audited {
         if let Some((collector, amount)) = &self.restarts {
             let restarts = collector.finish(Some(*amount)).restarts;
             findings.extend(restarts.iter().filter_map(|restart| restarts::finding(restart, &self.types)));
@@ -199,7 +176,7 @@ impl<'b> Audit<'b> {
         let parents = state.jobs().filter(|job| job.is_parent()).map(|job| job.key.clone());
         let parents: BTreeSet<JobKey> = findings.iter().filter_map(Finding::parent_key).chain(parents).collect();
         let (faults, findings) = fault::join(findings, state);
-        Audited { faults, findings, parents: parents.into_iter().collect(), ..self.audited }
+        Audited { faults, findings, parents: parents.into_iter().collect(), ..self.audited.clone() }
     }
 
     /// `None` for entries that the replay has not reached.
@@ -245,7 +222,7 @@ impl Subscriber for Audit<'_> {
         let record = entry.record;
         self.time = EntryTime::of(&entry).or(self.time);
         if let Some(index) = self.undated_restore.take() {
-            restore::date(&mut self.findings.list, index, EntryTime::of(&entry));
+            restore::date(self.findings.change_all(), index, EntryTime::of(&entry));
         }
         self.note_term(record);
         self.last = record.index;
@@ -274,7 +251,7 @@ impl Subscriber for Audit<'_> {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         let at = EntryRef { time: self.time, ..EntryRef::snapshot(rebased.index, rebased.term) };
-        let lasting = self.findings.list.iter_mut().filter(|finding| finding.until == Some(Until::Never));
+        let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         self.audited.rebased.push(at.index);
         let between = (self.last, at.index);
         for finding in lasting {
@@ -301,7 +278,7 @@ impl Subscriber for Audit<'_> {
 
     fn restore(&mut self, restored: Rebased<'_>) {
         let at = restore::entry(&restored);
-        let lasting = self.findings.list.iter_mut().filter(|finding| finding.until == Some(Until::Never));
+        let lasting = self.findings.change_all().filter(|finding| finding.until == Some(Until::Never));
         lasting.for_each(|finding| close(finding, &at));
         self.audited.rebased.push(at.index);
         (self.last, self.undated_restore) = (at.index, Some(at.index));

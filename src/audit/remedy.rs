@@ -53,12 +53,12 @@ pub fn reconcile(fsm: &mut Fsm, at: (Index, Term), subscriber: &mut dyn Subscrib
     apply(fsm, &record, message.as_ref(), &mut [subscriber]);
 }
 
-/// Gives each lasting fault its remedy. `fsm` is at the end of the replay, after entry `at` before the call, and one
-/// entry further after it.
-pub(super) fn find(faults: &mut [Fault], fsm: &mut Fsm, at: (Index, Term)) {
+/// Gives each lasting fault its remedy, by a trial on a copy of `live`, which stands after the entry `at`.
+pub(super) fn find(faults: &mut [Fault], live: &Fsm, at: (Index, Term)) {
     if faults.iter().all(|fault| !fault.wrong_now) {
         return;
     }
+    let fsm = &mut Fsm::from_state(live.rules().clone(), live.state().clone());
     let mut audit = Audit::new(MessageTypes::new());
     audit.base(fsm.state(), at.0, at.1);
     reconcile(fsm, at, &mut audit);

@@ -249,7 +249,7 @@ pub struct AuditPlan<'p> {
 }
 
 impl AuditPlan<'_> {
-    /// The report on a replay that has reached the end of its range, and is one entry further then.
+    /// The report on a replay that has reached the end of its range.
     pub fn report(
         &self,
         mut audited: Audited,

@@ -17,7 +17,7 @@ pub(crate) fn is_at(at: &EntryRef) -> bool {
 }
 
 /// Gives the restore at `index` its time. The leader appends an entry right after it; the one before can be much older.
-pub(super) fn date(findings: &mut [Finding], index: Index, time: Option<EntryTime>) {
+pub(super) fn date<'f>(findings: impl Iterator<Item = &'f mut Finding>, index: Index, time: Option<EntryTime>) {
     for finding in findings {
         let cause = finding.cause.as_mut().map(|cause| &mut cause.at);
         cause.into_iter().chain([&mut finding.at]).filter(|at| at.index == index).for_each(|at| at.time = time);

@@ -15,6 +15,7 @@ use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
 use raftscope::ledger::OutputFile;
+use raftscope::record::AuditOptions;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::report::fit::fitted;
 use raftscope::report::track::Tracks;
@@ -110,7 +111,13 @@ impl ReportCommand {
     fn page(&self, replay: &mut Replay, reporter: &Reporter) -> Result<ReportPage, Error> {
         let Selection { filter, types, limit } = &self.query.rows;
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
-        let mut report = audit::audited(&plan, replay, (self.prove, None, None), None, reporter)?;
+        let mut report = audit::audit_replay(
+            &plan,
+            replay,
+            AuditOptions { prove: self.prove, ..Default::default() },
+            &mut [],
+            reporter,
+        )?;
         let limit = limit.unwrap_or(usize::MAX);
         report.faults.truncate(limit);
         report.findings.truncate(limit);

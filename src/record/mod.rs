@@ -1,1 +1,79 @@
-//! Feeds the audit, the history and the doctor of one replay to a ledger.
+//! Audits a replay and records it in a ledger, once or while the log grows.
+
+mod recorder;
+
+use std::path::Path;
+
+use crate::audit::Audit;
+use crate::audit::report::{AuditPlan, AuditReport, FailOn};
+use crate::error::Error;
+use crate::ledger::Ledger;
+use crate::replay::base::Base;
+use crate::replay::notes::Notes;
+use crate::replay::{Replay, Subscriber};
+use crate::restarts::threshold::Amount;
+use crate::rows::LogBodies;
+pub use recorder::{LedgerOptions, Recorder};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AuditOptions<'o> {
+    /// Test each cause by an altered replay.
+    pub prove: bool,
+    /// Also find restarts that left fewer allocations running.
+    pub min_running: Option<Amount>,
+    /// Save the results to this ledger.
+    pub db: Option<&'o Path>,
+    pub ledger: LedgerOptions,
+}
+
+/// Audits a replay that has not run yet. `run` runs it, with the given subscribers and any of its own.
+pub fn audit(
+    plan: &AuditPlan<'_>,
+    replay: &mut Replay,
+    options: AuditOptions<'_>,
+    run: impl FnOnce(&mut Replay, &mut [&mut dyn Subscriber]) -> Result<(), Error>,
+    mut notes: impl Notes,
+) -> Result<AuditReport, Error> {
+    let evidence = replay.evidence.clone();
+    let bodies = LogBodies::of(&evidence);
+    let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
+    let mut recorder = match options.db {
+        Some(path) => {
+            let ledger = Ledger::open(path)?;
+            require_state(replay)?;
+            Some(Recorder::new(ledger, replay, &bodies, plan.types, options.ledger)?)
+        }
+        None => None,
+    };
+    run(replay, &mut subscribers(&mut audit, recorder.as_mut()))?;
+    let mut audited = audit.finish(replay.state());
+    if options.prove {
+        audited.prove(replay)?;
+    }
+    if let Some(mut recorder) = recorder {
+        if plan.fail_on == FailOn::New {
+            recorder.mark_known(&mut audited);
+        }
+        recorder.finish(replay.state(), &mut audited, &mut notes)?;
+    }
+    plan.report(audited, replay, notes)
+}
+
+/// A replay that starts from nothing would leave wrong counts in a ledger for good.
+fn require_state(replay: &Replay) -> Result<(), Error> {
+    match replay.base {
+        Base::Nothing(_) => {
+            Err(Error::Usage("--db needs a state to start from; copy the log's snapshots as well".into()))
+        }
+        Base::Empty | Base::Snapshot(_) => Ok(()),
+    }
+}
+
+pub fn subscribers<'s>(
+    audit: &'s mut Audit<'_>,
+    recorder: Option<&'s mut Recorder<'_>>,
+) -> Vec<&'s mut dyn Subscriber> {
+    let mut all: Vec<&mut dyn Subscriber> = vec![audit];
+    all.extend(recorder.into_iter().flat_map(Recorder::subscribers));
+    all
+}

@@ -4,18 +4,13 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use raftscope::audit::Audit;
 use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
 use raftscope::error::Error;
-use raftscope::history::{History, Scope};
-use raftscope::ledger::Ledger;
+use raftscope::record::{self, AuditOptions, LedgerOptions};
 use raftscope::render::Format;
-use raftscope::replay::base::Base;
-use raftscope::replay::{self, Purpose, Replay, Subscriber, clock};
+use raftscope::replay::{self, Purpose, Replay, Subscriber};
 use raftscope::report::{junit, sarif};
-use raftscope::restarts::Collector;
 use raftscope::restarts::threshold::Amount;
-use raftscope::rows::LogBodies;
 
 use super::exit::Exit;
 use super::flags::{self, Output, Query};
@@ -161,6 +156,11 @@ impl AuditCommand {
         }
     }
 
+    fn options(&self) -> AuditOptions<'_> {
+        let ledger = LedgerOptions { keep_specs: self.keep_specs };
+        AuditOptions { prove: self.prove, min_running: self.min_running, db: self.db.as_deref(), ledger }
+    }
+
     fn audit(&self, paths: &[PathBuf], reporter: &Reporter) -> Result<AuditDocument, Error> {
         let rows = &self.query.rows;
         let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
@@ -168,12 +168,11 @@ impl AuditCommand {
             return Ok(AuditDocument { report, preview: None });
         };
         let plan = AuditPlan { fail_on: self.fail_on, filter: &rows.filter, types: &rows.types };
-        let db = self.db.as_deref().map(|db| (db, self.keep_specs));
-        let mut report = audited(&plan, &mut replay, (self.prove, self.min_running, db), None, reporter)?;
+        let mut report = audit_replay(&plan, &mut replay, self.options(), &mut [], reporter)?;
         if let Some(baseline) = &self.old.baseline {
             report.apply_baseline(self.fail_on, |finding| baseline.knows(finding));
         }
-        let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay, reporter)).transpose()?;
+        let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
@@ -188,58 +187,20 @@ pub(super) fn of_nothing(path: &Path) -> Result<AuditReport, Error> {
     Ok(AuditReport::new(summary, Default::default(), FailOn::default(), true))
 }
 
-/// Replays and audits. If `prove`, tests the causes too; with a `db`, saves the results to that ledger, and the submitted
-/// specifications if its flag is set. `also` hears the same replay.
-pub(super) fn audited(
+/// Replays and audits. The subscribers in `also` hear the same replay.
+pub(super) fn audit_replay(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,
-    (prove, min_running, db): (bool, Option<Amount>, Option<(&Path, bool)>),
-    also: Option<&mut dyn Subscriber>,
+    options: AuditOptions<'_>,
+    also: &mut [&mut dyn Subscriber],
     reporter: &Reporter,
 ) -> Result<AuditReport, Error> {
-    let evidence = replay.evidence.clone();
-    let bodies = LogBodies::of(&evidence);
-    let base = evidence.snapshots.iter().find(|snapshot| snapshot.info().index == replay.base.index());
-    let time = base.and_then(|snapshot| clock::taken_at(snapshot.info()));
-    let mut audit = Audit::new(plan.types.clone()).naming_senders(&bodies);
-    (audit.time, audit.proven) = (time, replay.proven);
-    audit.restarts = min_running.map(|least| (Collector::default(), least));
-    if db.is_some() && matches!(replay.base, Base::Nothing(_)) {
-        return Err(Error::Usage("--db needs a state to start from; copy the log's snapshots as well".to_owned()));
-    }
-    let mut kept = None;
-    if let Some((path, keeps_specs)) = db {
-        let mut writer = Ledger::open(path)?.writer(replay.chosen.rules.name(), plan.types.clone())?;
-        if keeps_specs {
-            writer.keep_specs(&bodies);
-        }
-        kept = Some((writer, History::of_log(replay, &bodies, Scope::Job)));
-    }
-    let mut subscribers: Vec<&mut dyn Subscriber> = vec![&mut audit];
-    if let Some(also) = also {
-        subscribers.push(also);
-    }
-    if let Some((writer, history)) = &mut kept {
-        subscribers.extend([writer as &mut dyn Subscriber, history]);
-    }
-    reporter.run(replay, &mut subscribers)?;
-    let mut audited = audit.finish(replay.state());
-    if prove {
-        audited.prove(replay)?;
-    }
-    if let Some((mut writer, mut history)) = kept {
-        writer.write_events(&history.finish());
-        if plan.fail_on == FailOn::New {
-            writer.mark_known(&mut audited);
-        }
-        if let Some(reason) = writer.unsaved() {
-            reporter.note(format!("nothing was saved to the ledger: {reason}"));
-        }
-        if let (_, Some((first, last))) = writer.finish(replay.state(), &mut audited)? {
-            reporter.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
-        }
-    }
-    plan.report(audited, replay, reporter)
+    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
+        let own = own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber);
+        let also = also.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber);
+        reporter.run(replay, &mut own.chain(also).collect::<Vec<_>>())
+    };
+    record::audit(plan, replay, options, run, reporter)
 }
 
 fn servers(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
@@ -253,4 +214,15 @@ fn servers(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     }
     flags::all_different("audit", paths)?;
     Ok(paths.to_vec())
+}
+
+pub(super) fn audited(
+    plan: &AuditPlan<'_>,
+    replay: &mut Replay,
+    (prove, min_running, db): (bool, Option<Amount>, Option<&Path>),
+    mut also: Option<&mut dyn Subscriber>,
+    reporter: &Reporter,
+) -> Result<AuditReport, Error> {
+    let options = AuditOptions { prove, min_running, db, ..AuditOptions::default() };
+    audit_replay(plan, replay, options, also.as_mut_slice(), reporter)
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, FailOn};
 use raftscope::error::Error;
+use raftscope::record::AuditOptions;
 use raftscope::replay::{Purpose, Replay};
 
 use crate::cli::audit;
@@ -34,7 +35,13 @@ impl LedgerFlag {
             return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
         }
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &query.rows.filter, types: &query.rows.types };
-        audit::audited(&plan, &mut replay, (false, None, Some((db, false))), None, reporter)?;
+        audit::audit_replay(
+            &plan,
+            &mut replay,
+            AuditOptions { db: Some(db), ..Default::default() },
+            &mut [],
+            reporter,
+        )?;
         replay.rewind()?;
         Ok(Some(replay))
     }

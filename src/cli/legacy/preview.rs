@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use raftscope::audit::remedy;
 use raftscope::audit::words::job_name;
-use raftscope::error::Error;
 use raftscope::fsm::row::{GroupSummary, Summary};
 use raftscope::questions::timeline::JobView;
 use raftscope::replay::{Replay, Replayed, Subscriber};
@@ -12,7 +11,6 @@ use raftscope::types::JobKey;
 use serde::Serialize;
 
 use super::blame::counts;
-use crate::cli::terminal::Reporter;
 use crate::cli::timeline::groups;
 
 #[derive(Default, Serialize)]
@@ -27,14 +25,12 @@ struct RecountedJob {
 }
 
 impl ReconcilePreview {
-    /// Replays again, because an audit leaves its own trial reconcile in the state.
-    pub fn of(replay: &mut Replay, reporter: &Reporter) -> Result<Self, Error> {
-        replay.rewind()?;
-        reporter.run(replay, &mut [])?;
+    /// Applies a reconcile after the last entry of a finished replay.
+    pub fn of(replay: &mut Replay) -> Self {
         let (mut preview, end) = (Self::default(), (replay.reached.index, replay.reached.term));
         remedy::reconcile(replay.fsm(), end, &mut preview);
         preview.0.sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
-        Ok(preview)
+        preview
     }
 
     pub fn text(&self) -> String {
