@@ -10,6 +10,7 @@ use raftscope::evidence::configuration::Server;
 use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::{self, Evidence, Log, Scanned};
 use raftscope::questions::busiest::{BusyName, BusyTally};
+use raftscope::questions::contents::SnapshotContents;
 use raftscope::questions::info::{
     DatedTerm, EvidenceInfo, IndexRun, LargeEntry, LogTally, ReplayReach, SalvageCount, SnapshotCheck, TypeCount,
 };
@@ -21,6 +22,8 @@ use super::exit::Exit;
 use super::flags::{Output, PathArg, TypeNames};
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
 use super::terminal::Reporter;
+
+mod contents;
 
 /// The columns of the one row in CSV.
 const LOG: &str = "path store size first_index last_index entries bytes complete terms gaps damage undecodable servers \
@@ -65,7 +68,8 @@ static BUSIEST: &[Field<BusyName>] = &[
 pub struct InfoCommand {
     #[command(flatten)]
     path: PathArg,
-    /// Count the entries by type, list the largest, and name the jobs, nodes and triggers that fill the log.
+    /// Count the entries by type, list the largest, and name the jobs, nodes and triggers that fill the log. For a
+    /// snapshot, list its tables and largest jobs.
     #[arg(long)]
     types: bool,
     /// Also count entries that the log has dropped and whose bytes are still in the file.
@@ -121,6 +125,8 @@ impl InfoCommand {
         let lost = log.bounds().is_none() && (carver.is_some() || all_bad);
         let mut info = EvidenceInfo::new(&**log, window, &tally, snapshots, self.types, &self.names.0);
         info.busiest = self.types.then(|| busy.busiest());
+        let newest = evidence.snapshots.iter().rfind(|snapshot| self.types && snapshot.is_usable());
+        info.contents = newest.map(SnapshotContents::of).transpose()?;
         if let Some(carver) = &carver {
             info.salvaged = Some(carved(carver, &**log, reporter)?);
         } else if self.salvage {
@@ -130,7 +136,7 @@ impl InfoCommand {
         Ok(if lost || tally.is_damaged() { Exit::Incomplete } else { Exit::Success })
     }
 
-    /// With `--types`, NDJSON and CSV have a row for each type, else one for the log.
+    /// With `--types`, NDJSON and CSV have a row for each type, or for each table of a snapshot without a log.
     fn print(&self, info: &EvidenceInfo<'_>) -> Result<(), Error> {
         let output = &self.output;
         let mut document = serde_json::to_value(info).map_err(|error| Error::Internal(error.to_string()))?;
@@ -139,17 +145,22 @@ impl InfoCommand {
         }
         match (output.style.format, &info.types) {
             (Format::Json, _) => output.document(&document),
-            (Format::Ndjson | Format::Csv, Some(types)) => output.rows(TYPES).write_all(types),
+            (Format::Ndjson | Format::Csv, Some(types)) => match &info.contents {
+                Some(snapshot) if types.is_empty() => output.rows(contents::TABLES).write_all(&snapshot.tables),
+                _ => output.rows(TYPES).write_all(types),
+            },
             (Format::Ndjson | Format::Csv, None) => output.records(LOG, [&document]),
             (_, types) => {
                 output.exact_text(&summary(info))?;
-                let Some(types) = types else { return Ok(()) };
-                output.text("\n")?;
-                output.rows(TYPES).write_all(types)?;
-                output.text("\nThe largest entries\n\n")?;
-                output.rows(LARGEST).write_all(info.largest.unwrap_or_default())?;
-                output.text("\n")?;
-                output.rows(BUSIEST).write_all(info.busiest.iter().flatten())
+                if let Some(types) = types.as_ref().filter(|types| !types.is_empty()) {
+                    output.text("\n")?;
+                    output.rows(TYPES).write_all(types)?;
+                    output.text("\nThe largest entries\n\n")?;
+                    output.rows(LARGEST).write_all(info.largest.unwrap_or_default())?;
+                    output.text("\n")?;
+                    output.rows(BUSIEST).write_all(info.busiest.iter().flatten())?;
+                }
+                info.contents.as_ref().map_or(Ok(()), |snapshot| contents::print(snapshot, output))
             }
         }
     }

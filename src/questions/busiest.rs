@@ -89,9 +89,14 @@ impl BusyTally {
     }
 }
 
+/// The ID of the job that launched or dispatched `job`, or else its own.
+pub(crate) fn parent_id(job: &str) -> &str {
+    job.split("/periodic-").next().and_then(|job| job.split("/dispatch-").next()).unwrap_or(job)
+}
+
 /// A job's name, with its children under that of their parent.
 fn family(namespace: &str, job: &str) -> Cow<'static, str> {
-    let parent = job.split("/periodic-").next().and_then(|job| job.split("/dispatch-").next()).unwrap_or(job);
+    let parent = parent_id(job);
     match namespace {
         _ if job.is_empty() => "".into(),
         "" | "default" => parent.to_owned().into(),

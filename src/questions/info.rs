@@ -14,6 +14,7 @@ use crate::evidence::snapshot::{Integrity, Snapshot};
 use crate::evidence::window::{KnownServers, StoreKind, TermSpan, Window};
 use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, LogType, Record, configuration};
 use crate::questions::busiest::BusyName;
+use crate::questions::contents::SnapshotContents;
 use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::clock::EntryTime;
 use crate::replay::rules::{self, Chosen, RulesFrom, VersionStretch};
@@ -390,6 +391,8 @@ pub struct EvidenceInfo<'a> {
     pub types: Option<Vec<TypeCount>>,
     pub largest: Option<&'a [LargeEntry]>,
     pub busiest: Option<Vec<BusyName>>,
+    /// Of the newest usable snapshot.
+    pub contents: Option<SnapshotContents>,
     /// Options that would show more of this log.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub suggested_options: Vec<String>,
@@ -445,6 +448,7 @@ impl<'a> EvidenceInfo<'a> {
             types: types.then(counts),
             largest: types.then_some(&tally.largest),
             busiest: None,
+            contents: None,
             suggested_options: unnamed.map(|number| format!("--message-type {number}={}", restart::NAME)).collect(),
         }
     }

@@ -4,6 +4,7 @@
 
 pub mod busiest;
 pub mod changes;
+pub mod contents;
 pub mod diff;
 pub mod find;
 pub mod info;

@@ -5,6 +5,8 @@ use std::fs;
 use crate::common::{check_schema, fixture, run_to};
 use serde_json::{Value, json};
 
+mod contents;
+
 fn info(code: i32, path: &str) -> Value {
     let document = run_to(code, &["info", "--json", path]).json();
     check_schema("info", &document);
