@@ -184,7 +184,7 @@ impl ReplayFlags {
         Ok(source)
     }
 
-    fn plan(&self, range: Range, purpose: Purpose, types: &MessageTypes) -> Result<ReplayPlan, Error> {
+    pub fn plan(&self, range: Range, purpose: Purpose, types: &MessageTypes) -> Result<ReplayPlan, Error> {
         let rules = match self.rules.as_slice() {
             [] => RulesName::Auto,
             [rules] => *rules,

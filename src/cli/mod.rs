@@ -22,6 +22,7 @@ mod exit;
 mod export;
 mod find;
 mod flags;
+mod follow;
 mod front;
 mod history;
 mod info;
@@ -34,6 +35,7 @@ mod pager;
 mod progress;
 mod report;
 mod restarts;
+mod retry;
 mod rules;
 mod spec;
 mod state;
@@ -152,7 +154,11 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     match parsed {
         Ok(cli) => {
             let reporter = Reporter::new(&cli.messages);
-            let result = cli.command.run(&reporter).map_err(|error| match usage::unquoted_time(&args) {
+            let mut first = Some(cli);
+            let result = retry::past_compactions(&reporter, || {
+                first.take().map_or_else(|| parse_again(&args), Ok)?.command.run(&reporter)
+            });
+            let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
                 _ => error,
             });
@@ -162,7 +168,8 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             match front::FrontPage::try_parse_from(&args) {
                 Ok(page) => {
                     let reporter = Reporter::new(&page.messages);
-                    finished(&reporter, page.run(&reporter))
+                    let run = || parse_again::<front::FrontPage>(&args)?.run(&reporter);
+                    finished(&reporter, retry::past_compactions(&reporter, run))
                 }
                 Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
             }
@@ -174,6 +181,11 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
         }
         Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
     }
+}
+
+/// A run consumes its command.
+fn parse_again<P: Parser>(args: &[OsString]) -> Result<P, Error> {
+    P::try_parse_from(args).map_err(|error| Error::Usage(error.to_string()))
 }
 
 /// Nomad's options have one dash: `-last-index=5`, `-json`. No group of short options is as long; only `-o` has a value

@@ -5,7 +5,8 @@
 
 use std::io::{self, Write};
 use std::process::{Command, ExitStatus, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::terminal::{self, Reporter};
 
@@ -17,9 +18,11 @@ struct Page {
     text: Option<Vec<u8>>,
     /// Messages that wait.
     said: Vec<String>,
+    /// Some output has left the program.
+    has_printed: bool,
 }
 
-static PAGE: Mutex<Page> = Mutex::new(Page { text: None, said: Vec::new() });
+static PAGE: Mutex<Page> = Mutex::new(Page { text: None, said: Vec::new(), has_printed: false });
 
 fn page() -> MutexGuard<'static, Page> {
     PAGE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -35,6 +38,13 @@ pub fn allow() {
 /// For output that goes on for as long as somebody looks.
 pub fn never() {
     page().text = None;
+}
+
+/// Discards the output that is held back. False if some was printed already.
+pub fn take_back() -> bool {
+    let mut page = page();
+    page.text.iter_mut().for_each(Vec::clear);
+    !page.has_printed
 }
 
 /// The pager that the user wants: `RAFTSCOPE_PAGER`, `PAGER`, else `less`; none where the first of these that is set
@@ -62,7 +72,7 @@ fn show(program: &str, text: &[u8]) -> io::Result<()> {
     }
     let mut child = command.spawn()?;
     // Ctrl-C is the pager's, which goes on.
-    let _ = ctrlc::set_handler(|| {});
+    let _ = signal_hook::flag::register(signal_hook::consts::SIGINT, Arc::new(AtomicBool::new(false)));
     // Whoever has seen enough closes the pipe.
     let _ = child.stdin.take().map(|mut pipe| pipe.write_all(text));
     let status = child.wait()?;
@@ -90,6 +100,7 @@ fn show_or_print(program: &str, text: &[u8]) -> io::Result<()> {
 }
 
 pub fn print(text: &[u8]) -> io::Result<()> {
+    page().has_printed = true;
     let mut out = io::stdout().lock();
     out.write_all(text).and_then(|()| out.flush())
 }
@@ -100,7 +111,9 @@ pub struct Out;
 
 impl Write for Out {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        match &mut page().text {
+        let mut page = page();
+        page.has_printed |= page.text.is_none() && !bytes.is_empty();
+        match &mut page.text {
             Some(text) => text.write(bytes),
             None => io::stdout().write(bytes),
         }
@@ -123,7 +136,7 @@ pub fn keeps(line: &str) -> bool {
 
 /// Prints what is held back, or waits for the pager to be left; then says what was kept.
 pub fn finish() -> io::Result<()> {
-    let Page { text, said } = std::mem::take(&mut *page());
+    let Page { text, said, .. } = std::mem::take(&mut *page());
     let text = text.unwrap_or_default();
     let is_long = terminal::height().is_some_and(|height| text.iter().filter(|byte| **byte == b'\n').count() >= height);
     let written = match program().filter(|_| is_long) {

@@ -6,7 +6,6 @@ use clap::Args;
 use raftscope::audit::words::job_name;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
-use raftscope::render::text::visible;
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::restarts::collect::FoundRestarts;
@@ -19,12 +18,12 @@ use raftscope::types::Term;
 use serde_json::json;
 
 use self::senders::VariableSenders;
-use super::audit::follow;
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query};
 use super::legacy::plan::PlanFlags;
 use super::terminal::Reporter;
 
+mod follow;
 mod senders;
 
 const BELOW: Field<Restart> = Field::text("Below", "below").shown(|restart| match restart.below {
@@ -107,8 +106,8 @@ pub struct RestartsCommand {
     /// Also list restarts of single allocations, which look like `nomad alloc restart` and `alloc stop`.
     #[arg(long)]
     single: bool,
-    /// With --id, on a running server: print new steps until the restart ends.
-    #[arg(long, requires = "id")]
+    /// Keep printing the steps of restarts as a running server logs them; with --id, until that restart ends.
+    #[arg(long, conflicts_with = "plan")]
     follow: bool,
     #[command(flatten)]
     query: Query,
@@ -122,7 +121,7 @@ impl RestartsCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("restarts")?;
         match &self.id {
-            Some(id) if self.follow => self.follow(&path, id, reporter),
+            _ if self.follow => self.follow(&path, reporter),
             Some(id) => self.one(&path, id, reporter),
             None if self.planning.plan => self.planning.run(&path, &self.query, &self.output, reporter),
             None => self.list(&path, reporter),
@@ -192,71 +191,23 @@ impl RestartsCommand {
         let bodies = LogBodies::of(&evidence);
         let mut senders = VariableSenders::new(&bodies);
         reporter.run(&mut replay, &mut [&mut collector, &mut senders])?;
+        Ok(Some((self.found(&collector, &senders, &replay), replay)))
+    }
+
+    fn found(&self, collector: &Collector, senders: &VariableSenders<'_>, replay: &Replay) -> FoundRestarts {
         let mut found = collector.finish(self.min_running);
         found.restarts.iter_mut().for_each(|restart| senders.name(&mut restart.driver));
         if self.id.is_none() {
-            found.restarts.retain(|restart| self.wants(restart, senders.secret(&restart.driver), &replay));
-            found.singles.retain(|restart| self.wants(restart, None, &replay));
+            found.restarts.retain(|restart| self.wants(restart, senders.secret(&restart.driver), replay));
+            found.singles.retain(|restart| self.wants(restart, None, replay));
         }
-        Ok(Some((found, replay)))
+        found
     }
 
-    /// The restart with that ID, or the only one whose ID begins like that, with the notes on the whole log.
+    /// With the notes on the whole log.
     fn find_one(&self, path: &Path, id: &str, reporter: &Reporter) -> Result<(Restart, Vec<String>, Replay), Error> {
         let Some((found, replay)) = self.find(path, reporter)? else { return Err(no_such(id, &[])) };
-        let restarts = [found.restarts, found.singles].concat();
-        let exact = restarts.iter().find(|restart| restart.id == id);
-        let begins =
-            |restart: &&Restart| restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id));
-        let begin: Vec<&Restart> = restarts.iter().filter(begins).collect();
-        let restart = match (exact, begin.as_slice()) {
-            (Some(restart), _) => restart.clone(),
-            (None, [restart]) => (*restart).clone(),
-            (None, []) => return Err(no_such(id, &restarts)),
-            (None, several) => {
-                let ids = several.iter().map(|restart| restart.id.as_str()).collect::<Vec<_>>().join(", ");
-                return Err(Error::Usage(format!("--id: `{id}` is the beginning of several: {ids}")));
-            }
-        };
-        Ok((restart, found.notes, replay))
-    }
-
-    /// Prints the steps of a restart beside the server that writes the log, until the restart ends or Ctrl-C.
-    fn follow(&self, path: &Path, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
-        if !matches!(self.output.style.format, Format::Table | Format::Ndjson) {
-            return Err(Error::Usage("--follow prints steps as they come: use --format table or ndjson".into()));
-        }
-        let (mut id, mut printed, quiet) = (id.to_owned(), Vec::new(), reporter.quieter());
-        follow::follow(&[path.to_path_buf()], reporter, |_| {
-            let (restart, _, replay) = self.find_one(path, &id, if printed.is_empty() { reporter } else { &quiet })?;
-            // Another one may begin like it later.
-            id.clone_from(&restart.id);
-            self.print_new(&restart, &mut printed)?;
-            // A paused restart may go on as well.
-            let goes_on = matches!(restart.status, RestartStatus::Running | RestartStatus::Paused);
-            Ok((!goes_on).then(|| {
-                reporter.note(format!("{}: {}", restart.id, restart.status));
-                self.query.replay.judge(replay, reporter)
-            }))
-        })
-    }
-
-    /// Prints the steps that were not printed before, without a heading.
-    fn print_new(&self, restart: &Restart, printed: &mut Vec<RestartStep>) -> Result<(), Error> {
-        let steps: Vec<RestartStep> = story(restart).into_iter().filter(|step| !printed.contains(step)).collect();
-        if self.output.style.format == Format::Table {
-            let line = |step: &RestartStep| {
-                let batch = step.batch.map(|b| format!("batch {b}")).unwrap_or_default();
-                let time = step.time.as_deref().unwrap_or_default();
-                let line = format!("{:>7}  {time:<30}  {batch:<8}  {:<8}  {}", step.index, alloc(step), step.what);
-                visible(&line).into_owned() + "\n"
-            };
-            self.output.ready_text(&steps.iter().map(line).collect::<String>())?;
-        } else if !steps.is_empty() {
-            self.output.rows(STEPS).write_all(&steps)?;
-        }
-        printed.extend(steps);
-        Ok(())
+        Ok((pick(&found, id)?, found.notes, replay))
     }
 
     /// Whether the range and the filter let a restart through.
@@ -290,7 +241,23 @@ impl RestartsCommand {
     }
 }
 
-fn no_such(id: &str, restarts: &[Restart]) -> Error {
+/// The restart with that ID, or the only one whose ID begins like that.
+fn pick(found: &FoundRestarts, id: &str) -> Result<Restart, Error> {
+    let restarts: Vec<&Restart> = found.restarts.iter().chain(&found.singles).collect();
+    let exact = restarts.iter().find(|restart| restart.id == id);
+    let begins = |restart: &&Restart| restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id));
+    let begin: Vec<&Restart> = restarts.iter().copied().filter(begins).collect();
+    match (exact, begin.as_slice()) {
+        (Some(restart), _) | (None, [restart]) => Ok((*restart).clone()),
+        (None, []) => Err(no_such(id, &restarts)),
+        (None, several) => {
+            let ids = several.iter().map(|restart| restart.id.as_str()).collect::<Vec<_>>().join(", ");
+            Err(Error::Usage(format!("--id: `{id}` is the beginning of several: {ids}")))
+        }
+    }
+}
+
+fn no_such(id: &str, restarts: &[&Restart]) -> Error {
     const SHOWN: usize = 5;
     let mut ids: Vec<&str> = restarts.iter().map(|r| r.id.as_str()).take(SHOWN).collect();
     if restarts.len() > SHOWN {

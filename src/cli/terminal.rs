@@ -58,24 +58,60 @@ pub struct Reporter {
     progress: ProgressWhen,
     /// With `--quiet`, warnings wait here until it is known whether the command succeeds.
     held: Option<Rc<RefCell<Vec<String>>>>,
+    attempts: Rc<RefCell<Attempts>>,
 }
+
+/// Keeps a command that runs again from repeating its messages.
+#[derive(Debug, Default)]
+struct Attempts {
+    earlier: Vec<String>,
+    current: Vec<String>,
+}
+
+/// A command fails this early or not at all, and `--follow` must not collect messages for ever.
+const REMEMBERED_MESSAGES: usize = 100;
 
 impl Reporter {
     pub fn new(flags: &MessageFlags) -> Self {
         let least = if flags.quiet { Level::Warning } else { Level::Note };
         let progress = if flags.quiet { ProgressWhen::Never } else { flags.progress.unwrap_or_default() };
         let color = use_color(flags.color.unwrap_or_default(), io::stderr().is_terminal());
-        Reporter { least: Some(least), verbose: flags.verbose, color, progress, held: flags.quiet.then(Rc::default) }
+        Reporter {
+            least: Some(least),
+            verbose: flags.verbose,
+            color,
+            progress,
+            held: flags.quiet.then(Rc::default),
+            attempts: Rc::default(),
+        }
     }
 
     /// For what goes wrong before the options are known.
     pub fn without_options() -> Self {
-        Reporter { least: Some(Level::Note), verbose: false, color: false, progress: ProgressWhen::Never, held: None }
+        Reporter {
+            least: Some(Level::Note),
+            verbose: false,
+            color: false,
+            progress: ProgressWhen::Never,
+            held: None,
+            attempts: Rc::default(),
+        }
     }
 
     /// The same one without notes and progress; warnings and errors stay.
     pub fn quieter(&self) -> Self {
-        Reporter { least: Some(Level::Warning), progress: ProgressWhen::Never, ..self.clone() }
+        Reporter { least: self.least.map(|_| Level::Warning), progress: ProgressWhen::Never, ..self.clone() }
+    }
+
+    /// For a command without an end: no warning waits for one, and there is no progress.
+    pub fn immediate(&self) -> Self {
+        Reporter { held: None, progress: ProgressWhen::Never, ..self.clone() }
+    }
+
+    /// The command runs again.
+    pub fn begin_again(&self) {
+        let Attempts { earlier, current } = &mut *self.attempts.borrow_mut();
+        earlier.append(current);
     }
 
     /// Only warnings and errors are wanted.
@@ -125,8 +161,14 @@ impl Reporter {
 
     fn say(&self, level: Level, text: &str) {
         let color = if level == Level::Note { "36" } else { "33" };
+        let Attempts { earlier, current } = &mut *self.attempts.borrow_mut();
+        if self.least.is_none_or(|least| level < least) || earlier.iter().any(|said| said == text) {
+            return;
+        }
+        if current.len() < REMEMBERED_MESSAGES {
+            current.push(text.to_owned());
+        }
         match &self.held {
-            _ if self.least.is_none_or(|least| level < least) => {}
             Some(held) => held.borrow_mut().push(text.to_owned()),
             None => self.line_of(level.word(), color, text),
         }

@@ -13,6 +13,7 @@ mod deployments;
 mod error_text;
 mod job_words;
 mod jobs;
+mod live;
 mod lives;
 mod names;
 mod object;
@@ -48,12 +49,15 @@ use crate::types::{Index, JobKey, Term};
 use act::{Act, Action, Effect, Stamp};
 use cluster::RestoreStates;
 use error_text::ErrorText;
+use live::Announced;
+pub use live::{Drained, EventId};
 pub use object::ClusterObject;
 use object::ObjectId;
 use recall::Recall;
 use requests::Request;
 use senders::{Namesakes, Sender, Senders};
 use stretches::Causes;
+pub use stretches::Stretch;
 use subject::Subject;
 pub(crate) use words::kind;
 
@@ -194,6 +198,7 @@ pub struct History<'b> {
     recall: Recall,
     restarts: Collector,
     causes: Causes,
+    announced: Announced,
 }
 
 impl<'b> History<'b> {
@@ -221,6 +226,7 @@ impl<'b> History<'b> {
             recall: Recall::default(),
             restarts: Collector::default(),
             causes: Causes::default(),
+            announced: Announced::default(),
         }
     }
 
@@ -319,6 +325,10 @@ fn decode<'a>(record: &Record<'a>) -> Option<Message<'a>> {
 impl Subscriber for History<'_> {
     fn wants_unreplayed(&self) -> bool {
         self.evidence.is_some()
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.evidence.iter_mut().for_each(|own| own.clone_from(evidence));
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {

@@ -15,7 +15,7 @@ use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
-use crate::fsm::table::TableName;
+use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
 use crate::types::JobKey;
@@ -131,7 +131,10 @@ impl Namesakes {
     }
 }
 
-/// Every token that the replay has met. Deleted ones stay, since entries that they sent can come later.
+/// At least so many deleted tokens stay known. Logins create tokens without end.
+const DELETED_TOKENS: usize = 8192;
+
+/// The tokens that the replay has met. Deleted ones stay for a while, since entries that they sent can come later.
 #[derive(Default)]
 pub struct Senders<'b> {
     /// Without them nobody is known.
@@ -140,6 +143,8 @@ pub struct Senders<'b> {
     owners: HashMap<String, TokenOwner>,
     /// The accessor of each secret.
     secrets: HashMap<String, String>,
+    /// Accessors, in order of deletion.
+    deleted: Vec<RowKey>,
     pub(super) namesakes: Namesakes,
 }
 
@@ -159,7 +164,23 @@ impl<'b> Senders<'b> {
         if entry.step.changes.iter().any(is_token) {
             let touched = rows::touched(&[TableName::AclTokens], entry.step, entry.state);
             touched.iter().filter_map(|row| row.after.as_ref()).for_each(|(_, row)| self.learn_row(row));
+            let deleted = touched.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before.as_ref());
+            self.forget_oldest(entry.state);
+            self.deleted.extend(deleted.map(|(id, _)| id.key.clone()));
         }
+    }
+
+    fn forget_oldest(&mut self, state: &State) {
+        if self.deleted.len() < 2 * DELETED_TOKENS {
+            return;
+        }
+        // A restore can bring a token back.
+        for key in self.deleted.drain(..DELETED_TOKENS).filter(|key| state.row(TableName::AclTokens, key).is_none()) {
+            self.owners.remove(&*key.id);
+        }
+        self.secrets.retain(|_, accessor| self.owners.contains_key(accessor));
+        self.namesakes = Namesakes::default();
+        self.owners.values().for_each(|owner| self.namesakes.add(owner.shown(), &owner.accessor));
     }
 
     /// Learns the tokens of a request that is not replayed.
@@ -211,6 +232,11 @@ impl<'b> Senders<'b> {
 
     pub(super) fn distinct_name(&self, owner: &TokenOwner) -> String {
         self.namesakes.distinct(owner.shown(), &owner.accessor)
+    }
+
+    /// The token or workload that sent a command, as [`Event::by`] has it.
+    pub fn name(&self, data: &[u8]) -> String {
+        self.of_token(data).to_string()
     }
 
     /// Whoever owns the token that a command carries.

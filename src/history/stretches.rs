@@ -9,10 +9,19 @@ use super::words::line;
 use super::{Event, History, Scope, short};
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
+use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
 use crate::restarts::counts::{Loss, LossKind, Shortfall};
-use crate::restarts::{Member, Moment, Restart, RestartKind, RestartStatus};
+use crate::restarts::{Collector, Member, Moment, Restart, RestartKind, RestartStatus};
 use crate::types::{Index, JobKey};
+
+/// A restart or a shortfall. Its event is at its first entry.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Stretch {
+    pub event: Event,
+    /// Its last entry so far.
+    pub last: Index,
+}
 
 /// The acts and deployments that can explain a stretch.
 #[derive(Default)]
@@ -37,6 +46,12 @@ struct Rollout {
     /// `None` while it runs.
     last: Option<Index>,
     has_failed: bool,
+}
+
+impl Rollout {
+    fn covers(&self, at: Index) -> bool {
+        self.first <= at && self.last.is_none_or(|last| at <= last)
+    }
 }
 
 impl Causes {
@@ -68,9 +83,32 @@ impl Causes {
         }
     }
 
+    /// Keeps what can explain a later stretch, or one that the collector still has.
+    pub fn forget_unused(&mut self, collector: &Collector, shortfalls: &[(JobKey, Shortfall)], state: &State) {
+        let (allocs, writes) = (collector.restarted_allocs(), collector.driver_writes());
+        self.interruptions.retain(|alloc, _| allocs.contains(alloc));
+        self.variable_writers.retain(|index, _| writes.contains(index));
+        self.drains.retain(|node, drains| {
+            let is_cause =
+                shortfalls.iter().filter_map(|(_, shortfall)| shortfall.loss.as_ref()).any(|loss| loss.object == *node);
+            if !is_cause {
+                drains.drain(..drains.len().saturating_sub(1));
+            }
+            is_cause || state.node(node).is_some()
+        });
+        self.rollouts.retain(|job, rollouts| {
+            rollouts.retain(|id, rollout| {
+                let explains =
+                    |(of, shortfall): &(JobKey, Shortfall)| of == job && rollout.covers(shortfall.from.index);
+                state.deployment(id).is_some() || shortfalls.iter().any(explains)
+            });
+            !rollouts.is_empty()
+        });
+    }
+
     fn rollout(&self, job: &JobKey, at: Index) -> Option<&Rollout> {
         let rollouts = self.rollouts.get(job)?.values();
-        rollouts.filter(|r| r.first <= at && r.last.is_none_or(|last| at <= last)).max_by_key(|r| r.first)
+        rollouts.filter(|r| r.covers(at)).max_by_key(|r| r.first)
     }
 
     /// The stops and restarts of one allocation that belong to a job restart.
@@ -88,11 +126,7 @@ impl History<'_> {
         if self.scope < Scope::Job {
             return events;
         }
-        let mut restarts = self.restarts.finish(None).restarts;
-        if !self.groups_restarts {
-            // The record of nomad-restart adds what no single allocation shows: the sender and the ending.
-            restarts.retain(|restart| !restart.driver.entries.is_empty());
-        }
+        let restarts = self.wanted_restarts();
         let mut steps = HashSet::new();
         for restart in restarts.iter().filter(|_| self.groups_restarts) {
             for member in members(restart) {
@@ -100,19 +134,66 @@ impl History<'_> {
             }
         }
         events.retain(|event| event.scope > Scope::Cluster || !steps.contains(&(event.index, event.object.clone())));
-        events.extend(restarts.iter().map(|restart| self.restarted(restart)));
-        for (job, shortfall) in self.restarts.shortfalls() {
-            let at = shortfall.from.index;
-            if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
-                events.push(Event { scope: Scope::Job, ..self.shortfall(&job, &shortfall).of_job(Some(&job)) });
-            }
-        }
+        events.extend(self.stretches(&restarts).into_iter().map(|stretch| stretch.event));
         events.sort_by_key(|event| event.index);
         events
     }
 
-    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall) -> Event {
-        let said = |cause: &str| line("shortfall", format!("{}{cause}", running(shortfall)));
+    pub(super) fn wanted_restarts(&self) -> Vec<Restart> {
+        let mut restarts = self.restarts.finish(None).restarts;
+        // The record of nomad-restart adds what no single allocation shows: the sender and the ending.
+        restarts.retain(|restart| self.groups_restarts || !restart.driver.entries.is_empty());
+        restarts
+    }
+
+    /// The restarts, and the shortfalls outside of them.
+    pub(super) fn stretches(&self, restarts: &[Restart]) -> Vec<Stretch> {
+        if self.scope < Scope::Job {
+            return Vec::new();
+        }
+        let mut stretches: Vec<Stretch> =
+            restarts.iter().map(|restart| Stretch { event: self.restarted(restart), last: restart.last }).collect();
+        for (job, shortfall) in self.restarts.shortfalls() {
+            let at = shortfall.from.index;
+            if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
+                let event = self.shortfall(&job, &shortfall, &running(&shortfall));
+                stretches.push(Stretch { event, last: shortfall.until.unwrap_or(self.restarts.now()).index });
+            }
+        }
+        stretches
+    }
+
+    /// An event for each beginning and each end of a shortfall after an entry.
+    pub(super) fn shortfall_edges(&self, after: Index) -> Vec<Event> {
+        let mut events = Vec::new();
+        for (job, shortfall) in self.restarts.single_shortfalls() {
+            // Without a loss, only its length tells a shortfall from an ordinary start.
+            if shortfall.from.index > after && shortfall.loss.is_some() {
+                let group = shortfall.group.iter().map(|group| format!(" {group}")).collect::<String>();
+                let event = self.shortfall(&job, &shortfall, &format!("too few{group} allocations running"));
+                events.push(moved(event, shortfall.from));
+            }
+            if let Some(until) = shortfall.until.filter(|until| until.index > after) {
+                let event = line("shortfall_ended", format!("shortfall ended: {}", running(&shortfall)));
+                events.push(
+                    Event { scope: Scope::Job, ..event }.of_job(Some(&job)).stamped(stamp(until), &Sender::Unnamed),
+                );
+            }
+        }
+        events
+    }
+
+    /// A restart as an event of its last step.
+    pub(super) fn restart_ended(&self, restart: &Restart) -> Event {
+        let steps = members(restart).flat_map(|member| [Some(member.asked), member.planned, member.down, member.back]);
+        let steps = steps.flatten().chain(restart.recorded.iter().map(|recorded| recorded.at));
+        moved(self.restarted(restart), steps.max_by_key(|at| (at.index, at.time)).unwrap_or(self.restarts.now()))
+    }
+
+    /// `what` happened, followed by its cause.
+    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall, what: &str) -> Event {
+        let said =
+            |cause: &str| Event { scope: Scope::Job, ..line("shortfall", format!("{what}{cause}")) }.of_job(Some(job));
         let at = stamp(shortfall.from);
         let Some(Loss { kind, object }) = &shortfall.loss else { return said("").stamped(at, &Sender::Server) };
         let alloc =
@@ -174,6 +255,11 @@ impl History<'_> {
 
 fn members(restart: &Restart) -> impl Iterator<Item = &Member> {
     restart.batches.iter().flat_map(|batch| &batch.members)
+}
+
+fn moved(event: Event, to: Moment) -> Event {
+    let Stamp { index, term, time } = stamp(to);
+    Event { index, term, time, ..event }
 }
 
 fn stamp(moment: Moment) -> Stamp {

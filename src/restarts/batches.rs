@@ -14,7 +14,7 @@ const TOGETHER: i64 = SECOND;
 const AT_ONCE: (i64, i64) = (SECOND / 20, SECOND / 4);
 
 /// The longest wait between two batches that are believed to be of one restart.
-const LONGEST_WAIT: i64 = 3600 * SECOND;
+pub(super) const LONGEST_WAIT: i64 = 3600 * SECOND;
 
 /// Batches of restarts in place, by the times of their events. A signal belongs to the open batch while not all of its
 /// tasks have ended, since the command waits for that before it goes on. If clocks had to be corrected that is too fine,

@@ -23,6 +23,10 @@ pub(super) struct Clocks {
 }
 
 impl Clocks {
+    pub(super) fn retain(&mut self, keep: impl Fn(&Id) -> bool) {
+        self.fastest.retain(|node, _| keep(node));
+    }
+
     /// Notes a report: the server took it at `server`, its newest event is of `client`.
     pub(super) fn note(&mut self, node: &Id, server: i64, client: i64) {
         let delay = server.saturating_sub(client);

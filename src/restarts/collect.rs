@@ -1,5 +1,7 @@
 //! Gathers the traces of restarts from a replay.
 
+mod settle;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use memchr::memmem;
@@ -48,6 +50,8 @@ pub struct Collector {
     /// The first time by a server's clock, if the log does not begin at 1.
     began: Option<i64>,
     last: Moment,
+    /// The last entry at which it forgot what was settled.
+    swept: Index,
     unreadable: u64,
     strangers: BTreeSet<Id>,
     /// Allocations that the last entry shows as restarted by a user.
@@ -123,7 +127,12 @@ impl Collector {
 
     /// Every time in which a service had too few allocations, whatever the reason.
     pub(crate) fn shortfalls(&self) -> Vec<(JobKey, Shortfall)> {
-        self.counts.shortfalls(self.last)
+        self.counts.shortfalls(self.last, Shortfall::takes_in)
+    }
+
+    /// The same without joining those that follow each other closely.
+    pub(crate) fn single_shortfalls(&self) -> Vec<(JobKey, Shortfall)> {
+        self.counts.shortfalls(self.last, |_, _| false)
     }
 
     fn notes(&self) -> Vec<String> {

@@ -94,7 +94,25 @@ pub(crate) struct Counts {
     asked: HashMap<Id, Loss>,
 }
 
+/// Adds a shortfall to the one before it, or returns false.
+type Join = fn(&mut Shortfall, &Shortfall) -> bool;
+
 impl Counts {
+    /// Forgets the past of all jobs without a remembered restart, except for shortfalls that can still change.
+    pub(super) fn forget_settled(&mut self, state: &State, now: Moment, has_restart: impl Fn(&JobKey) -> bool) {
+        self.asked.retain(|alloc, _| state.alloc(alloc).is_some());
+        self.jobs.retain(|job, counts| {
+            if has_restart(job) {
+                return true;
+            }
+            counts.tenures.retain(|alloc, tenure| tenure.until.is_none() && state.alloc(alloc).is_some());
+            counts.forget_samples(now);
+            counts.samples.len() > counts.groups.len()
+                || state.job(job).is_some()
+                || state.allocs_of(job).next().is_some()
+        });
+    }
+
     pub(super) fn base(&mut self, state: &State, at: Moment) {
         for counts in self.jobs.values_mut() {
             counts.groups.values_mut().for_each(|group| *group = AllocCounts::default());
@@ -146,9 +164,10 @@ impl Counts {
     }
 
     /// Every shortfall of a service, by job. `end` is the last entry of the log.
-    pub(super) fn shortfalls(&self, end: Moment) -> Vec<(JobKey, Shortfall)> {
+    pub(super) fn shortfalls(&self, end: Moment, join: Join) -> Vec<(JobKey, Shortfall)> {
         let services = self.jobs.iter().filter(|(_, counts)| counts.is_service);
-        let found = services.flat_map(|(job, counts)| counts.shortfalls(end).into_iter().map(|s| (job.clone(), s)));
+        let found =
+            services.flat_map(|(job, counts)| counts.shortfalls(end, join).into_iter().map(|s| (job.clone(), s)));
         let mut all: Vec<(JobKey, Shortfall)> = found.collect();
         all.sort_by(|a, b| (a.1.from.index, &a.0).cmp(&(b.1.from.index, &b.0)));
         all
@@ -213,6 +232,20 @@ impl JobCounts {
         }
     }
 
+    fn forget_samples(&mut self, now: Moment) {
+        if self.samples.len() <= 1 {
+            return;
+        }
+        let all = std::mem::take(&mut self.samples);
+        for group in self.groups.keys() {
+            let own: Vec<&CountSample> =
+                all.iter().filter(|(name, _)| name == group).map(|(_, sample)| sample).collect();
+            let kept = if self.is_service { unsettled(own, now) } else { Vec::from_iter(own.last().copied()) };
+            self.samples.extend(kept.into_iter().map(|sample| (group.clone(), sample.clone())));
+        }
+        self.samples.sort_by_key(|(_, sample)| sample.at.index);
+    }
+
     /// The task group of an allocation that ran once; empty if it is not known.
     pub(super) fn group_of(&self, alloc: &Id) -> Arc<str> {
         self.tenures.get(alloc).map_or_else(|| "".into(), |tenure| tenure.group.clone())
@@ -251,7 +284,7 @@ impl JobCounts {
         totals
     }
 
-    fn shortfalls(&self, end: Moment) -> Vec<Shortfall> {
+    fn shortfalls(&self, end: Moment, join: Join) -> Vec<Shortfall> {
         let of_group = |group: &Arc<str>| {
             let samples = self.samples.iter().filter(|(name, _)| name == group).map(|(_, sample)| sample);
             let mut found = shortfalls(samples, |counts| counts.running < counts.wanted, end);
@@ -259,7 +292,7 @@ impl JobCounts {
                 let is_over_at_once = found.until.is_some_and(|until| until.index == found.from.index);
                 !is_over_at_once && (found.loss.is_some() || found.lasted > Some(STARTING))
             });
-            found.dedup_by(|next, before| before.takes_in(next));
+            found.dedup_by(|next, before| join(before, next));
             let name = Some(group.clone()).filter(|_| self.groups.len() > 1);
             found.iter_mut().for_each(|found| found.group.clone_from(&name));
             found
@@ -273,6 +306,30 @@ const STARTING: i64 = 60 * SECOND;
 
 /// Shortfalls of one kind that come so soon after each other are one.
 const SOON: i64 = 60 * SECOND;
+
+/// A group that flaps without a pause begins a new shortfall after so many samples.
+const MOST_SAMPLES: usize = 1024;
+
+/// The samples of a group that later entries can still make part of a shortfall, after one that they start from.
+fn unsettled(mut samples: Vec<&CountSample>, now: Moment) -> Vec<&CountSample> {
+    let is_low = |sample: &CountSample| sample.counts.running < sample.counts.wanted;
+    let (is_full, mut next_low) = (samples.len() > MOST_SAMPLES, now);
+    let is_calm = |sample: &&CountSample| {
+        if is_low(sample) {
+            next_low = sample.at;
+            return false;
+        }
+        is_full || next_low.time.zip(sample.at.time).is_none_or(|(next, at)| next.saturating_sub(at) >= SOON)
+    };
+    samples.drain(..samples.iter().rposition(is_calm).unwrap_or(0));
+    if samples.len() > MOST_SAMPLES {
+        // One endless shortfall, which needs only its beginning, its worst moment and its present.
+        let loss = samples.iter().position(|sample| is_low(sample) && sample.loss.is_some());
+        let rest = samples.split_off(loss.unwrap_or(1) + 1);
+        samples.extend(rest.iter().min_by_key(|sample| sample.counts.running).into_iter().chain(rest.last()));
+    }
+    samples
+}
 
 /// The times in which too few ran, in order. `end` is the last entry of the log.
 pub(super) fn shortfalls<'s>(
@@ -306,7 +363,7 @@ pub(super) fn shortfalls<'s>(
 
 impl Shortfall {
     /// Adds a later one of the same kind, if that is what `next` is.
-    fn takes_in(&mut self, next: &Shortfall) -> bool {
+    pub(super) fn takes_in(&mut self, next: &Shortfall) -> bool {
         let kind = |shortfall: &Shortfall| shortfall.loss.as_ref().map(|loss| loss.kind);
         let gap = self.until.and_then(|until| Some(next.from.time?.saturating_sub(until.time?)));
         let is_next = kind(self) == kind(next) && gap.is_some_and(|gap| gap < SOON);

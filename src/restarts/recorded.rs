@@ -44,6 +44,10 @@ impl Book {
         self.entries.last().map_or(Index(0), |entry| entry.at.index)
     }
 
+    pub(super) fn last_moment(&self) -> Option<Moment> {
+        self.entries.last().map(|entry| entry.at)
+    }
+
     fn status(&self) -> RestartStatus {
         self.entries.last().map_or(RestartStatus::Running, |entry| RestartStatus::of(&entry.status))
     }

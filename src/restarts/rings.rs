@@ -4,7 +4,7 @@
 //! new only if it was not in the ring before. If no event of the ring before is left, some were lost
 //! in between; the number of restarts then shows how many.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use super::clock::{Clocks, SECOND};
@@ -12,6 +12,8 @@ use super::{Member, Moment};
 use crate::entry::body::task_events::{AllocTasks, RING, TaskEvent};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
+use crate::fsm::state::State;
+use crate::types::JobKey;
 
 /// The reasons that a user's restart gives, as clients of all versions write them: with `-task`,
 /// without, with `-all-tasks`, and before 1.5. Templates, checks and Vault give others.
@@ -105,6 +107,17 @@ pub(super) struct Rings {
 impl Rings {
     pub(super) fn forget(&mut self, alloc: &Id) {
         self.allocs.remove(alloc);
+    }
+
+    /// Forgets the allocations that `state` lacks, and the signals of `settled` jobs.
+    pub(super) fn forget_settled(&mut self, state: &State, settled: &HashSet<JobKey>) {
+        self.allocs.retain(|id, tasks| {
+            let Some(alloc) = state.alloc(id) else { return false };
+            if settled.contains(&alloc.job_key) {
+                tasks.values_mut().for_each(|task| task.open = None);
+            }
+            true
+        });
     }
 
     /// Takes a report. `signals` are the job's restarts so far; those under way are moved on, and new ones are added.

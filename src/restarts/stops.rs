@@ -1,6 +1,6 @@
 //! Restarts with `-reschedule`: allocations that a user stopped one by one, and what replaced them.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::collect::TracesByJob;
 use super::{Member, Moment};
@@ -23,6 +23,10 @@ pub(super) struct Stop {
 pub(super) struct Stops(HashMap<Id, (JobKey, usize)>);
 
 impl Stops {
+    pub(super) fn forget(&mut self, settled: &HashSet<JobKey>) {
+        self.0.retain(|_, (job, _)| !settled.contains(job));
+    }
+
     pub(super) fn ask(&mut self, alloc: &Alloc, system: bool, asked: Moment, list: &mut Vec<Stop>) {
         let known = self.0.get(&alloc.id).and_then(|(_, place)| list.get(*place));
         if let Some(known) = known.filter(|stop| stop.member.alloc == alloc.id).cloned() {

@@ -84,6 +84,19 @@ impl File {
         again
     }
 
+    /// Whether Linux lists an exclusive lock on the file, as a running server holds. Trying the lock would disturb it.
+    pub(super) fn is_locked(&self) -> bool {
+        #[cfg(target_os = "linux")]
+        if let Inner::Disk(file) = &self.inner
+            && let (Ok(about), Ok(locks)) = (file.metadata(), fs::read_to_string("/proc/locks"))
+        {
+            // Layered file systems list another device than they report, so the inode alone decides.
+            let inode = format!(":{} ", std::os::unix::fs::MetadataExt::ino(&about));
+            return locks.lines().any(|lock| lock.contains("WRITE") && lock.contains(&inode));
+        }
+        false
+    }
+
     pub fn path(&self) -> &str {
         &self.path
     }
@@ -154,12 +167,12 @@ impl io::Seek for FileStream {
 }
 
 #[cfg(unix)]
-fn read_exact_at(file: &fs::File, offset: u64, buf: &mut [u8]) -> io::Result<()> {
+pub(super) fn read_exact_at(file: &fs::File, offset: u64, buf: &mut [u8]) -> io::Result<()> {
     std::os::unix::fs::FileExt::read_exact_at(file, buf, offset)
 }
 
 #[cfg(windows)]
-fn read_exact_at(file: &fs::File, mut offset: u64, mut buf: &mut [u8]) -> io::Result<()> {
+pub(super) fn read_exact_at(file: &fs::File, mut offset: u64, mut buf: &mut [u8]) -> io::Result<()> {
     while !buf.is_empty() {
         match std::os::windows::fs::FileExt::seek_read(file, buf, offset) {
             Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),

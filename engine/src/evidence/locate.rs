@@ -49,6 +49,12 @@ impl Located {
         }
     }
 
+    /// A running server may have taken that snapshot after its log was opened; a second look then finds the entries.
+    pub(super) fn has_snapshot_after_log(&self) -> bool {
+        let bounds = self.store.log().and_then(|log| log.bounds());
+        bounds.zip(self.snapshots.last()).is_some_and(|((_, last), snapshot)| snapshot.info().index > last)
+    }
+
     /// A follower that installs a snapshot keeps its old entries in raft.db, but empties a write-ahead log. So only a
     /// write-ahead log that ends before a snapshot must have lost entries (storage.md 5.4).
     pub fn check_log_reaches_snapshots(&mut self) {

@@ -170,6 +170,21 @@ pub enum EvidenceError {
     Unreadable { path: String, detail: String },
 }
 
+/// Ends the detail of an error that a running server caused.
+const OVERTAKEN: &str = " during the read; run again";
+
+impl EvidenceError {
+    /// `what` says what the server did.
+    pub(super) fn overtaken(path: &str, what: &str) -> Self {
+        EvidenceError::Unreadable { path: path.into(), detail: format!("the server {what}{OVERTAKEN}") }
+    }
+
+    /// Whether a running server removed entries while they were read. Opening the log again helps.
+    pub fn is_overtaken(&self) -> bool {
+        matches!(self, EvidenceError::Unreadable { detail, .. } if detail.ends_with(OVERTAKEN))
+    }
+}
+
 /// The first entry at or after `index`: its index and term.
 pub fn at_or_after(log: &dyn Log, index: Index) -> Option<Position> {
     let first_of = |range| {

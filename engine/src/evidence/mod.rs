@@ -1,7 +1,7 @@
 //! Files: finds the stores that a path holds and hands out raft entries in order of index.
 //!
 //! Knows bytes, pages and raft's envelope, and of Nomad only how to recognise its files. It distrusts every byte,
-//! opens read-only, takes no lock and writes nothing.
+//! opens read-only, takes no lock and writes nothing but temporary files.
 
 pub mod bolt;
 pub mod configuration;
@@ -11,8 +11,10 @@ pub mod json;
 mod locate;
 mod log;
 mod loose;
+pub(crate) mod mirror;
 pub mod msgpack;
 pub mod parcel;
+mod pinned;
 mod pipe;
 pub mod place;
 mod product;
@@ -24,6 +26,7 @@ mod search;
 mod sector;
 mod sequence;
 pub mod snapshot;
+mod spool;
 mod store;
 pub mod time;
 pub mod wal;
@@ -56,7 +59,7 @@ impl From<Located> for Evidence {
         found.check_log_reaches_snapshots();
         let (window, doubts) = window::of(&found.store, found.remarks);
         let log: Box<dyn Log> = match found.store {
-            Store::RaftDb(db) => db,
+            Store::RaftDb(db) => Box::new(pinned::PinnedLog::new(db)),
             Store::Wal(wal) => wal,
             Store::Json(json) => Box::new(json),
             Store::None(_) | Store::Missing(_) | Store::Lost(_) => Box::new(NoLog),
@@ -69,7 +72,11 @@ impl From<Located> for Evidence {
 /// Opens what `path` names: a data directory or a part of one, a copy, an archive, a snapshot, or the log as JSON; `-`
 /// is standard input. Nothing is written beside it and no lock is taken.
 pub fn open(path: &Path, numbers: TypeNumber) -> Result<Evidence, EvidenceError> {
-    Ok(locate(path, numbers)?.only_nomads()?.into())
+    let mut found = locate(path, numbers)?;
+    if found.has_snapshot_after_log() && path.is_dir() {
+        found = locate(path, numbers)?;
+    }
+    Ok(found.only_nomads()?.into())
 }
 
 /// What tells one state of a log from another: its last entry, whose payload has this digest.

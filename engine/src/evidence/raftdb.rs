@@ -206,9 +206,8 @@ impl RaftDb {
             None => view.extent(None, true).is_ok_and(|(found, _)| begins_later(found)),
         };
         if gone {
-            let detail =
-                format!("the server removed or replaced entries around {wanted} while they were read; run again");
-            return Err(view.unreadable(detail));
+            let what = format!("removed or replaced entries around {wanted}");
+            return Err(EvidenceError::overtaken(view.bolt.file().path(), &what));
         }
         // Pages that were only seen while the server wrote are no damage.
         pass.sequence.stop_at(last);

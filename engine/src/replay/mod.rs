@@ -30,6 +30,7 @@ mod ahead;
 pub mod base;
 pub mod clock;
 pub mod committed;
+pub mod follow;
 mod infer;
 pub mod job_view;
 pub mod net;

@@ -1,12 +1,13 @@
 //! The one loop that moves the state machine through a log. Whoever wants to know something subscribes.
 
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use crate::entry::message::Message;
 use crate::entry::message_type::is_enterprise;
 use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
-use crate::evidence::{Damage, DamageKind, EvidenceError, Log, Record, Scanned};
+use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, Record, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::outcome::{FsmStep, Outcome};
 use crate::fsm::rules::Rules;
@@ -86,6 +87,9 @@ pub trait Subscriber {
 
     /// Entries are missing here, and the replay ends or goes on from a later snapshot; or one cannot be decoded.
     fn damage(&mut self, _damage: &Damage) {}
+
+    /// A followed log has changed. Older evidence lacks the new terms and snapshots, and holds deleted files open.
+    fn refreshed(&mut self, _evidence: &Arc<Evidence>) {}
 
     /// True when this subscriber needs no more entries. The replay then ends, for the other subscribers as well.
     fn is_done(&self) -> bool {
@@ -194,8 +198,20 @@ pub fn replay(
     checkpoints: &mut dyn Checkpoints,
     subscribers: &mut [&mut dyn Subscriber],
 ) -> Result<Reached, EvidenceError> {
-    let mut reached = Reached { index: base.0, term: base.1, ..Reached::default() };
     subscribers.iter_mut().for_each(|s| s.base(fsm.state(), base.0, base.1));
+    resume(log, fsm, base, last, checkpoints, subscribers)
+}
+
+/// The same for subscribers that know the state in `fsm` already.
+pub(super) fn resume(
+    log: &dyn Log,
+    fsm: &mut Fsm,
+    (index, term): Position,
+    last: Index,
+    checkpoints: &mut dyn Checkpoints,
+    subscribers: &mut [&mut dyn Subscriber],
+) -> Result<Reached, EvidenceError> {
+    let mut reached = Reached { index, term, ..Reached::default() };
     while reached.index < last {
         reached.stopped_by = missing_front(log, reached.index, last);
         if reached.stopped_by.is_none() {
@@ -237,7 +253,7 @@ pub fn replay(
 }
 
 /// The entries between a state and a log that begins later. A scan of the log does not miss them.
-fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<Damage> {
+pub(super) fn missing_front(log: &dyn Log, state: Index, last: Index) -> Option<Damage> {
     let (from, (first, _)) = (state.next(), log.bounds()?);
     (first > from && last >= from).then(|| Damage {
         first: Some(from),

@@ -1,11 +1,10 @@
-//! `audit --follow`: whenever the log has grown, audits it again from the start and prints what is new. Ctrl-C ends it
-//! with the summary.
+//! `audit --follow` prints each finding once, and the summary at the end.
+//!
+//! A replay cannot continue over several logs or an altered one. [`run`] audits those again whenever they change.
 
 use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use raftscope::audit::fault::Fault;
@@ -13,53 +12,32 @@ use raftscope::audit::finding::{Finding, FindingKind};
 use raftscope::audit::report::AuditReport;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
+use raftscope::follow::StartCause;
 use raftscope::render::{Format, Style};
 use raftscope::types::{Index, Term};
 
 use super::{COLUMNS, text};
 use crate::cli::exit::Exit;
 use crate::cli::flags::Output;
+use crate::cli::follow::{self, StopSignal};
 use crate::cli::legacy::baseline;
 use crate::cli::pager;
 use crate::cli::terminal::Reporter;
 
-pub(super) const INTERVAL: Duration = Duration::from_millis(500);
-
-/// Receives Ctrl-C. A second one ends the program at once.
-fn interrupts() -> Result<Receiver<()>, Error> {
-    static ASKED: AtomicBool = AtomicBool::new(false);
-    let (tell, hear) = mpsc::channel();
-    let handler = move || {
-        if ASKED.swap(true, Ordering::Relaxed) {
-            std::process::exit(Exit::Interrupted as i32);
-        }
-        // The receiver lives until the program ends.
-        let _ = tell.send(());
-    };
-    ctrlc::set_handler(handler).map_err(|e| Error::Internal(format!("Ctrl-C cannot be listened for: {e}")))?;
-    Ok(hear)
-}
+pub const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Where the newest of the followed logs ended at the last look, and where it ends now.
 pub type LogEnds = [Option<LogEnd>; 2];
 
 /// Calls `look`, and again whenever the log has grown, until it returns an exit code or somebody presses Ctrl-C.
-pub fn follow(
-    paths: &[PathBuf],
-    reporter: &Reporter,
-    look: impl FnMut(LogEnds) -> Result<Option<Exit>, Error>,
-) -> Result<Exit, Error> {
-    follow_every(INTERVAL, paths, reporter, look)
-}
-
-fn follow_every(
+pub fn on_each_change(
     interval: Duration,
     paths: &[PathBuf],
     reporter: &Reporter,
     mut look: impl FnMut(LogEnds) -> Result<Option<Exit>, Error>,
 ) -> Result<Exit, Error> {
     pager::never();
-    let interrupts = interrupts()?;
+    let signal = StopSignal::listen()?;
     let end = || {
         let ends = paths.iter().map(|path| evidence::last_entry(path)).collect::<Result<Vec<_>, _>>()?;
         Ok::<_, Error>(ends.into_iter().flatten().max_by_key(|end| (end.term, end.index)))
@@ -68,8 +46,8 @@ fn follow_every(
     let (mut last, mut failure) = (end()?, None);
     let mut done = look([None, last])?;
     while done.is_none() {
-        if interrupts.recv_timeout(interval) != Err(RecvTimeoutError::Timeout) {
-            return Ok(Exit::Interrupted);
+        if signal.wait(interval) {
+            return Ok(signal.exit());
         }
         let looked = end().and_then(|now| {
             done = if now == last { None } else { look([last, now])? };
@@ -94,34 +72,24 @@ pub(super) fn run(
     reporter: &Reporter,
     audit: &dyn Fn(&Reporter) -> Result<AuditReport, Error>,
 ) -> Result<Exit, Error> {
-    let format = output.style.format;
-    if !matches!(format, Format::Table | Format::Ndjson) {
-        return Err(Error::Usage("--follow prints findings as they come: use --format table or ndjson".into()));
-    }
-    let (mut last, mut printed): (Option<AuditReport>, _) = (None, HashSet::new());
+    follow::check_format(output, "findings")?;
+    let (mut last, mut findings) = (None::<AuditReport>, Findings::new(output));
     // The notes about the evidence are the same each time.
     let quiet = reporter.quieter();
-    let exit = follow_every(interval, paths, reporter, |ends| {
+    let exit = on_each_change(interval, paths, reporter, |ends| {
         let report = audit(if last.is_some() { &quiet } else { reporter })?;
         let before = last.as_ref().map(|last| last.evidence.cluster.clone());
         if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
             reporter.warn(format!("{}: {why}", report.evidence.path));
-            printed.clear();
+            findings.started(StartCause::Replaced);
         }
-        print_new(&report, &mut printed, output)?;
+        findings.print_new(&report)?;
         if last.replace(report).is_none() {
             reporter.note("waiting for new entries; Ctrl-C ends with the summary");
         }
         Ok(None)
     })?;
-    let Some(report) = last else { return Ok(exit) };
-    if format == Format::Table {
-        output.ready_text(&text::summary(&report, &output.style))?;
-    } else {
-        // Each line of stdout is a finding.
-        let plain = Style { format: Format::Table, pretty: false, raw: false, color: false, width: None, jq: None };
-        text::summary(&report, &plain).lines().for_each(|line| reporter.note(line));
-    }
+    last.map_or(Ok(()), |report| findings.summary(&report, reporter))?;
     Ok(exit)
 }
 
@@ -144,19 +112,47 @@ fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<Strin
 /// What a finding is about, and where.
 type Subject = (FindingKind, [Option<Arc<str>>; 3], Option<&'static str>, Index, Term);
 
-/// Prints the findings that are new: another one, or the same at another entry. People see faults.
-fn print_new(report: &AuditReport, printed: &mut HashSet<Subject>, output: &Output) -> Result<(), Error> {
-    let mut is_new = |finding: &Finding| {
-        let names = [&finding.namespace, &finding.parent, &finding.job].map(Clone::clone);
-        printed.insert((finding.kind, names, finding.counter, finding.at.index, finding.at.term))
-    };
-    if output.style.format != Format::Table {
-        let new: Vec<&Finding> = report.all_findings().into_iter().filter(|finding| is_new(finding)).collect();
-        return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, new) };
+pub(super) struct Findings<'o> {
+    output: &'o Output,
+    printed: HashSet<Subject>,
+}
+
+impl<'o> Findings<'o> {
+    pub fn new(output: &'o Output) -> Self {
+        Findings { output, printed: HashSet::new() }
     }
-    let new: Vec<&Fault> =
-        report.faults.iter().filter(|fault| fault.findings.first().is_some_and(&mut is_new)).collect();
-    let mut text = baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
-    text::others(&mut text, report.findings.iter().filter(|finding| is_new(finding)), true, &output.style);
-    if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
+
+    pub fn started(&mut self, cause: StartCause) {
+        if cause == StartCause::Replaced {
+            self.printed.clear();
+        }
+    }
+
+    pub fn summary(&self, report: &AuditReport, reporter: &Reporter) -> Result<(), Error> {
+        if self.output.style.format == Format::Table {
+            return self.output.ready_text(&text::summary(report, &self.output.style));
+        }
+        // Each line of stdout is a finding.
+        let plain = Style { format: Format::Table, pretty: false, raw: false, color: false, width: None, jq: None };
+        text::summary(report, &plain).lines().for_each(|line| reporter.note(line));
+        Ok(())
+    }
+
+    /// Prints the findings that are new: another one, or the same at another entry. People see faults.
+    pub fn print_new(&mut self, report: &AuditReport) -> Result<(), Error> {
+        let Findings { output, printed } = self;
+        let mut is_new = |finding: &Finding| {
+            let names = [&finding.namespace, &finding.parent, &finding.job].map(Clone::clone);
+            printed.insert((finding.kind, names, finding.counter, finding.at.index, finding.at.term))
+        };
+        if output.style.format != Format::Table {
+            let new: Vec<&Finding> = report.all_findings().into_iter().filter(|finding| is_new(finding)).collect();
+            return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, new) };
+        }
+        let new: Vec<&Fault> =
+            report.faults.iter().filter(|fault| fault.findings.first().is_some_and(&mut is_new)).collect();
+        let mut text = baseline::known_jobs(new.iter().copied()) + &text::faults(new, &output.style);
+        text::others(&mut text, report.findings.iter().filter(|finding| is_new(finding)), true, &output.style);
+        if text.is_empty() { Ok(()) } else { output.ready_text(&text) }
+    }
 }

@@ -1,5 +1,6 @@
 //! `history`: who did what, and when.
 
+mod follow;
 mod lines;
 
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ pub use lines::EventLines;
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope history [OPTIONS] [WHAT] [PATH]",
+    mut_arg("since", |since| since.value_parser(follow::since)),
     before_help = "Examples:
   raftscope history server/raft                  what people and tools did to the cluster
   raftscope history web server/raft              the life of the job `web`
@@ -44,6 +46,8 @@ pub struct HistoryCommand {
     #[arg(long)]
     all: bool,
     #[command(flatten)]
+    follow: follow::FollowFlag,
+    #[command(flatten)]
     types: TypeNames,
     #[command(flatten)]
     replay: ReplayFlags,
@@ -56,6 +60,9 @@ pub struct HistoryCommand {
 impl HistoryCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let (what, path) = what_and_path("history", &self.operands)?;
+        if self.follow.is_set {
+            return self.follow(what.as_deref(), &path, reporter);
+        }
         if let Some(ledger) = LedgerReader::open(&path)? {
             return self.of_ledger(what.as_deref(), ledger, reporter);
         }

@@ -15,6 +15,7 @@ use super::exit::Exit;
 use super::flags::{Output, PathArg, RangeFlags, ReplayFlags, Selection};
 use super::terminal::Reporter;
 
+mod follow;
 pub mod resolve;
 mod row;
 pub mod salvage;
@@ -43,6 +44,9 @@ pub struct LogsCommand {
     /// replaced entries, and those of damaged pages. They come after the log and are marked.
     #[arg(long, conflicts_with = "resolve")]
     salvage: bool,
+    /// Keep printing entries as a running server appends them.
+    #[arg(long, conflicts_with_all = ["resolve", "salvage"])]
+    follow: bool,
     #[command(flatten)]
     range: RangeFlags,
     #[command(flatten)]
@@ -54,6 +58,9 @@ pub struct LogsCommand {
 impl LogsCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("logs")?;
+        if self.follow {
+            return follow::print(self, &path, reporter);
+        }
         if self.salvage {
             return salvage::print(&self, &path, reporter);
         }

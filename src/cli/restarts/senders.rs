@@ -1,10 +1,10 @@
 //! Names the tokens that ran `nomad-restart`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use raftscope::entry::message::Message;
 use raftscope::fsm::state::State;
-use raftscope::history::senders::{Senders, TokenOwner, token};
+use raftscope::history::senders::{Senders, token};
 use raftscope::replay::{Rebased, Replayed, Subscriber};
 use raftscope::restarts::RestartDriver;
 use raftscope::rows::Bodies;
@@ -12,7 +12,8 @@ use raftscope::types::{Index, Term};
 
 struct WriteToken {
     secret: String,
-    owner: Option<TokenOwner>,
+    name: String,
+    accessor: Option<String>,
 }
 
 /// The token of each write of a variable.
@@ -28,12 +29,15 @@ impl<'b> VariableSenders<'b> {
 
     pub fn name(&self, driver: &mut RestartDriver) {
         let mut tokens: Vec<_> = driver.entries.iter().filter_map(|index| self.writes.get(index)).collect();
-        tokens.dedup_by(|a, b| a.secret == b.secret);
-        let mut names =
-            tokens.iter().map(|token| token.owner.as_ref().map_or("unknown token", TokenOwner::shown).to_owned());
+        tokens.dedup_by(|a, b| (&a.name, &a.accessor) == (&b.name, &b.accessor));
+        let mut names = tokens.iter().map(|token| token.name.clone());
         driver.by = names.next();
         driver.continued_by = names.collect();
-        driver.accessor = tokens.first().and_then(|token| token.owner.as_ref()).map(|owner| owner.accessor.clone());
+        driver.accessor = tokens.first().and_then(|token| token.accessor.clone());
+    }
+
+    pub fn keep_only(&mut self, writes: &HashSet<Index>) {
+        self.writes.retain(|index, _| writes.contains(index));
     }
 
     /// The secret of the token that sent the first batch, for `--filter by=`.
@@ -56,8 +60,9 @@ impl Subscriber for VariableSenders<'_> {
         if let Some(Ok(Message::VarApplyState(_))) = entry.message
             && let Some(secret) = token(entry.record.data)
         {
-            let owner = self.senders.of(&entry).flatten().cloned();
-            self.writes.insert(entry.record.index, WriteToken { secret, owner });
+            let name = self.senders.name(entry.record.data);
+            let accessor = self.senders.of(&entry).flatten().map(|owner| owner.accessor.clone());
+            self.writes.insert(entry.record.index, WriteToken { secret, name, accessor });
         }
     }
 }

@@ -45,7 +45,7 @@ struct Promise {
     sha256: Option<String>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Snapshot {
     info: SnapshotInfo,
     state: File,
@@ -66,6 +66,15 @@ pub enum Integrity {
 impl Snapshot {
     pub fn info(&self) -> &SnapshotInfo {
         &self.info
+    }
+
+    pub(super) fn is_leftover(&self) -> bool {
+        self.is_leftover
+    }
+
+    /// The last entry that changed a table; in a restored backup, far below its own index. 0 if it cannot be read.
+    pub(super) fn last_write(&self) -> Index {
+        Index(highest_index(&self.state).unwrap_or_default())
     }
 
     /// The first bytes of the state; empty if they cannot be read.

@@ -23,7 +23,7 @@ pub const META: &str = "wal-meta.db";
 /// A server lists a segment before it makes the file. One that is not there after so many looks is missing.
 const LOOKS_FOR_NEWEST: u32 = 100;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Wal {
     pub(super) dir: Dir,
     pub(super) path: String,
@@ -88,6 +88,23 @@ fn read_metadata(dir: &Dir) -> Result<WalMeta, String> {
 impl Wal {
     /// Reads the metadata, or goes by the segments' names where there is none.
     pub fn open(dir: &Dir) -> Result<Self, EvidenceError> {
+        Self::open_after(dir, &[])
+    }
+
+    /// The log as it is now. Batches that were verified before are not read again.
+    pub(super) fn reopen(&self) -> Result<Self, EvidenceError> {
+        Self::open_after(&self.dir, &self.parts)
+    }
+
+    /// The same segments with what was appended since, even if the server has deleted them.
+    pub(super) fn read_on(&self) -> Self {
+        let mut wal = self.clone();
+        wal.parts.iter_mut().for_each(|part| part.read_on_from(&self.parts));
+        wal.find_bounds();
+        wal
+    }
+
+    fn open_after(dir: &Dir, earlier: &[SegmentPart]) -> Result<Self, EvidenceError> {
         let Listing { metadata, files, size, remarks } = Listing::of(dir);
         let mut wal = Wal {
             dir: dir.clone(),
@@ -145,6 +162,7 @@ impl Wal {
                 (wal.parts, wal.orphans) = parts::unlisted(files);
             }
         }
+        wal.parts.iter_mut().for_each(|part| part.read_on_from(earlier));
         wal.find_bounds();
         // A closed segment holds entries, and one of the newest segment's always counts.
         let has_entries =
@@ -185,8 +203,7 @@ impl Wal {
     fn still_listed(&self, part: &SegmentPart) -> Result<(), EvidenceError> {
         let gone = |metadata: WalMeta| !metadata.segments.iter().any(|listed| listed.id == part.id);
         if self.bolt.is_some() && read_metadata(&self.dir).is_ok_and(gone) {
-            let detail = format!("its server removed segment {} while it was read; read it again", part.name());
-            return Err(EvidenceError::Unreadable { path: self.path.clone(), detail });
+            return Err(EvidenceError::overtaken(&self.path, &format!("removed segment {}", part.name())));
         }
         Ok(())
     }

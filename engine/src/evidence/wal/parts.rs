@@ -9,7 +9,7 @@ use super::super::place::{Dir, DirEntry, PlacedFile};
 use super::super::sequence::Sequence;
 use super::super::{Damage, EvidenceError};
 use super::meta::Listed;
-use super::segment::{self, Segment, SegmentContent};
+use super::segment::{self, EntrySpan, Segment, SegmentContent};
 use crate::types::Index;
 
 /// So many segments are kept open, the oldest first: a server that removes one does not take it from its reader then.
@@ -64,7 +64,23 @@ impl SegmentPart {
     /// What its file holds, read once. A server may have been writing the tail: damage in one is believed when it stays
     /// the same.
     pub fn content(&self) -> Result<&SegmentContent, String> {
-        let read = || self.open().map(|mut segment| segment.content());
+        self.content_after(&[])
+    }
+
+    /// Reads the file, if it was read as one of the `earlier` parts, from where that reading ended.
+    pub(super) fn read_on_from(&mut self, earlier: &[SegmentPart]) {
+        self.content.take();
+        let same = earlier.iter().find(|part| (part.id, part.base) == (self.id, self.base));
+        if let Some(Ok(known)) = same.and_then(|part| part.content.get())
+            && known.broken.is_empty()
+        {
+            // An error is kept for whoever needs the content.
+            let _ = self.content_after(&known.entries);
+        }
+    }
+
+    fn content_after(&self, known: &[EntrySpan]) -> Result<&SegmentContent, String> {
+        let read = || self.open().map(|mut segment| segment.content_after(known));
         let settled = || {
             let mut content = read()?;
             patiently(|| {

@@ -126,9 +126,26 @@ impl Segment {
 
     /// Reads all frames and verifies every batch's sum.
     pub fn content(&mut self) -> SegmentContent {
-        let mut content = SegmentContent::default();
-        let mut at = 0;
-        let mut next = self.base;
+        self.content_from(0, self.base, Vec::new())
+    }
+
+    /// The same for a segment that held these entries before. Their last batch shows whether it is still that segment.
+    pub(super) fn content_after(&mut self, known: &[EntrySpan]) -> SegmentContent {
+        let adjoin =
+            |a: &EntrySpan, b: &EntrySpan| a.offset + u64::from(a.len).next_multiple_of(8) + FRAME_HEADER == b.offset;
+        if let Some(last @ [first, ..]) = known.chunk_by(adjoin).next_back()
+            && let Frames::Batch(batch) = self.batch(first.offset - FRAME_HEADER, first.index.0)
+            && batch.good
+            && batch.entries == last
+        {
+            return self.content_from(batch.end, first.index.0.saturating_add(last.len() as u64), known.to_vec());
+        }
+        self.content()
+    }
+
+    /// Adds to `entries` the batches from byte `at`, which begin with entry `next`.
+    fn content_from(&mut self, mut at: u64, mut next: u64, entries: Vec<EntrySpan>) -> SegmentContent {
+        let mut content = SegmentContent { entries, ..SegmentContent::default() };
         loop {
             let found = self.batch(at, next);
             let is_end = matches!(found, Frames::End);
@@ -284,7 +301,7 @@ impl Segment {
 
 /// True where a piece of [`ZEROS`] bytes begins at `at` that holds nothing else.
 pub fn is_blank(pieces: &mut Pieces, at: u64) -> bool {
-    at.is_multiple_of(ZEROS) && pieces.read(at, ZEROS as usize).is_ok_and(|bytes| bytes.iter().all(|byte| *byte == 0))
+    at.is_multiple_of(ZEROS) && pieces.read(at, ZEROS as usize).is_ok_and(|bytes| bytes == [0; ZEROS as usize])
 }
 
 /// The entry whose payload begins at `offset`, and where the next frame would begin, if this one looks in every part

@@ -5,7 +5,7 @@
 
 mod probe;
 mod survey;
-mod witness;
+pub(super) mod witness;
 
 use std::ops::ControlFlow;
 

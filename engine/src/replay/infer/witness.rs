@@ -12,7 +12,7 @@ use crate::types::{Index, JobKey};
 
 /// How an entry bears on the state before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Testimony {
+pub(in crate::replay) enum Testimony {
     Silent,
     Confirms,
     /// The state lacks a row that the entry names. That is normal shortly after a purge.
@@ -26,10 +26,10 @@ pub(super) fn can_testify(command: RaftCommand<'_>) -> bool {
 }
 
 /// One statement of an entry about one row, to hold against any state.
-pub(super) type Witness<'w> = &'w dyn Fn(&State) -> Testimony;
+pub(in crate::replay) type Witness<'w> = &'w dyn Fn(&State) -> Testimony;
 
 /// Each row is heard alone, so that a row that all versions have cannot vouch for one that only some have.
-pub(super) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(Witness<'_>)) {
+pub(in crate::replay) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(Witness<'_>)) {
     match message {
         Message::ApplyPlanResults(plan) => {
             // A scheduler waits for a state that includes its evaluation.

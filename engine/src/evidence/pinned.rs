@@ -1,0 +1,53 @@
+//! Keeps the `raft.db` of a running server readable for as long as a command takes.
+//!
+//! The server reuses the pages of compacted entries at once, so its log is copied before it is read. Snapshots and
+//! segments of a write-ahead log need no copy: an open file outlives its deletion.
+
+use std::ops::RangeInclusive;
+use std::sync::OnceLock;
+
+use super::raftdb::RaftDb;
+use super::spool::Spool;
+use super::{EvidenceError, Log, LogSink};
+use crate::types::{Index, IndexSpan};
+
+pub(super) struct PinnedLog {
+    db: Box<RaftDb>,
+    has_server: bool,
+    /// Holds `None` if no copy could be made, as on a full disk.
+    copy: OnceLock<Option<Spool>>,
+}
+
+impl PinnedLog {
+    pub fn new(db: Box<RaftDb>) -> Self {
+        PinnedLog { has_server: db.bolt().file().is_locked(), db, copy: OnceLock::new() }
+    }
+
+    fn log(&self) -> &dyn Log {
+        match self.copy.get() {
+            Some(Some(copy)) if copy.bounds().is_some() => copy,
+            _ => &self.db,
+        }
+    }
+}
+
+impl Log for PinnedLog {
+    fn bounds(&self) -> IndexSpan {
+        self.db.bounds()
+    }
+
+    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        if self.copy.get().is_none() && (self.has_server || !self.db.bolt().is_unchanged()) {
+            let copy = Spool::default();
+            match copy.extend(&self.db, Index(u64::MAX), None) {
+                Err(error) if error.is_overtaken() => return Err(error),
+                copied => self.copy.get_or_init(|| copied.ok().map(|()| copy)),
+            };
+        }
+        self.log().scan(range, sink)
+    }
+
+    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        self.log().data(index)
+    }
+}

@@ -1,0 +1,193 @@
+//! A private copy of log entries, which no server can compact.
+//!
+//! Payloads lie in temporary files without a name, so their secrets vanish with the process, however it ends.
+
+use std::collections::VecDeque;
+use std::fs;
+use std::io::{self, Seek, SeekFrom, Write};
+use std::ops::{ControlFlow, RangeInclusive};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use jiff::Timestamp;
+
+use super::file::read_exact_at;
+use super::sequence::Sequence;
+use super::window::TermSpan;
+use super::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Record, Scanned};
+use crate::types::{Index, IndexSpan, Term};
+
+/// Disk space is freed a file at a time. Each takes this many bytes, or an eighth of the spool if that is more.
+const SMALLEST_FILE: u64 = 1 << 20;
+
+/// Identifies an entry on every server of its cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct EntryMark {
+    pub index: Index,
+    pub term: Term,
+    kind: LogType,
+    appended_at: Option<Timestamp>,
+    hash: u64,
+}
+
+impl EntryMark {
+    pub fn of(record: &Record<'_>) -> Self {
+        let Record { index, term, kind, appended_at, .. } = *record;
+        EntryMark { index, term, kind, appended_at, hash: record.hash() }
+    }
+}
+
+struct SpooledEntry {
+    mark: EntryMark,
+    file: Arc<fs::File>,
+    offset: u64,
+    len: usize,
+    /// Unreadable entries right before this one.
+    damage: Box<[Damage]>,
+}
+
+impl SpooledEntry {
+    fn read<'b>(&self, buffer: &'b mut Vec<u8>) -> Result<Record<'b>, EvidenceError> {
+        buffer.resize(self.len, 0);
+        read_exact_at(&self.file, self.offset, buffer).map_err(failure)?;
+        let EntryMark { index, term, kind, appended_at, .. } = self.mark;
+        Ok(Record { index, term, kind, appended_at, data: buffer })
+    }
+}
+
+#[derive(Default)]
+struct Content {
+    entries: VecDeque<SpooledEntry>,
+    bytes: u64,
+    /// Damage after the last entry, or without a place.
+    doubts: Vec<Damage>,
+}
+
+impl Content {
+    fn position(&self, index: Index) -> usize {
+        self.entries.partition_point(|entry| entry.mark.index < index)
+    }
+
+    fn push(&mut self, record: &Record<'_>) -> io::Result<()> {
+        let (file, offset) = match self.entries.back() {
+            Some(last) if last.offset < SMALLEST_FILE.max(self.bytes / 8) => {
+                (last.file.clone(), last.offset + last.len as u64)
+            }
+            _ => (Arc::new(tempfile::tempfile()?), 0),
+        };
+        (&*file).seek(SeekFrom::Start(offset))?;
+        (&*file).write_all(record.data)?;
+        let damage = self.doubts.extract_if(.., |damage| damage.first.is_some() && damage.last.is_some()).collect();
+        self.entries.push_back(SpooledEntry {
+            mark: EntryMark::of(record),
+            file,
+            offset,
+            len: record.data.len(),
+            damage,
+        });
+        self.bytes += record.data.len() as u64;
+        Ok(())
+    }
+}
+
+fn failure(source: io::Error) -> EvidenceError {
+    let path = format!("the temporary copy of the log in {} (set TMPDIR to move it)", std::env::temp_dir().display());
+    EvidenceError::Io { path, source }
+}
+
+#[derive(Default)]
+pub(super) struct Spool(RwLock<Content>);
+
+impl Spool {
+    fn content(&self) -> RwLockReadGuard<'_, Content> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn content_mut(&self) -> RwLockWriteGuard<'_, Content> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Copies the entries that follow its own, up to `last`. `lost` explains a gap before them.
+    pub fn extend(&self, log: &dyn Log, last: Index, lost: Option<Damage>) -> Result<(), EvidenceError> {
+        let first = self.bounds().map_or(Index(0), |(_, last)| last.next());
+        if first > last {
+            return Ok(());
+        }
+        let (mut content, mut written) = (self.content_mut(), Ok(()));
+        content.doubts = Vec::from_iter(lost);
+        log.scan(first..=last, &mut |scanned| {
+            match scanned {
+                Scanned::Entry(record) => written = content.push(&record),
+                // The indexes themselves show a plain gap.
+                Scanned::Damaged(Damage { kind: DamageKind::Gap, offset: None, last: Some(_), .. }) => {}
+                Scanned::Damaged(damage) => content.doubts.push(damage),
+            }
+            if written.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
+        written.map_err(failure)
+    }
+
+    /// Notes why entries may be missing at the end. The next entry settles it.
+    pub fn doubt(&self, reasons: Vec<String>) {
+        self.content_mut().doubts.extend(reasons.into_iter().map(Damage::somewhere));
+    }
+
+    pub fn retain(&self, range: RangeInclusive<Index>) {
+        let mut content = self.content_mut();
+        content.entries.retain(|entry| range.contains(&entry.mark.index));
+        content.bytes = content.entries.iter().map(|entry| entry.len as u64).sum();
+    }
+
+    pub fn at_or_before(&self, index: Index) -> Option<EntryMark> {
+        let content = self.content();
+        let after = content.entries.partition_point(|entry| entry.mark.index <= index);
+        Some(content.entries.get(after.checked_sub(1)?)?.mark)
+    }
+
+    pub fn terms(&self) -> Vec<TermSpan> {
+        let (content, mut spans, mut next) = (self.content(), Vec::new(), 0);
+        while let Some(first) = content.entries.get(next).map(|entry| entry.mark) {
+            next = content.entries.partition_point(|entry| entry.mark.term <= first.term).max(next + 1);
+            let last_index = content.entries.get(next - 1).map_or(first.index, |entry| entry.mark.index);
+            spans.push(TermSpan { term: first.term, first_index: first.index, last_index });
+        }
+        spans
+    }
+}
+
+impl Log for Spool {
+    fn bounds(&self) -> IndexSpan {
+        let content = self.content();
+        Some((content.entries.front()?.mark.index, content.entries.back()?.mark.index))
+    }
+
+    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        let Some((first, last)) = self.bounds().filter(|_| !range.is_empty()) else { return Ok(()) };
+        let (start, end) = range.into_inner();
+        let (content, mut buffer) = (self.content(), Vec::new());
+        let mut sequence = Sequence::new((start > first).then_some(start), end, sink);
+        for entry in content.entries.range(content.position(start)..) {
+            for damage in entry.damage.iter().filter(|damage| damage.last >= Some(start)) {
+                let (from, to) = damage.first.zip(damage.last).unwrap_or_default();
+                if sequence.lost(from.max(start), to, damage.clone()).is_break() {
+                    return Ok(());
+                }
+            }
+            if sequence.entry(entry.read(&mut buffer)?).is_break() {
+                return Ok(());
+            }
+        }
+        if end > last {
+            let _ = content.doubts.iter().cloned().map(Scanned::Damaged).try_for_each(sink);
+        }
+        Ok(())
+    }
+
+    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        let (content, mut data) = (self.content(), Vec::new());
+        match content.entries.get(content.position(index)) {
+            Some(entry) if entry.mark.index == index => entry.read(&mut data)?,
+            _ => return Ok(None),
+        };
+        Ok(Some(data))
+    }
+}

@@ -1,0 +1,81 @@
+//! Moves a running replay onto the server's newest snapshot.
+//!
+//! Rows point into entries and snapshots. A state that is rebuilt from a new snapshot points to nothing older, so the
+//! older evidence can go. Comparing it with the running state also checks the replay against the server.
+
+use std::panic;
+use std::thread::{self, JoinHandle};
+
+use super::tail::LogTail;
+use crate::evidence::EvidenceError;
+use crate::evidence::snapshot::SnapshotInfo;
+use crate::fsm::Fsm;
+use crate::fsm::state::differences;
+use crate::replay::base::Base;
+use crate::replay::snapshots::SnapshotCache;
+use crate::replay::{self, Replay, start};
+use crate::types::{Index, Position};
+
+/// Up to this many bytes, a snapshot decodes too fast to delay an entry.
+const SMALL_SNAPSHOT: u64 = 2 << 20;
+
+/// A larger one waits until the log has grown by this fraction of its size. The cost for each entry then does not
+/// depend on the size of the state, or on how often the server takes snapshots.
+const GROWTH_DIVISOR: u64 = 8;
+
+#[derive(Default)]
+pub(super) struct Renewal {
+    /// The newest snapshot that the state was compared with.
+    checked: Index,
+    /// [`LogTail::bytes`] at that time.
+    bytes: u64,
+    decoding: Option<JoinHandle<Result<(Fsm, Position), EvidenceError>>>,
+}
+
+impl Renewal {
+    pub fn of(replay: &Replay, bytes: u64) -> Self {
+        Renewal { checked: replay.holdings.snapshots.last().copied().unwrap_or_default(), bytes, decoding: None }
+    }
+
+    pub fn is_due(&self, replay: &Replay, tail: &LogTail) -> bool {
+        self.decoding.as_ref().map_or_else(|| self.next(replay, tail).is_some(), JoinHandle::is_finished)
+    }
+
+    fn next<'t>(&self, replay: &Replay, tail: &'t LogTail) -> Option<&'t SnapshotInfo> {
+        let snapshot = tail.newest_snapshot(replay.range.1).filter(|snapshot| snapshot.index > self.checked)?;
+        let affordable = SMALL_SNAPSHOT.max((tail.bytes - self.bytes) * GROWTH_DIVISOR);
+        (snapshot.size <= affordable || !replay.has_current_state()).then_some(snapshot)
+    }
+
+    /// Does what is due. False if the replay does not agree with a new snapshot.
+    pub fn renew(&mut self, replay: &mut Replay, tail: &mut LogTail) -> Result<bool, EvidenceError> {
+        let mut is_small = false;
+        if self.decoding.is_none()
+            && let Some(&SnapshotInfo { index, size, .. }) = self.next(replay, tail)
+        {
+            tail.mirror.hold_snapshots_from(index);
+            let (chosen, evidence) = (replay.chosen.clone(), replay.evidence.clone());
+            let decode =
+                move || start::under(&chosen, &evidence, Base::Snapshot(index), &mut SnapshotCache::default(), ());
+            (self.decoding, is_small) = (Some(thread::spawn(decode)), size <= SMALL_SNAPSHOT);
+        }
+        let Some(decoding) = self.decoding.take_if(|decoding| is_small || decoding.is_finished()) else {
+            return Ok(true);
+        };
+        let (mut fsm, at) = decoding.join().unwrap_or_else(|cause| panic::resume_unwind(cause))?;
+        // The previous snapshot stays, so that a replay that starts over can be compared with this one.
+        let previous = std::mem::replace(&mut self.checked, at.0);
+        let reached = replay::replay(&*replay.evidence.log, &mut fsm, at, replay.range.1, &mut (), &mut [])?;
+        if reached.stopped_by.is_some() {
+            // A restore or a gap has outdated the snapshot.
+            return Ok(true);
+        }
+        self.bytes = tail.bytes;
+        tail.mirror.release_before(previous);
+        let agrees = replay.has_current_state() && differences(replay.state(), fsm.state()).is_empty();
+        if agrees {
+            replay.fsm = fsm;
+        }
+        Ok(agrees)
+    }
+}

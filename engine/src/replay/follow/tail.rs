@@ -1,0 +1,102 @@
+//! The end of a followed log: reads it, outlasts a server that is away, and knows how much of it is committed.
+
+use std::fs;
+use std::path::Path;
+
+use crate::entry::message::Message;
+use crate::entry::message_type::number_of;
+use crate::evidence::mirror::{Departure, Mirror};
+use crate::evidence::snapshot::SnapshotInfo;
+use crate::evidence::{Evidence, EvidenceError, LogType};
+use crate::replay::committed;
+use crate::replay::notes::Notes;
+use crate::replay::whatif::Altered;
+use crate::types::Index;
+
+/// A server's files are inconsistent for moments. Trouble gets a warning once it has lasted for so many reads.
+const PATIENCE: u64 = 3;
+
+pub(super) struct LogTail {
+    pub mirror: Mirror,
+    /// The last entry that is proven to be committed.
+    pub proven: Index,
+    /// Of all payloads so far.
+    pub bytes: u64,
+    /// The last entry that those two account for.
+    counted: Index,
+    committed_only: bool,
+    /// Until then an error more likely means a wrong path than a server that is away.
+    has_begun: bool,
+    troubled_reads: u64,
+}
+
+impl LogTail {
+    pub fn new(path: &Path, committed_only: bool) -> Self {
+        LogTail {
+            mirror: Mirror::new(path, number_of),
+            proven: Index(0),
+            bytes: 0,
+            counted: Index(0),
+            committed_only,
+            has_begun: is_unused(path),
+            troubled_reads: 0,
+        }
+    }
+
+    pub fn refresh(&mut self, mut notes: impl Notes) -> Result<(), EvidenceError> {
+        let trouble = match self.mirror.refresh() {
+            Ok(()) => self.mirror.doubts.first().map(|doubt| format!("{}: {doubt}", self.mirror.path().display())),
+            Err(error) if self.has_begun || error.is_overtaken() => Some(format!("{error}; it is tried again")),
+            Err(error) => return Err(error),
+        };
+        self.has_begun = true;
+        self.troubled_reads = if trouble.is_some() { self.troubled_reads + 1 } else { 0 };
+        if let Some(trouble) = trouble.filter(|_| self.troubled_reads == PATIENCE) {
+            notes.warn(trouble);
+        }
+        match self.mirror.departure {
+            Some(Departure::Replaced) => (self.proven, self.counted) = Default::default(),
+            Some(Departure::Overwritten(first)) => {
+                (self.proven, self.counted) = (self.proven.min(first.prev()), self.counted.min(first.prev()));
+            }
+            _ => {}
+        }
+        self.proven = self.proven.max(self.newest_snapshot(Index(u64::MAX)).map_or(Index(0), |info| info.index));
+        self.mirror.log().entries(self.counted.next()..=Index(u64::MAX), &mut |record| {
+            let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
+            self.proven = self.proven.max(committed::proves(&record, message.as_ref(), || None).unwrap_or_default());
+            self.bytes += record.data.len() as u64;
+            self.counted = record.index;
+        })
+    }
+
+    pub fn newest_snapshot(&self, up_to: Index) -> Option<&SnapshotInfo> {
+        let usable = self.mirror.snapshots().filter(|snapshot| snapshot.is_usable());
+        usable.map(|snapshot| snapshot.info()).rfind(|info| info.index <= up_to)
+    }
+
+    /// The last entry to hand out; 0 without one.
+    pub fn last(&self) -> Index {
+        if self.committed_only { self.counted.min(self.proven) } else { self.counted }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.last() == Index(0) && self.newest_snapshot(Index(u64::MAX)).is_none()
+    }
+
+    pub fn evidence(&self) -> Evidence {
+        let mut evidence = self.mirror.evidence();
+        if self.committed_only {
+            evidence.log = Box::new(Altered::up_to(evidence.log, self.proven));
+        }
+        evidence
+    }
+}
+
+/// Whether the path exists and holds no data, as before a server's first start.
+fn is_unused(path: &Path) -> bool {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|entry| entry.path()).all(|path| !path.is_symlink() && is_unused(&path)),
+        Err(_) => fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() == 0),
+    }
+}
