@@ -159,6 +159,9 @@ impl<'b> Audit<'b> {
         let (faults, findings) = fault::join(self.findings.take_before(self.forgotten.before), state);
         self.forgotten.healed += faults.len();
         self.forgotten.has_damage |= findings.iter().any(Finding::is_about_evidence);
+        if let Some((collector, _)) = &mut self.restarts {
+            collector.forget_settled(state);
+        }
         self.audited.rebased.retain(|index| *index >= self.forgotten.before);
     }
 

@@ -5,14 +5,16 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftscope::audit::Audit;
 use raftscope::error::Error;
-use raftscope::history::{History, Scope};
 use raftscope::ledger::owner::{self, LogOwner, OwnerName};
-use raftscope::ledger::{Ledger, LedgerError, parquet};
+use raftscope::ledger::{Ledger, LedgerError, LedgerFile, parquet};
+use raftscope::record::{self, LedgerOptions, Recorder};
 use raftscope::replay::Purpose;
 use raftscope::rows::LogBodies;
+use raftscope::types::Index;
 
 use super::exit::Exit;
 use super::flags::{PathArg, RangeFlags, ReplayFlags, TypeNames};
+use super::ledger::judge;
 use super::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use super::terminal::Reporter;
 
@@ -56,7 +58,7 @@ impl ExportCommand {
             return Err(Error::Usage(format!("-o {output}: this is a file; name a folder")));
         }
         let [cluster, server] = owner::hint(&path);
-        let server = self.server.or(server);
+        let server = self.server.clone().or(server);
         if format == ExportFormat::Parquet && server.is_none() {
             return Err(unnamed("--server"));
         }
@@ -64,35 +66,57 @@ impl ExportCommand {
         if self.range.get().since.is_some() {
             return Err(Error::Usage("export always begins with the log; leave --since out".into()));
         }
+        let owner = |id: Option<OwnerName>| -> Result<LogOwner, Error> {
+            let cluster = self.cluster.clone().or(id).or(cluster).ok_or_else(|| unnamed("--cluster"))?;
+            Ok(LogOwner { cluster, server: server.ok_or_else(|| unnamed("--server"))? })
+        };
+        if let Some(file) = LedgerFile::open(&path)? {
+            if format == ExportFormat::Sqlite || self.range.get().until.is_some() {
+                return Err(Error::Usage("a ledger is exported whole, as parquet, csv or ndjson".into()));
+            }
+            let info = file.info()?;
+            let (owner, last) =
+                (owner(info.cluster_id.and_then(|id| id.parse().ok())), info.last_index.unwrap_or_default());
+            file.export(|ledger| self.write(ledger, format, owner, last, reporter))??;
+            return Ok(judge(&info.gaps, &self.replay, reporter));
+        }
         let replay = self.replay.open(&path, self.range.get(), Purpose::History, &self.types.0, reporter)?;
         let Some(mut replay) = replay else {
             return Err(Error::OutOfEvidence(format!("{}: there is nothing to export", path.display())));
         };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut audit = Audit::new(self.types.0.clone()).naming_senders(&bodies);
-        let rules = [&[replay.chosen.rules.name()], &*replay.altered].concat().join(", ");
-        let mut writer = Ledger::temporary()?.writer(rules, self.types.0)?;
-        let mut history = History::of_log(&replay, &bodies, Scope::Job);
-        reporter.run(&mut replay, &mut [&mut audit, &mut writer, &mut history])?;
-        writer.write_events(&history.finish());
-        let (ledger, _) = writer.finish(replay.state(), &mut audit.finish(replay.state()))?;
+        let mut audit = Audit::of_log(&replay, &bodies, self.types.0.clone(), None);
+        let mut recorder =
+            Recorder::new(Ledger::temporary()?, &replay, &bodies, &self.types.0, LedgerOptions::default())?;
+        reporter.run(&mut replay, &mut record::subscribers(&mut audit, Some(&mut recorder)))?;
+        let ledger = recorder.finish(replay.state(), &mut audit.finish(replay.state()), ())?;
+        self.write(&ledger, format, owner(owner::cluster_id(replay.state())), replay.reached.index, reporter)?;
+        Ok(self.replay.judge(replay, reporter))
+    }
 
-        let mut note = format!("exported entries up to {} to {output}", replay.reached.index);
+    /// Only Parquet needs an `owner`.
+    fn write(
+        &self,
+        ledger: &Ledger,
+        format: ExportFormat,
+        owner: Result<LogOwner, Error>,
+        last: Index,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
+        let mut note = format!("exported entries up to {last} to {}", self.output.display());
         match format {
             ExportFormat::Sqlite => ledger.export_to(&self.output)?,
-            ExportFormat::Csv => write_csv(&ledger, &self.output)?,
-            ExportFormat::Ndjson => write_ndjson(&ledger, &self.output)?,
+            ExportFormat::Csv => write_csv(ledger, &self.output)?,
+            ExportFormat::Ndjson => write_ndjson(ledger, &self.output)?,
             ExportFormat::Parquet => {
-                let cluster = self.cluster.or_else(|| owner::cluster_id(replay.state())).or(cluster);
-                let cluster = cluster.ok_or_else(|| unnamed("--cluster"))?;
-                let server = server.ok_or_else(|| unnamed("--server"))?;
-                note += &format!(", as cluster `{cluster}`, server `{server}`");
-                parquet::write(&ledger, &LogOwner { cluster, server }, &self.output)?;
+                let owner = owner?;
+                note += &format!(", as cluster `{}`, server `{}`", owner.cluster, owner.server);
+                parquet::write(ledger, &owner, &self.output)?;
             }
         }
         reporter.note(note);
-        Ok(self.replay.judge(replay, reporter))
+        Ok(())
     }
 }
 

@@ -9,6 +9,7 @@ use raftscope::error::Error;
 use raftscope::evidence::configuration::Server;
 use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::{self, Evidence, Log, Scanned};
+use raftscope::ledger::LedgerFile;
 use raftscope::questions::busiest::{BusyName, BusyTally};
 use raftscope::questions::contents::SnapshotContents;
 use raftscope::questions::info::{
@@ -84,6 +85,14 @@ pub struct InfoCommand {
 impl InfoCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("info")?;
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            if self.types || self.salvage {
+                return Err(Error::Usage(
+                    "--types and --salvage need a log; a ledger has the view v_entry_types".into(),
+                ));
+            }
+            return super::ledger::info(&ledger, &self.output, reporter);
+        }
         let (evidence, carver) =
             if self.salvage { salvage::open(&path, number_of)? } else { (replay::open(&path)?, None) };
         let Evidence { log, window, snapshots } = &evidence;

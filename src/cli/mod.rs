@@ -27,6 +27,7 @@ mod front;
 mod history;
 mod info;
 mod json_out;
+mod ledger;
 mod legacy;
 mod logs;
 mod man;

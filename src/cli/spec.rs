@@ -69,15 +69,7 @@ impl SpecCommand {
         let ([name], path) = operands::split("spec", &self.operands, ["JOB"])?;
         let range = Range { since: None, until: self.until };
         if let Some(ledger) = LedgerReader::open(&path)? {
-            if let Some(warning) = ledger.unrecorded_specs()? {
-                reporter.warn(warning);
-            }
-            let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Ledger(&ledger.events))?;
-            let (_, until) = ledger.resolve(&range, reporter)?.unwrap_or_default();
-            let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| self.not_found(&key))?;
-            // A ledger marks an unknown number with the highest one.
-            self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
-            return Ok(Exit::Success);
+            return self.of_ledger(&name, &ledger, &range, reporter);
         }
         let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
@@ -98,6 +90,24 @@ impl SpecCommand {
             .iter()
             .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
         Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
+    }
+
+    fn of_ledger(&self, name: &str, ledger: &LedgerReader, range: &Range, reporter: &Reporter) -> Result<Exit, Error> {
+        if let Some(warning) = ledger.unrecorded_specs()? {
+            reporter.warn(warning);
+        }
+        let span = ledger.span(range, reporter)?;
+        let missing = |error| super::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
+        let key = subject::find_job(name, self.namespace.as_deref(), ledger.haystack()).map_err(missing)?;
+        let (_, until) = span.entries.unwrap_or_default();
+        let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
+        // A ledger marks an unknown number with the highest one.
+        self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
+        let doubts = ledger.spec_doubts(&key, &span)?;
+        let exit = super::ledger::judge(&doubts.gaps, &self.replay, reporter);
+        let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(exit) };
+        reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
+        Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete })
     }
 
     fn not_found(&self, key: &JobKey) -> Error {

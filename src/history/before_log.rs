@@ -41,6 +41,12 @@ impl History<'_> {
         }
     }
 
+    /// Begins with the versions of jobs in `base` whose entries the log lacks.
+    pub(crate) fn with_older_versions(mut self, base: &State) -> Self {
+        self.before_log(base, None);
+        self
+    }
+
     /// Adds the versions of jobs, and what the state shows of `subject`.
     pub(super) fn before_log(&mut self, state: &State, subject: Option<&Subject>) {
         match subject {

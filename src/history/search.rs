@@ -42,6 +42,10 @@ impl<'t> Search<'t> {
         match haystack {
             Haystack::Log(replay) => search.log(replay)?,
             Haystack::Ledger(events) => events.iter().for_each(|event| search.event(event)),
+            Haystack::LedgerWithTokens(events, tokens) => {
+                events.iter().for_each(|event| search.event(event));
+                tokens.iter().for_each(|token| search.token(&token.accessor, &token.name));
+            }
         }
         Ok(search)
     }

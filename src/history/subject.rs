@@ -45,6 +45,8 @@ pub enum Haystack<'h> {
     Log(&'h Replay),
     /// The events of a ledger.
     Ledger(&'h [Event]),
+    /// The same with the tokens that it knows, which need not have done anything.
+    LedgerWithTokens(&'h [Event], &'h [senders::TokenOwner]),
 }
 
 /// What `text` names: a job (`web`, `prod/web`), or anything else by its name or ID. An ID, and the name of a job, may

@@ -1,6 +1,6 @@
 use std::io;
 
-use rusqlite::ErrorCode;
+use rusqlite::{ErrorCode, ffi};
 
 #[derive(Debug, thiserror::Error)]
 #[error("{file}: {problem}")]
@@ -17,7 +17,9 @@ pub enum LedgerProblem {
     Sqlite(rusqlite::Error),
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("another process is using this ledger; try again later, or name another --db file")]
+    #[error(
+        "another process is using this ledger, which takes one writer at a time; stop it, try again later, or name another --db file"
+    )]
     Busy,
     #[error("not a ledger of raftscope ({0}); name another file")]
     NotALedger(&'static str),
@@ -45,11 +47,22 @@ fn version_advice(version: i64) -> &'static str {
     }
 }
 
+const WRITE_FAILURES: [i32; 2] = [ffi::SQLITE_IOERR_WRITE, ffi::SQLITE_IOERR_SHMSIZE];
+
+fn cannot_grow(reason: &str) -> LedgerProblem {
+    let text = format!("{reason}; everything saved earlier is intact, so free some space and run again");
+    io::Error::new(io::ErrorKind::StorageFull, text).into()
+}
+
 impl From<rusqlite::Error> for LedgerProblem {
     fn from(error: rusqlite::Error) -> Self {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => LedgerProblem::Busy,
             Some(ErrorCode::NotADatabase) => LedgerProblem::NotALedger("not a SQLite file"),
+            Some(ErrorCode::DiskFull) => cannot_grow("the disk is full"),
+            _ if error.sqlite_error().is_some_and(|error| WRITE_FAILURES.contains(&error.extended_code)) => {
+                cannot_grow("a write failed, as on a full disk or at a quota")
+            }
             _ => LedgerProblem::Sqlite(error),
         }
     }

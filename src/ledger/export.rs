@@ -6,7 +6,7 @@ use std::path::Path;
 use rusqlite::Connection;
 use tempfile::NamedTempFile;
 
-use super::{Ledger, LedgerError, LedgerProblem, OutputFile, file, migrate};
+use super::{Ledger, LedgerError, LedgerFile, LedgerProblem, OutputFile, SCHEMA_VERSION, file, migrate};
 use crate::error::Error;
 
 /// Each table with its columns and the order of its rows. Scripts read CSV by position, so columns keep their places.
@@ -43,6 +43,23 @@ impl ExportTable<'_> {
         let mut query = ledger.conn.prepare(&sql).map_err(failed)?;
         let mut rows = query.query_map([], |row| row.get::<_, String>(0)).map_err(failed)?;
         rows.try_for_each(|row| take(&row.map_err(failed)?))
+    }
+}
+
+impl LedgerFile {
+    /// Calls `export` with the ledger as it is at one moment. An older schema is migrated in a temporary copy.
+    pub fn export<T>(self, export: impl FnOnce(&Ledger) -> T) -> Result<T, LedgerError> {
+        if self.schema == SCHEMA_VERSION {
+            self.read(|conn| Ok(conn.execute_batch("BEGIN")?))?;
+            return Ok(export(&Ledger::around(self.conn, &self.name)));
+        }
+        let copy = self.read(|conn| {
+            let copy = NamedTempFile::new()?;
+            conn.execute("VACUUM INTO ?", [copy.path().as_os_str().to_string_lossy()])?;
+            Ok(copy)
+        })?;
+        let ledger = Ledger::open(copy.path())?;
+        Ok(export(&ledger))
     }
 }
 

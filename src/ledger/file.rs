@@ -9,7 +9,10 @@ use rusqlite::{Connection, OpenFlags, ffi};
 use tempfile::NamedTempFile;
 
 use super::output::OutputFile;
-use super::{APPLICATION_ID, LedgerProblem, create, export, migrate};
+use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, migrate};
+
+/// How long readers wait for the commit of a single run, and that commit for readers.
+const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A new ledger. It has no name before it is complete, so whatever ends the run leaves nothing behind.
 #[derive(Debug)]
@@ -30,9 +33,12 @@ impl NewLedger {
         Ok((conn, NewLedger { content, output }))
     }
 
-    pub(super) fn finish(mut self) -> io::Result<()> {
+    pub(super) fn finish(mut self) -> Result<(), LedgerProblem> {
         self.output.file = self.content.as_file().try_clone()?;
-        self.output.finish()
+        self.output.finish().map_err(|error| match error.kind() {
+            io::ErrorKind::AlreadyExists => LedgerProblem::Busy,
+            _ => error.into(),
+        })
     }
 }
 
@@ -46,7 +52,9 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
         return Err(LedgerProblem::NotALedger("not a SQLite file"));
     }
     let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?;
+    conn.busy_timeout(Duration::from_secs(2))?;
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
+    conn.busy_timeout(PATIENCE)?;
     check(&conn)?;
     export::adopt(&conn)?;
     Ok(conn)
@@ -80,7 +88,8 @@ fn is_sqlite(path: &Path) -> io::Result<bool> {
 
 fn connect(path: &Path, how: OpenFlags) -> rusqlite::Result<Connection> {
     let conn = Connection::open_with_flags(path, how | OpenFlags::SQLITE_OPEN_NO_MUTEX)?;
-    conn.busy_timeout(Duration::from_secs(2))?;
+    conn.busy_timeout(PATIENCE)?;
+    conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
     Ok(conn)
 }
 

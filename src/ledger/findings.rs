@@ -1,16 +1,15 @@
 //! What the audit found, as rows of `fault` and `finding`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap, VecDeque};
 
 use rusqlite::{Connection, OptionalExtension, Result, params};
 use serde::{Deserialize, Serialize};
 
-use super::writer::int;
+use super::sql::{CachedQueries, index, int};
 use crate::audit::Audited;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause};
 use crate::audit::finding::Rule;
 use crate::replay::clock::EntryRef;
-use crate::types::Index;
 
 /// A table of what lasts from `idx` to `until_idx`.
 struct Lasting {
@@ -35,7 +34,14 @@ const FAULTS: Lasting = Lasting {
     subject: &["namespace", "job"],
     later: [
         "until_idx, until_entry, until_time, lasts, counters, groups, causes",
-        "new.until_idx, new.until_entry, new.until_time, new.lasts, new.counters, new.groups, new.causes",
+        "new.until_idx, new.until_entry, new.until_time, new.lasts, new.counters, new.groups,
+         (SELECT json_group_array(json(cause)) FROM (
+              SELECT coalesce((SELECT n.value FROM json_each(new.causes) n WHERE n.value ->> 'rule' = o.value ->> 'rule'
+                                  AND n.value ->> 'index' = o.value ->> 'index'), o.value) AS cause
+                FROM json_each(old.causes) o
+              UNION ALL
+              SELECT value FROM json_each(new.causes)
+               WHERE value ->> 'rule' NOT IN (SELECT 'base' UNION SELECT value ->> 'rule' FROM json_each(old.causes))))",
     ],
 };
 
@@ -55,12 +61,35 @@ const FINDINGS: Lasting = Lasting {
     ],
 };
 
-/// Replaces what the ledger knows from `from` on, where this run's answers begin. What lasted until then and is wrong
-/// there as well is one row, which keeps its cause: the log may have lost it.
-pub(super) fn replace(conn: &Connection, audited: &Audited, from: Index) -> Result<()> {
+/// The entries for which a run's findings replace the ledger's.
+#[derive(Clone, Copy)]
+pub(super) struct AuditedSpan {
+    pub from: i64,
+    /// The run saw the state at `from`, but not the entry.
+    pub is_from_base: bool,
+    /// From this index on, the ledger's findings stay.
+    pub resumes: Option<i64>,
+}
+
+/// What is wrong on both sides of an end of the span becomes one row, with the earlier start and cause.
+pub(super) fn replace(conn: &Connection, audited: &Audited, span: AuditedSpan) -> Result<()> {
+    let (from, last) = (index(span.from), index(span.resumes.unwrap_or(i64::MAX)));
     let reaches = |fault: &&Fault| fault.until.as_ref().is_none_or(|until| until.index() > from);
-    FAULTS.replace(conn, audited.faults.iter().filter(reaches), from)?;
-    FINDINGS.replace(conn, audited.all_findings().into_iter().filter(|finding| finding.reaches(from)), from)
+    FAULTS.replace(conn, audited.faults.iter().filter(|fault| reaches(fault) && fault.since.at.index <= last), span)?;
+    let findings = audited.all_findings().into_iter();
+    FINDINGS.replace(conn, findings.filter(|finding| finding.reaches(from) && finding.at.index <= last), span)?;
+    // A counter that goes negative has the cause of its drift, which another copy may have shown.
+    let cause = "cause_rule, cause_idx, cause_term, cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail";
+    let drift = format!(
+        "SELECT {cause} FROM finding WHERE kind = 'drift' AND value < 0 AND +idx <= n.cause_idx
+            AND (lasts = 1 OR (lasts = 0 AND until_idx > n.idx))
+            AND (namespace, parent, counter) = (n.namespace, n.parent, n.counter)"
+    );
+    let inherit = format!(
+        "UPDATE finding AS n SET ({cause}) = ({drift})
+          WHERE idx >= ? AND kind = 'negative' AND cause_rule = 'base' AND EXISTS ({drift})"
+    );
+    conn.run(&inherit, [span.from]).map(drop)
 }
 
 /// Fills in the faults that a migration derived from findings, if this run found them too.
@@ -81,33 +110,67 @@ pub(super) fn complete(conn: &Connection, faults: &[Fault]) -> Result<()> {
     Ok(())
 }
 
+/// A row that has not ended at `?1`, in the form that the index on these columns serves.
+const GOES_ON: &str = "(lasts = 1 OR (lasts = 0 AND until_idx > ?1))";
+
 impl Lasting {
-    fn replace<T: Serialize>(&self, conn: &Connection, rows: impl Iterator<Item = T>, from: Index) -> Result<()> {
-        let Lasting { table, row, subject, later: [columns, values] } = self;
-        let from = int(from.0);
-        conn.execute(&format!("DELETE FROM {table} WHERE idx >= ?"), [from])?;
-        let end = format!(
-            "UPDATE {table} SET lasts = 0, until_idx = ?1, until_entry = 'snapshot'
-              WHERE idx < ?1 AND (lasts OR until_idx > ?1)"
-        );
-        conn.execute(&end, [from])?;
-        let mut insert = conn.prepare(&format!("INSERT INTO {table} SELECT NULL, {row} FROM (SELECT ?1 AS f)"))?;
+    fn replace<T: Serialize>(&self, conn: &Connection, rows: impl Iterator<Item = T>, span: AuditedSpan) -> Result<()> {
+        let Lasting { table, row, .. } = self;
+        let AuditedSpan { from, is_from_base, resumes } = span;
+        let last = resumes.unwrap_or(i64::MAX);
+        if resumes.is_some() {
+            conn.execute(
+                &format!("CREATE TEMP TABLE rest AS SELECT * FROM {table} WHERE idx <= ?1 AND {GOES_ON}"),
+                [last],
+            )?;
+        }
+        let delete =
+            format!("DELETE FROM {table} WHERE idx BETWEEN ?1 AND ?2 AND (idx > ?1 OR entry IS 'snapshot' OR NOT ?3)");
+        conn.run(&delete, params![from, last, is_from_base])?;
+        self.cut(conn, from)?;
+        let insert = format!("INSERT INTO {table} SELECT NULL, {row} FROM (SELECT ?1 AS f)");
         for row in rows {
             // Texts and numbers always become JSON.
-            insert.execute(params![serde_json::to_string(&row).unwrap_or_default(), from])?;
+            conn.run(&insert, params![serde_json::to_string(&row).unwrap_or_default(), from])?;
         }
-        let same =
-            subject.iter().map(|column| format!("old.{column} IS new.{column}")).collect::<Vec<_>>().join(" AND ");
+        self.join(conn, from)?;
+        if resumes.is_some() {
+            self.cut(conn, last)?;
+            conn.execute("UPDATE temp.rest SET id = NULL, entry = iif(idx < ?1, 'snapshot', entry), idx = ?1", [last])?;
+            conn.execute_batch(&format!("INSERT INTO {table} SELECT * FROM temp.rest; DROP TABLE temp.rest"))?;
+            self.join(conn, last)?;
+        }
+        Ok(())
+    }
+
+    /// Ends the rows that hold at `seam`.
+    fn cut(&self, conn: &Connection, seam: i64) -> Result<usize> {
+        let end = "lasts = 0, until_idx = ?1, until_entry = 'snapshot'";
+        conn.run(&format!("UPDATE {} SET {end} WHERE +idx <= ?1 AND {GOES_ON}", self.table), [seam])
+    }
+
+    /// Continues each row that was cut at `seam` with one of the same subject that begins there.
+    fn join(&self, conn: &Connection, seam: i64) -> Result<()> {
+        let Lasting { table, subject, later: [columns, values], .. } = self;
+        let by_subject = |condition: &str| {
+            let sql =
+                format!("SELECT json_array({}), id FROM {table} WHERE {condition} ORDER BY id", subject.join(", "));
+            conn.rows(&sql, [seam], |row| Ok((row.get::<_, String>(0)?, row.get::<_, i64>(1)?)))
+        };
+        let mut cut: HashMap<String, VecDeque<i64>> = HashMap::new();
+        for (subject, id) in by_subject("lasts = 0 AND until_idx = ?1 AND until_entry = 'snapshot'")? {
+            cut.entry(subject).or_default().push_back(id);
+        }
         let go_on = format!(
-            "UPDATE {table} AS old SET ({columns}) = ({values}) FROM {table} AS new
-              WHERE new.idx = ?1 AND old.idx < ?1 AND old.until_idx = ?1 AND {same}"
+            "UPDATE {table} AS old SET ({columns}) = ({values}) FROM {table} AS new WHERE old.id = ? AND new.id = ?"
         );
-        conn.execute(&go_on, [from])?;
-        let twice = format!(
-            "DELETE FROM {table} AS new WHERE new.idx = ?1 AND EXISTS (SELECT 1 FROM {table} AS old
-              WHERE old.idx < ?1 AND old.until_idx IS new.until_idx AND old.lasts = new.lasts AND {same})"
-        );
-        conn.execute(&twice, [from]).map(drop)
+        for (subject, new) in by_subject(&format!("idx = ?1 AND {GOES_ON}"))? {
+            if let Some(old) = cut.get_mut(&subject).and_then(VecDeque::pop_front) {
+                conn.run(&go_on, [old, new])?;
+                conn.run(&format!("DELETE FROM {table} WHERE id = ?"), [new])?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -149,7 +212,8 @@ pub(super) fn recall(conn: &Connection, faults: &mut [Fault]) -> Result<()> {
     let sql = "SELECT json_object('since', json_object('index', idx, 'term', term, 'entry', entry, 'time', time,
                                                        'time_from', time_from),
                                   'causes', json(causes), 'leader_change', json(leader_change))
-                 FROM fault WHERE namespace = ? AND job = ? AND idx < ?3 AND (lasts OR until_idx > ?3)";
+                 FROM fault WHERE namespace = ? AND job = ? AND (idx < ?3 OR (idx = ?3 AND entry != 'snapshot'))
+                  AND (lasts OR until_idx > ?3)";
     let mut known = conn.prepare(sql)?;
     for fault in faults.iter_mut().filter(|fault| *fault.since.at.entry == *"snapshot") {
         let subject = params![fault.namespace, fault.parent, int(fault.since.at.index.0)];

@@ -3,7 +3,7 @@
 use rusqlite::{Connection, Result};
 
 use super::unrecorded::Unrecorded;
-use super::{SCHEMA_VERSION, TABLES, VIEWS};
+use super::{GAPS, RECORDING_TABLES, SCHEMA_VERSION, TABLES, create_views};
 
 /// The first schema with events, specifications and faults.
 pub(super) const WITH_EVENTS: i64 = 7;
@@ -11,8 +11,11 @@ pub(super) const WITH_EVENTS: i64 = 7;
 /// The first schema whose events have an accessor and a term.
 pub(super) const WITH_ACCESSORS: i64 = 8;
 
+/// The first schema with sources, tokens and problems.
+pub(super) const WITH_SOURCES: i64 = 9;
+
 /// The schemas that can be read and migrated.
-pub(super) const RELEASED: [i64; 3] = [4, WITH_EVENTS, WITH_ACCESSORS];
+pub(super) const RELEASED: [i64; 4] = [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES];
 
 /// The views of older schemas. Those that users added stay.
 const OLD_VIEWS: [&str; 8] = [
@@ -40,10 +43,34 @@ pub(super) fn to_newest(conn: &Connection) -> Result<bool> {
     for view in OLD_VIEWS {
         conn.execute_batch(&format!("DROP VIEW IF EXISTS {view}"))?;
     }
-    if version < WITH_EVENTS { from_4(conn) } else { from_7(conn) }?;
-    conn.execute_batch(VIEWS)?;
+    match version {
+        ..WITH_EVENTS => from_4(conn),
+        WITH_EVENTS => from_7(conn).and_then(|()| from_8(conn)),
+        _ => from_8(conn),
+    }?;
+    conn.execute_batch(RECORDING_TABLES)?;
+    conn.execute_batch(&format!("INSERT INTO source {}", sources(version)))?;
+    create_views(conn)?;
     conn.pragma_update(None, "user_version", SCHEMA_VERSION)?;
     Ok(true)
+}
+
+/// Gives the reader of an older schema a temporary `source` and `gap`.
+pub(super) fn imitate_coverage(conn: &Connection) -> Result<()> {
+    match version(conn)? {
+        WITH_SOURCES.. => Ok(()),
+        old => {
+            conn.execute_batch(&format!("CREATE TEMP TABLE source AS {}; CREATE TEMP VIEW gap AS {GAPS}", sources(old)))
+        }
+    }
+}
+
+fn sources(version: i64) -> String {
+    let restores = if version < WITH_EVENTS { "snapshot WHERE role" } else { "event WHERE kind" };
+    format!(
+        "WITH restore AS (SELECT DISTINCT idx FROM {restores} = 'restored') {}",
+        include_str!("migrate_sources.sql")
+    )
 }
 
 fn from_4(conn: &Connection) -> Result<()> {
@@ -61,7 +88,15 @@ fn from_7(conn: &Connection) -> Result<()> {
         "ALTER TABLE event ADD COLUMN accessor TEXT;
          ALTER TABLE event ADD COLUMN term INTEGER;
          UPDATE event SET term = (SELECT term FROM entry WHERE entry.idx = event.idx);
-         CREATE INDEX event_by_idx ON event (idx);
+         CREATE INDEX event_by_idx ON event (idx);",
+    )
+}
+
+fn from_8(conn: &Connection) -> Result<()> {
+    conn.execute_batch(
+        "ALTER TABLE event ADD COLUMN until_idx INTEGER;
+         ALTER TABLE event ADD COLUMN lasts BOOLEAN;
+         ALTER TABLE job_row ADD COLUMN version_idx INTEGER;
          DROP VIEW count_change;
          DROP VIEW term_span;",
     )

@@ -17,7 +17,7 @@ SELECT id, idx, namespace, parent, child, old_status, new_status, pending, runni
 DROP TABLE count_change;
 
 INSERT INTO job_row
-SELECT id, idx, namespace, job, parent, type, version, stop, status, pending, running, dead, groups, from_snapshot
+SELECT id, idx, namespace, job, parent, type, version, stop, status, pending, running, dead, groups, from_snapshot, NULL
   FROM schema_4_job_row;
 DROP TABLE schema_4_job_row;
 

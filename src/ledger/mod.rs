@@ -1,13 +1,15 @@
 //! The ledger: a SQLite file with what every entry of a log was, what it changed, and what the audit found.
 //!
-//! `schema.sql` declares the tables, [`LedgerWriter`] fills them during a replay, and views answer what people ask. The
+//! The `.sql` files declare the tables, [`LedgerWriter`] fills them during a replay, and views answer questions. The
 //! file grows from run to run, while the server itself keeps only its last entries. The ledger can tell its own cluster's
 //! log from another one's; it must not know what a command prints.
 
+mod coverage;
 mod error;
 mod export;
 mod file;
 mod findings;
+mod lock;
 mod migrate;
 mod output;
 pub mod owner;
@@ -17,64 +19,119 @@ pub mod parquet;
 #[path = "no_parquet.rs"]
 pub mod parquet;
 mod reader;
+mod retention;
+mod sql;
 mod unrecorded;
 mod writer;
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use rusqlite::Connection;
 
 use file::NewLedger;
+use lock::RecorderLock;
 
+pub use coverage::{LedgerGap, LedgerInfo};
 pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;
 pub use output::OutputFile;
-pub use reader::LedgerReader;
+pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
+pub use retention::Retention;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 8;
+pub const SCHEMA_VERSION: i64 = 9;
 
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;
 
 const TABLES: &str = include_str!("schema.sql");
-const VIEWS: &str = include_str!("views.sql");
+const RECORDING_TABLES: &str = include_str!("recording.sql");
+const GAPS: &str = include_str!("gap.sql");
+
+/// More than a writer uses.
+const CACHED_STATEMENTS: usize = 128;
 
 /// An open ledger, in one transaction until [`LedgerWriter::finish`] ends it.
 #[derive(Debug)]
 pub struct Ledger {
     conn: Connection,
-    /// For messages.
-    name: String,
+    path: PathBuf,
     new: Option<NewLedger>,
     /// The file has an older schema until the transaction is committed.
     is_migrating: bool,
+    /// Another transaction follows each commit.
+    is_recording: bool,
+    lock: Option<RecorderLock>,
 }
 
 impl Ledger {
     /// Opens the ledger in a file, or creates it. Nobody else can write to it until it is closed.
     pub fn open(path: &Path) -> Result<Self, LedgerError> {
-        let name = path.display().to_string();
+        Self::open_as(path, false).map_err(|problem| LedgerError { file: path.display().to_string(), problem })
+    }
+
+    /// The same for a writer that commits again and again. Readers never wait for it.
+    pub fn open_to_record(path: &Path) -> Result<Self, LedgerError> {
+        Self::open_as(path, true).map_err(|problem| LedgerError { file: path.display().to_string(), problem })
+    }
+
+    fn open_as(path: &Path, is_recording: bool) -> Result<Self, LedgerProblem> {
+        let lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
         let is_new = !path.exists() || path.metadata().is_ok_and(|found| found.is_file() && found.len() == 0);
-        let opened = match is_new {
-            true => NewLedger::create(path).map(|(conn, new)| (conn, Some(new))),
-            false => file::open(path).map(|conn| (conn, None)),
+        let (conn, new) = match is_new {
+            true => NewLedger::create(path).map(|(conn, new)| (conn, Some(new)))?,
+            false => (file::open(path)?, None),
         };
-        match opened.and_then(|(conn, new)| Ok((migrate::to_newest(&conn)?, conn, new))) {
-            Ok((is_migrating, conn, new)) => Ok(Ledger { conn, name, new, is_migrating }),
-            Err(problem) => Err(LedgerError { file: name, problem }),
-        }
+        // A recorder can have started while this run waited for the file.
+        let lock = if lock.is_none() { RecorderLock::take_existing(path)? } else { lock };
+        let is_migrating = migrate::to_newest(&conn)?;
+        conn.execute_batch("SAVEPOINT uncommitted")?;
+        Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, lock })
     }
 
     /// An empty ledger in a temporary file, which SQLite deletes when it is closed.
     pub fn temporary() -> Result<Self, LedgerError> {
-        let name = "temporary ledger".to_owned();
+        let name = "temporary ledger";
         match Connection::open("").and_then(|conn| create(&conn).map(|()| conn)) {
-            Ok(conn) => Ok(Ledger { conn, name, new: None, is_migrating: false }),
-            Err(error) => Err(LedgerError { file: name, problem: error.into() }),
+            Ok(conn) => Ok(Ledger::around(conn, name)),
+            Err(error) => Err(LedgerError { file: name.to_owned(), problem: error.into() }),
         }
+    }
+
+    fn around(conn: Connection, name: &str) -> Self {
+        Ledger { conn, path: name.into(), new: None, is_migrating: false, is_recording: false, lock: None }
+    }
+
+    /// False for a temporary one.
+    pub(crate) fn is_kept(&self) -> bool {
+        self.conn.path().is_none_or(|path| !path.is_empty())
+    }
+
+    fn commit(&mut self) -> Result<(), LedgerProblem> {
+        self.conn.execute_batch("COMMIT")?;
+        self.is_migrating = false;
+        let was_new = self.new.take().map(NewLedger::finish).transpose()?.is_some();
+        if !self.is_recording {
+            return Ok(());
+        }
+        if was_new {
+            self.conn = file::open(&self.path)?;
+            self.conn.execute_batch("COMMIT")?;
+        }
+        // Only now: a log that is refused must leave the file as it was.
+        if self.conn.pragma_query_value(None, "journal_mode", |row| row.get::<_, String>(0))? != "wal" {
+            self.conn.pragma_update(None, "journal_mode", "wal")?;
+        }
+        self.conn.pragma_update(None, "journal_size_limit", 32 << 20)?;
+        Ok(self.conn.execute_batch("BEGIN IMMEDIATE; SAVEPOINT uncommitted")?)
+    }
+
+    /// Drops what was written since the last commit.
+    fn discard(&self) -> rusqlite::Result<()> {
+        if self.conn.is_autocommit() { Ok(()) } else { self.conn.execute_batch("ROLLBACK TO uncommitted") }
     }
 
     pub fn connection(&self) -> &Connection {
@@ -89,14 +146,33 @@ impl Ledger {
         }
         #[cfg(unix)]
         if let Some(path) = self.conn.path() {
-            std::fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
+            for file in ["", "-wal", "-journal"].map(|ending| PathBuf::from(format!("{path}{ending}"))) {
+                if file.is_file() {
+                    std::fs::set_permissions(file, std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
+                }
+            }
         }
         Ok(())
     }
 
     fn failed(&self, problem: LedgerProblem) -> LedgerError {
-        LedgerError { file: self.name.clone(), problem }
+        LedgerError { file: self.path.display().to_string(), problem }
     }
+}
+
+impl Drop for Ledger {
+    /// Makes a recorder's ledger a single file again. If a reader prevents that, it stays valid as it is.
+    fn drop(&mut self) {
+        if self.lock.is_some() && self.new.is_none() {
+            let _ = self.conn.execute_batch("ROLLBACK");
+            let _ = self.conn.busy_timeout(Duration::from_secs(1));
+            let _ = self.conn.pragma_update(None, "journal_mode", "delete");
+        }
+    }
+}
+
+fn create_views(conn: &Connection) -> rusqlite::Result<()> {
+    conn.execute_batch(&format!("{} CREATE VIEW gap AS\n{GAPS}", include_str!("views.sql")))
 }
 
 /// Begins the transaction of a new ledger, which nobody else can see yet.
@@ -106,7 +182,9 @@ fn create(conn: &Connection) -> rusqlite::Result<()> {
          BEGIN",
     )?;
     conn.execute_batch(TABLES)?;
-    conn.execute_batch(VIEWS)?;
+    conn.execute_batch(RECORDING_TABLES)?;
+    create_views(conn)?;
+    conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
     conn.pragma_update(None, "application_id", APPLICATION_ID)?;
     conn.pragma_update(None, "user_version", SCHEMA_VERSION)
 }

@@ -52,6 +52,7 @@ impl OutputFile {
         self.file.rewind()?;
         // From file to file, the kernel copies.
         io::copy(&mut self.file, named.as_file_mut())?;
+        named.as_file().sync_all()?;
         // Another program's file can have appeared since.
         let done = if self.is_new { named.persist_noclobber(&self.path) } else { named.persist(&self.path) };
         done.map(drop).map_err(|e| e.error)

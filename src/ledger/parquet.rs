@@ -27,6 +27,9 @@ use super::{Ledger, LedgerError, LedgerProblem, OutputFile};
 
 pub const TABLES: [&str; 5] = ["entry", "event", "count_change", "fault", "finding"];
 
+/// Exported too. [`TABLES`] keeps its length for the programs that use it.
+pub const MORE_TABLES: [&str; 3] = ["gap", "problem", "token"];
+
 /// Readers take one row group at a time, and one column of it is held in memory here.
 const GROUP_ROWS: i64 = 128 * 1024;
 
@@ -36,10 +39,11 @@ const PREFIX: &str = "raftscope.";
 /// Writes `DIR/TABLE/CLUSTER.SERVER.parquet` for each table. They get these names when all are complete.
 pub fn write(ledger: &Ledger, owner: &LogOwner, dir: &Path) -> Result<(), LedgerError> {
     let name = format!("{}.{}.parquet", owner.cluster, owner.server);
-    let paths = TABLES.map(|table| dir.join(table).join(&name));
+    let tables = TABLES.iter().chain(&MORE_TABLES);
+    let paths: Vec<_> = tables.clone().map(|table| dir.join(table).join(&name)).collect();
     let failed = |path: &Path, problem| LedgerError { file: path.display().to_string(), problem };
     let mut complete = Vec::new();
-    for (table, path) in TABLES.iter().zip(&paths) {
+    for (table, path) in tables.zip(&paths) {
         let written = OutputFile::create(path, |file| is_export_of(owner, file)).map_err(LedgerProblem::Io);
         let written = written.and_then(|output| {
             write_table(ledger.connection(), table, owner, output.file.try_clone()?)?;
@@ -66,7 +70,7 @@ fn write_table(conn: &Connection, table: &str, owner: &LogOwner, file: File) -> 
     conn.execute_batch(&format!(
         "DROP TABLE IF EXISTS temp.export; CREATE TEMP TABLE export AS SELECT * FROM {table} ORDER BY 1"
     ))?;
-    let mut columns = conn.prepare("SELECT name, type FROM pragma_table_info(?)")?;
+    let mut columns = conn.prepare("SELECT name, type FROM pragma_table_info(?) WHERE name != 'secret_hash'")?;
     let columns = columns.query_map([table], |row| Ok((row.get(0)?, row.get(1)?)))?;
     let columns = columns.collect::<rusqlite::Result<Vec<(String, String)>>>()?;
     let owners = [("cluster", owner.cluster.as_str()), ("server", owner.server.as_str())];

@@ -11,9 +11,10 @@
 CREATE TABLE meta (
     key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx, base_kind, base_idx, base_term;
                                -- export if `raftscope export` wrote the file and may replace it;
-                               -- no_events_through, no_specs_through, no_accessors_through: the last entry for which
-                               -- an older schema did not record them;
-                               -- cluster_id_before_N if a restore at index N replaced the ID
+                               -- no_events_through, no_specs_through, no_accessors_through, no_problems_through: the last
+                               -- entry for which an older schema did not record them;
+                               -- expired_through: the last entry that --retention removed;
+                               -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number
 ) WITHOUT ROWID;
 
@@ -60,7 +61,8 @@ CREATE TABLE job_row (
     dead INTEGER,
     groups TEXT,               -- the summary's numbers for each task group, as JSON: by name, a list of Queued, Complete, Failed,
                                -- Running, Starting, Lost, Unknown; NULL without a summary
-    from_snapshot BOOLEAN NOT NULL -- 1 if it was restored from a snapshot, not made by the entry
+    from_snapshot BOOLEAN NOT NULL, -- 1 if it was restored from a snapshot, not made by the entry
+    version_idx INTEGER        -- for a row from a snapshot, the entry that made its version
 );
 
 -- What somebody did: the rows of `raftscope history`.
@@ -76,7 +78,9 @@ CREATE TABLE event (
     text TEXT NOT NULL,        -- what happened, for people
     scope TEXT NOT NULL,       -- cluster: somebody did it; job: only the history of its job has it
     accessor TEXT,             -- of the ACL token; schema 7 did not record it
-    term INTEGER
+    term INTEGER,
+    until_idx INTEGER,         -- for a job restart or a shortfall, which sum up several entries: the first one after it
+    lasts BOOLEAN              -- for those: 1 if a later run may revise it
 );
 
 CREATE INDEX event_by_idx ON event (idx);
@@ -164,7 +168,7 @@ CREATE TABLE snapshot (
     idx INTEGER NOT NULL,      -- the last entry in it
     term INTEGER NOT NULL,
     role TEXT NOT NULL,        -- base: the ledger begins here
-                               -- gap: entries before it were compacted or damaged before a run saw them; what they changed is unknown
+                               -- gap: no run had a state for the entries before it; what they changed is unknown
                                -- restored: somebody restored a backup
                                -- rules: other rules apply from here on, as after an upgrade
                                -- differs: the replay came to another state than the server's own snapshot

@@ -3,7 +3,7 @@
 use rusqlite::{Connection, Result, params};
 
 use super::migrate;
-use super::writer::int;
+use super::sql::{CachedQueries, int};
 use crate::types::Index;
 
 #[derive(Clone, Copy)]
@@ -11,23 +11,28 @@ pub(super) enum Unrecorded {
     Events,
     Specs,
     Accessors,
+    Problems,
 }
 
 impl Unrecorded {
+    pub(super) const ALL: [Self; 4] = [Self::Events, Self::Specs, Self::Accessors, Self::Problems];
+
     fn key(self) -> &'static str {
         match self {
             Unrecorded::Events => "no_events_through",
             Unrecorded::Specs => "no_specs_through",
             Unrecorded::Accessors => "no_accessors_through",
+            Unrecorded::Problems => "no_problems_through",
         }
     }
 
     /// The last entry that lacks it.
-    pub(super) fn through(self, conn: &Connection) -> Result<Option<Index>> {
+    fn through(self, conn: &Connection) -> Result<Option<Index>> {
         let version = migrate::version(conn)?;
         let schema_lacks_it = match self {
             Unrecorded::Events | Unrecorded::Specs => version < migrate::WITH_EVENTS,
             Unrecorded::Accessors => (migrate::WITH_EVENTS..migrate::WITH_ACCESSORS).contains(&version),
+            Unrecorded::Problems => version < migrate::WITH_SOURCES,
         };
         let sql = "SELECT iif(?, (SELECT max(idx) FROM entry), (SELECT value FROM meta WHERE key = ?))";
         let last = conn.query_row(sql, params![schema_lacks_it, self.key()], |row| row.get::<_, Option<i64>>(0))?;
@@ -36,7 +41,7 @@ impl Unrecorded {
 
     /// Call this before the schema changes.
     pub(super) fn save(conn: &Connection) -> Result<()> {
-        for what in [Unrecorded::Events, Unrecorded::Specs, Unrecorded::Accessors] {
+        for what in Self::ALL {
             if let Some(last) = what.through(conn)? {
                 conn.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", params![what.key(), int(last.0)])?;
             }
@@ -44,10 +49,11 @@ impl Unrecorded {
         Ok(())
     }
 
-    /// Notes that a run has recorded it for all entries after `index`.
-    pub(super) fn filled_after(self, conn: &Connection, index: Index) -> Result<()> {
-        conn.execute("UPDATE meta SET value = min(value, ?) WHERE key = ?", params![int(index.0), self.key()])?;
-        conn.execute("DELETE FROM meta WHERE key = ? AND value < (SELECT min(idx) FROM entry)", [self.key()]).map(drop)
+    /// Notes that a run has recorded it for the entries after `after`, up to `last`.
+    pub(super) fn filled(self, conn: &Connection, after: Index, last: Index) -> Result<()> {
+        let sql = "UPDATE meta SET value = ?2 WHERE key = ?1 AND value > ?2 AND value <= ?3";
+        conn.run(sql, params![self.key(), int(after.0), int(last.0)])?;
+        conn.run("DELETE FROM meta WHERE key = ? AND value < (SELECT min(idx) FROM entry)", [self.key()]).map(drop)
     }
 
     pub(super) fn warning(self, conn: &Connection) -> Result<Option<String>> {
@@ -55,6 +61,7 @@ impl Unrecorded {
             Unrecorded::Events => ("events", "--db"),
             Unrecorded::Specs => ("specifications", "--keep-specs --db"),
             Unrecorded::Accessors => ("token accessors", "--db"),
+            Unrecorded::Problems => ("problems", "--db"),
         };
         Ok(self.through(conn)?.map(|last| {
             format!(

@@ -8,7 +8,6 @@ use crate::audit::Audit;
 use crate::audit::report::{AuditPlan, AuditReport, FailOn};
 use crate::error::Error;
 use crate::ledger::Ledger;
-use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::restarts::threshold::Amount;
@@ -37,14 +36,8 @@ pub fn audit(
     let evidence = replay.evidence.clone();
     let bodies = LogBodies::of(&evidence);
     let mut audit = Audit::of_log(replay, &bodies, plan.types.clone(), options.min_running);
-    let mut recorder = match options.db {
-        Some(path) => {
-            let ledger = Ledger::open(path)?;
-            require_state(replay)?;
-            Some(Recorder::new(ledger, replay, &bodies, plan.types, options.ledger)?)
-        }
-        None => None,
-    };
+    let recorder = |path| Recorder::new(Ledger::open(path)?, replay, &bodies, plan.types, options.ledger);
+    let mut recorder = options.db.map(recorder).transpose()?;
     run(replay, &mut subscribers(&mut audit, recorder.as_mut()))?;
     let mut audited = audit.finish(replay.state());
     if options.prove {
@@ -57,16 +50,6 @@ pub fn audit(
         recorder.finish(replay.state(), &mut audited, &mut notes)?;
     }
     plan.report(audited, replay, notes)
-}
-
-/// A replay that starts from nothing would leave wrong counts in a ledger for good.
-fn require_state(replay: &Replay) -> Result<(), Error> {
-    match replay.base {
-        Base::Nothing(_) => {
-            Err(Error::Usage("--db needs a state to start from; copy the log's snapshots as well".into()))
-        }
-        Base::Empty | Base::Snapshot(_) => Ok(()),
-    }
 }
 
 pub fn subscribers<'s>(

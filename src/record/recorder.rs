@@ -5,15 +5,18 @@ use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;
 use crate::history::{History, Scope};
-use crate::ledger::{Ledger, LedgerWriter};
+use crate::ledger::{Ledger, LedgerWriter, Retention};
+use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
 use crate::rows::Bodies;
+use crate::types::Index;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LedgerOptions {
     /// Also save each submitted specification.
     pub keep_specs: bool,
+    pub retention: Option<Retention>,
 }
 
 pub struct Recorder<'b> {
@@ -30,31 +33,58 @@ impl<'b> Recorder<'b> {
         types: &MessageTypes,
         options: LedgerOptions,
     ) -> Result<Self, Error> {
-        let mut writer = ledger.writer(replay.chosen.rules.name(), types.clone())?;
+        // A replay that starts from nothing would leave wrong counts in the ledger for good.
+        if matches!(replay.base, Base::Nothing(_)) && ledger.is_kept() {
+            return Err(Error::Usage("--db needs a state to start from; copy the log's snapshots as well".into()));
+        }
+        let mut writer = ledger.writer_for(replay, bodies, types.clone())?;
+        if let Some(retention) = options.retention {
+            writer.retain(retention);
+        }
         if options.keep_specs {
             writer.keep_specs(bodies);
         }
-        Ok(Recorder { writer, history: History::of_log(replay, bodies, Scope::Job) })
+        let history = History::of_log(replay, bodies, Scope::Job).with_older_versions(replay.state());
+        Ok(Recorder { writer, history })
     }
 
     pub(super) fn subscribers(&mut self) -> [&mut dyn Subscriber; 2] {
         [&mut self.writer, &mut self.history]
     }
 
-    pub(super) fn mark_known(&mut self, audited: &mut Audited) {
+    /// Marks the findings that the ledger had before this replay.
+    pub fn mark_known(&mut self, audited: &mut Audited) {
         self.writer.mark_known(audited);
     }
 
-    /// Saves the replay, which has ended at `state`, and adds to `audited` what only the ledger knows.
-    pub fn finish(mut self, state: &State, audited: &mut Audited, mut notes: impl Notes) -> Result<Ledger, Error> {
-        self.writer.write_events(&self.history.finish());
-        if let Some(reason) = self.writer.unsaved() {
-            notes.note(format!("nothing was saved to the ledger: {reason}"));
+    /// Saves what the replay has shown since the last commit; it has come to `state`.
+    ///
+    /// `audited` is `None` if no finding has changed. Otherwise it has every finding that reaches the entry
+    /// `audited_from`, and gains what only the ledger knows.
+    pub fn commit(
+        &mut self,
+        state: &State,
+        audited: Option<&mut Audited>,
+        audited_from: Index,
+        notes: impl Notes,
+    ) -> Result<(), Error> {
+        let drained = self.history.drain(state);
+        self.writer.write_events(&drained.acts);
+        self.writer.write_stretches(&drained.settled, &drained.open);
+        if let Some(audited) = audited {
+            self.writer.write_findings(audited, audited_from);
         }
-        let (ledger, replaced) = self.writer.finish(state, audited)?;
-        if let Some((first, last)) = replaced {
-            notes.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
-        }
-        Ok(ledger)
+        Ok(self.writer.commit(state, notes)?)
+    }
+
+    /// Saves a whole replay.
+    pub fn finish(mut self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
+        self.commit(state, Some(audited), Index(0), notes)?;
+        self.into_ledger()
+    }
+
+    /// Drops what was not committed.
+    pub fn into_ledger(self) -> Result<Ledger, Error> {
+        Ok(self.writer.into_ledger()?)
     }
 }

@@ -72,6 +72,18 @@ fn every_deployment_mounts_the_evidence_read_only() {
     assert!(read("systemd/raftscope-audit.service").contains("\nProtectSystem=strict\n"));
 }
 
+#[test]
+fn both_recorders_follow_into_the_one_folder_that_they_can_write() {
+    let line = "audit --follow --db /var/lib/raftscope/ledger.db";
+    let job: Value = hcl::from_str(&read("nomad/raftscope-record.nomad.hcl")).unwrap();
+    let task = &job["job"]["raftscope-record"]["group"]["record"]["task"]["record"];
+    assert_eq!(texts(&task["config"]["args"]).join(" "), format!("{line} /raft"));
+    let writable = task["volume_mount"].as_array().unwrap().iter().filter(|mount| mount["read_only"] != true);
+    assert_eq!(Vec::from_iter(writable.map(|mount| &mount["destination"])), ["/var/lib/raftscope"]);
+    let unit = read("systemd/raftscope-record.service");
+    assert!([line, "\nProtectSystem=strict\n", "\nStateDirectory=raftscope\n"].iter().all(|part| unit.contains(part)));
+}
+
 fn validate(command: &mut Command) {
     let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
     let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
@@ -95,13 +107,10 @@ fn the_container_file_passes_the_linter() {
 fn systemd_accepts_the_units() {
     // The units name the installed program; systemd wants it to be there.
     let dir = tempfile::tempdir().unwrap();
-    let service =
-        read("systemd/raftscope-audit.service").replace("/usr/bin/raftscope", env!("CARGO_BIN_EXE_raftscope"));
-    std::fs::write(dir.path().join("raftscope-audit.service"), service).unwrap();
-    std::fs::write(dir.path().join("raftscope-audit.timer"), read("systemd/raftscope-audit.timer")).unwrap();
-    validate(
-        Command::new("systemd-analyze")
-            .args(["verify", "--man=no", "raftscope-audit.service", "raftscope-audit.timer"])
-            .current_dir(dir.path()),
-    );
+    let units = ["raftscope-audit.service", "raftscope-audit.timer", "raftscope-record.service"];
+    for name in units {
+        let unit = read(&format!("systemd/{name}")).replace("/usr/bin/raftscope", env!("CARGO_BIN_EXE_raftscope"));
+        std::fs::write(dir.path().join(name), unit).unwrap();
+    }
+    validate(Command::new("systemd-analyze").args(["verify", "--man=no"]).args(units).current_dir(dir.path()));
 }

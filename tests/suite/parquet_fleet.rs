@@ -140,9 +140,23 @@ fn the_parquet_files_are_such_as_every_engine_reads() {
 }
 
 #[test]
+fn a_ledger_is_exported_with_its_gaps_and_without_hashes_of_secrets() {
+    let (dir, db) = crate::ledger_file::released(8, "run-1-and-4");
+    let exported = |table: &str| {
+        run(&["export", "--cluster", "c", "--server", "s", "-o", path(dir.path()), &db]).expect_code(3);
+        rows(&dir.path().join(table).join("c.s.parquet")).remove(0)
+    };
+    assert_eq!(exported("gap")[2], ("first_idx".to_owned(), Value::Integer(766)));
+    run(&["audit", "--db", &db, &fixture("production/run-2-missed.tar.xz")]).expect_code(0);
+    assert_eq!(exported("gap")[2].1, Value::Integer(924));
+    let columns: Vec<String> = exported("token").into_iter().map(|(name, _)| name).collect();
+    assert_eq!(columns, ["cluster", "server", "idx", "accessor", "name", "until_idx"]);
+}
+
+#[test]
 fn an_export_to_parquet_leaves_a_file_for_each_table_and_replaces_only_its_own() {
     let (dir, fleet) = two_clusters();
-    let names: Vec<String> = ["count_change", "entry", "event", "fault", "finding"]
+    let names: Vec<String> = ["count_change", "entry", "event", "fault", "finding", "gap", "problem", "token"]
         .iter()
         .flat_map(|table| ["prod-eu.s1", "prod-us.s2"].map(|name| format!("{table}/{name}.parquet")))
         .collect();

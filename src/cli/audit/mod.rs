@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
 use raftscope::error::Error;
+use raftscope::ledger::Retention;
 use raftscope::record::{self, AuditOptions, LedgerOptions};
 use raftscope::render::Format;
 use raftscope::replay::{self, Purpose, Replay, Subscriber};
@@ -20,6 +21,7 @@ use super::legacy::keys::{self, AuditDocument};
 use super::legacy::preview::ReconcilePreview;
 use super::terminal::Reporter;
 
+mod continuous;
 pub mod follow;
 pub(super) mod text;
 
@@ -55,8 +57,8 @@ pub struct AuditCommand {
     /// the group's count.
     #[arg(long, value_name = "N|P%", hide_short_help = true)]
     min_running: Option<Amount>,
-    /// Audit again whenever a running server's log has grown, and print new faults until Ctrl-C.
-    #[arg(long, conflicts_with_all = ["prove", "db", "limit"])]
+    /// Keep reading a running server's log, and print new faults until Ctrl-C. With --db, record continuously.
+    #[arg(long, conflicts_with_all = ["prove", "limit"])]
     follow: bool,
     /// Exit with 0 even if something is wrong.
     #[arg(long)]
@@ -71,6 +73,9 @@ pub struct AuditCommand {
     /// secrets, and only its owner can read it.
     #[arg(long, requires = "db")]
     keep_specs: bool,
+    /// Remove from the ledger what is older than this, counted from its last entry: 90d, 52w, 12h.
+    #[arg(long, value_name = "PERIOD", requires = "db")]
+    retention: Option<Retention>,
     #[command(flatten)]
     old: OldAuditFlags,
     #[command(flatten)]
@@ -92,6 +97,7 @@ impl AuditCommand {
             fail_on: FailOn::default(),
             db: None,
             keep_specs: false,
+            retention: None,
             old,
             query,
             output,
@@ -99,17 +105,29 @@ impl AuditCommand {
     }
 
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        // Nothing is said on success, so that cron sends no mail. The report names all else.
-        let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
         let paths = servers(&self.paths)?;
+        match &paths[..] {
+            _ if !self.follow => {}
+            [path] if self.query.replay.can_continue(self.query.range.get()) => return self.follow_log(path, reporter),
+            _ if self.db.is_some() => {
+                return Err(Error::Usage(
+                    "--follow --db records one server's log; give one PATH and no --until".into(),
+                ));
+            }
+            _ => {}
+        }
+        // The report does not name a gap in the ledger, so even a quiet run warns of it.
+        let ledger_reporter = (self.db.is_some() && reporter.is_quiet()).then(|| reporter.immediate());
+        // Nothing else is said on success, so that cron sends no mail.
+        let reporter = &if reporter.is_quiet() { reporter.muted() } else { reporter.clone() };
         if self.follow && paths.iter().any(|path| path.as_os_str() == "-") {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         if self.follow {
-            let audit = |reporter: &Reporter| self.audit(&paths, reporter).map(|document| document.report);
+            let audit = |reporter: &Reporter| self.audit(&paths, reporter, reporter).map(|document| document.report);
             return follow::run(self.old.interval.unwrap_or(follow::INTERVAL), &paths, &self.output, reporter, &audit);
         }
-        let mut document = self.audit(&paths, reporter)?;
+        let mut document = self.audit(&paths, reporter, ledger_reporter.as_ref().unwrap_or(reporter))?;
         let report = &mut document.report;
         if let Some(path) = &self.old.write_baseline {
             baseline::write(report, path, reporter)?;
@@ -156,22 +174,33 @@ impl AuditCommand {
         }
     }
 
+    fn plan(&self) -> AuditPlan<'_> {
+        AuditPlan { fail_on: self.fail_on, filter: &self.query.rows.filter, types: &self.query.rows.types }
+    }
+
+    fn apply_baseline(&self, report: &mut AuditReport) {
+        if let Some(baseline) = &self.old.baseline {
+            report.apply_baseline(self.fail_on, |finding| baseline.knows(finding));
+        }
+    }
+
     fn options(&self) -> AuditOptions<'_> {
-        let ledger = LedgerOptions { keep_specs: self.keep_specs };
+        let ledger = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         AuditOptions { prove: self.prove, min_running: self.min_running, db: self.db.as_deref(), ledger }
     }
 
-    fn audit(&self, paths: &[PathBuf], reporter: &Reporter) -> Result<AuditDocument, Error> {
-        let rows = &self.query.rows;
+    fn audit(
+        &self,
+        paths: &[PathBuf],
+        reporter: &Reporter,
+        ledger_reporter: &Reporter,
+    ) -> Result<AuditDocument, Error> {
         let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
             let report = of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?;
             return Ok(AuditDocument { report, preview: None });
         };
-        let plan = AuditPlan { fail_on: self.fail_on, filter: &rows.filter, types: &rows.types };
-        let mut report = audit_replay(&plan, &mut replay, self.options(), &mut [], reporter)?;
-        if let Some(baseline) = &self.old.baseline {
-            report.apply_baseline(self.fail_on, |finding| baseline.knows(finding));
-        }
+        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut [], ledger_reporter)?;
+        self.apply_baseline(&mut report);
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.

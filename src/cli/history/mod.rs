@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftscope::error::Error;
 use raftscope::evidence;
-use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{History, Wanted};
 use raftscope::ledger::LedgerReader;
@@ -16,6 +15,7 @@ use raftscope::rows::LogBodies;
 
 use super::exit::Exit;
 use super::flags::{Output, RangeFlags, ReplayFlags, TypeNames, one_path};
+use super::ledger::{judge, unless_in_gap};
 use super::terminal::Reporter;
 pub use lines::EventLines;
 
@@ -101,22 +101,26 @@ impl HistoryCommand {
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
     fn of_ledger(&self, what: Option<&str>, ledger: LedgerReader, reporter: &Reporter) -> Result<Exit, Error> {
+        let span = ledger.span(&self.range.get(), reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
             if ledger.events.is_empty() {
                 self.lines(Wanted::default()).finish()?;
-                return Ok(Exit::Success);
+                return Ok(judge(&span.gaps, &self.replay, reporter));
             }
         }
-        let mut lines = self.lines(self.wanted(what, Haystack::Ledger(&ledger.events))?);
-        if let Some((from, to)) = ledger.resolve(&self.range.get(), reporter)? {
+        let wanted = self.wanted(what, ledger.haystack());
+        let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
+        let (began, namesakes) = (ledger.began(), ledger.namesakes());
+        let events = ledger.into_history(wanted.subject.as_ref(), &span)?;
+        let mut lines = self.lines(wanted);
+        if let Some((from, to)) = span.entries {
             lines.range = from..=to;
-            lines.begin(ledger.events.iter().find_map(|event| event.time), "ledger")?;
-            let namesakes = Namesakes::among(&ledger.events);
-            lines.print(ledger.events, &namesakes)?;
+            lines.begin(began, "ledger")?;
+            lines.print(events, &namesakes)?;
         }
         lines.finish()?;
-        Ok(Exit::Success)
+        Ok(judge(&span.gaps, &self.replay, reporter))
     }
 }
 

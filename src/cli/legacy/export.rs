@@ -6,7 +6,7 @@ use std::path::Path;
 
 use clap::{Args, ValueEnum};
 use raftscope::error::Error;
-use raftscope::ledger::{ExportTable, Ledger, LedgerReader, OutputFile};
+use raftscope::ledger::{ExportTable, Ledger, LedgerFile, OutputFile};
 use raftscope::render::csv::CsvRows;
 
 use crate::cli::export::cannot_write;
@@ -46,7 +46,7 @@ impl ExportFormatFlag {
 
 fn names_database(output: &Path) -> bool {
     match output.metadata() {
-        Ok(found) => found.is_file() && (found.len() == 0 || matches!(LedgerReader::open(output), Ok(Some(_)))),
+        Ok(found) => found.is_file() && (found.len() == 0 || matches!(LedgerFile::open(output), Ok(Some(_)))),
         Err(_) => [".db", ".sqlite", ".sqlite3"].iter().any(|ending| output.to_string_lossy().ends_with(ending)),
     }
 }

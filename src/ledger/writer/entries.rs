@@ -1,77 +1,228 @@
-//! Rows of the table `entry`, and the entries before the base, whose outcome is unknown.
+//! Compares the log's entries with the table `entry`, and writes those that are new or better known.
 
 use std::borrow::Cow;
 
 use jiff::Timestamp;
-use rusqlite::{OptionalExtension, Result as Sqlite, params};
+use rusqlite::{Result as Sqlite, params};
 
-use super::{LedgerWriter, Written, int};
+use super::cluster::other;
+use super::rules::RulesFit;
+use super::{LedgerWriter, Written, sources};
 use crate::entry::split;
 use crate::evidence::{LogType, Record};
+use crate::fsm::outcome::Outcome;
 use crate::history::why::UNKNOWN_OUTCOME;
-use crate::types::{Index, Term};
+use crate::ledger::LedgerProblem;
+use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::replay::Replayed;
 
 /// An entry without its payload.
 pub(super) struct EntryRow {
-    pub index: Index,
-    term: Term,
+    pub idx: i64,
+    term: i64,
     kind: LogType,
     command: Option<u8>,
     bytes: usize,
     appended_at: Option<Timestamp>,
-    pub hash: String,
+    hash: String,
 }
 
 impl EntryRow {
     pub fn of(record: &Record<'_>) -> Self {
         let Record { index, term, kind, data, appended_at } = *record;
         let command = split(data).filter(|_| kind == LogType::Command).map(|command| command.kind);
-        EntryRow { index, term, kind, command, bytes: data.len(), appended_at, hash: format!("{:016x}", record.hash()) }
+        let hash = format!("{:016x}", record.hash());
+        EntryRow { idx: int(index.0), term: int(term.0), kind, command, bytes: data.len(), appended_at, hash }
     }
 
     /// The first entries of all clusters are alike: a leader begins with an empty one.
-    pub fn identifies_cluster(&self) -> bool {
+    fn identifies_cluster(&self) -> bool {
         self.bytes > 16
     }
 }
 
-/// How the ledger knows an entry.
-struct Fingerprint {
+struct KeptEntry {
     term: i64,
     hash: String,
+    appended_at: Option<Timestamp>,
+    is_replayed: bool,
+}
+
+/// How an entry of the log relates to the ledger.
+#[derive(Clone, Copy, PartialEq)]
+enum Match {
+    New,
+    Same {
+        is_replayed: bool,
+    },
+    /// The same leader wrote it, but the bytes differ: one copy is damaged, or was printed as JSON.
+    Variant,
+    /// A later leader has overwritten it.
+    Stale,
 }
 
 impl LedgerWriter<'_> {
-    pub(super) fn insert_entry(&self, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<()> {
+    pub(super) fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
+        let row = EntryRow::of(entry.record);
+        let idx = row.idx;
+        if let Some(stale) = self.stale.pop_if(|stale| *stale.end() == idx - 1 && self.end < idx - 1) {
+            self.stale.push(*stale.start()..=idx);
+            return Ok(());
+        }
+        if !self.cluster.is_certain {
+            self.note_cluster_id(entry.state)?;
+        }
+        let is_news = match self.compare(&row, row.term.max(int(self.last_term.0)))? {
+            Match::Stale => {
+                self.stale.push(idx..=idx);
+                return Ok(());
+            }
+            // Different clusters can have the same first entries, but not the same ID.
+            Match::Variant if !entry.state.cluster_id().map_or(Ok(false), |id| self.knows_id(id))? => {
+                return self.refuse(idx);
+            }
+            Match::Variant if matches!(entry.step.outcome, Outcome::Undecodable(_) | Outcome::Empty) => {
+                (self.is_damaged, self.is_rewriting) = (true, false);
+                false
+            }
+            Match::Same { is_replayed: true } => self.is_rewriting,
+            Match::New | Match::Variant | Match::Same { is_replayed: false } => true,
+        };
+        self.end = idx;
+        self.sources.reach(&self.ledger.conn, idx, idx - 1)?;
+        let is_trusted = self.rules.fit != RulesFit::Other && !self.is_damaged;
+        if is_news || ((is_trusted || self.ledger.is_migrating) && self.sources.knows_better(idx, true)) {
+            self.take_over_events(idx)?;
+        }
+        if is_news {
+            self.insert_entry(&row, entry.step.outcome.word(), entry.detail())?;
+            self.write_changes(idx, entry)?;
+        }
+        self.write_changed_tokens(entry)?;
+        self.write_entry_specs(entry, is_news)
+    }
+
+    /// Writes the entries without a state. `next_state` is the index of the snapshot after them.
+    pub(super) fn write_waiting(&mut self, next_state: Option<i64>) -> Written {
+        let waiting = std::mem::take(&mut self.waiting);
+        for run in waiting.chunk_by(|a, b| a.idx == b.idx - 1) {
+            let Some(last) = run.last() else { continue };
+            // Only entries that lead to a snapshot share the standing of the log's end.
+            let last_term = if next_state == Some(last.idx) { last.term.max(int(self.last_term.0)) } else { last.term };
+            for row in run {
+                let found = self.compare(row, last_term)?;
+                if found == Match::Stale {
+                    self.stale.push(row.idx..=last.idx);
+                    break;
+                }
+                self.sources.reach(&self.ledger.conn, row.idx, next_state.unwrap_or(i64::MAX))?;
+                if found == Match::New {
+                    self.insert_entry(row, UNKNOWN_OUTCOME, None)?;
+                }
+                if found == Match::New || (found != Match::Variant && self.sources.knows_better(row.idx, false)) {
+                    self.take_over_events(row.idx)?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn insert_entry(&self, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<usize> {
         let name: Option<Cow<'_, str>> = row.command.map(|number| self.types.name(number));
-        let (time, bytes) = (row.appended_at.map(|time| format!("{time:.9}")), int(row.bytes as u64));
-        self.insert(
-            "INSERT INTO entry VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            params![int(row.index.0), int(row.term.0), row.kind.name(), name, bytes, time, outcome, detail, row.hash],
+        let (time, bytes) = (row.appended_at.map(time_text), int(row.bytes as u64));
+        self.ledger.conn.run(
+            "INSERT OR REPLACE INTO entry VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            params![row.idx, row.term, row.kind.name(), name, bytes, time, outcome, detail, row.hash],
         )
     }
 
-    fn fingerprint(&self, index: Index) -> Sqlite<Option<Fingerprint>> {
-        let mut query = self.ledger.conn.prepare_cached("SELECT term, hash FROM entry WHERE idx = ?")?;
-        query.query_row([int(index.0)], |row| Ok(Fingerprint { term: row.get(0)?, hash: row.get(1)? })).optional()
+    /// Removes the ledger's entries from here on if this log, which ends in `last_term`, has overwritten them.
+    fn compare(&mut self, row: &EntryRow, last_term: i64) -> Result<Match, LedgerProblem> {
+        let Some(kept) = self.kept_entry(row.idx)? else { return Ok(Match::New) };
+        let is_same_time = kept.appended_at.zip(row.appended_at).map(|(kept, here)| kept == here);
+        let is_same = kept.term == row.term && kept.hash == row.hash;
+        if is_same && row.identifies_cluster() && is_same_time != Some(false) {
+            self.cluster.is_likely = true;
+            self.cluster.is_certain |= is_same_time.is_some();
+        }
+        // Each server writes the first configuration by itself.
+        if is_same || row.idx == 1 {
+            return Ok(Match::Same { is_replayed: kept.is_replayed });
+        }
+        if !self.cluster.holds() || (kept.term == row.term && is_same_time == Some(false)) {
+            return self.refuse(row.idx);
+        }
+        if kept.term == row.term {
+            return Ok(Match::Variant);
+        }
+        let conn = &self.ledger.conn;
+        let sql = "SELECT max(idx) FROM entry
+                    WHERE idx <= coalesce((SELECT idx - 1 FROM entry WHERE idx > ?1 AND term > ?2 ORDER BY idx LIMIT 1), ?3)";
+        let last = conn.value(sql, [row.idx, kept.term.max(row.term - 1), self.last])?.unwrap_or(row.idx);
+        // As in an election, the log with the later leader wins.
+        let later_leader = "SELECT 1 FROM entry WHERE idx = ? + 1 AND term > ? AND log_type = 'LogNoop'";
+        if last_term <= kept.term || conn.has(later_leader, [last, last_term])? {
+            return Ok(Match::Stale);
+        }
+        // A snapshot holds only committed entries, and no leader overwrites those.
+        let committed =
+            "SELECT 1 FROM snapshot JOIN entry USING (idx, term) WHERE idx BETWEEN ? AND ? AND role != 'rules'";
+        if conn.has(committed, [row.idx, last])? {
+            return self.refuse(row.idx);
+        }
+        self.remove_entries(row.idx, last)?;
+        Ok(Match::New)
     }
 
-    /// Adds the entries that the ledger lacks, once it is clear that they are of its cluster.
-    pub(super) fn write_before_base(&mut self, rows: &[EntryRow]) -> Written {
-        for row in rows.iter().filter(|row| row.identifies_cluster()) {
-            self.is_same = self.is_same || self.fingerprint(row.index)?.is_some_and(|known| known.hash == row.hash);
+    fn kept_entry(&self, idx: i64) -> Sqlite<Option<KeptEntry>> {
+        if idx > self.last {
+            return Ok(None);
         }
-        for row in if self.is_same { rows } else { &[] } {
-            match self.fingerprint(row.index)? {
-                Some(known) if known.term < int(row.term.0) => {
-                    self.replaced = Some((row.index, Index(self.last.unsigned_abs())));
-                    self.forget_after(row.index.prev())?;
-                }
-                Some(_) => continue,
-                None => self.insert("DELETE FROM event WHERE idx = ?", params![int(row.index.0)])?,
-            }
-            self.insert_entry(row, UNKNOWN_OUTCOME, None)?;
-            self.added_before_base.insert(row.index);
+        let sql = "SELECT term, hash, appended_at, outcome != 'unknown' FROM entry WHERE idx = ?";
+        let mut kept = self.ledger.conn.rows(sql, [idx], |row| {
+            Ok(KeptEntry {
+                term: row.get(0)?,
+                hash: row.get(1)?,
+                appended_at: time_at(row, 2)?,
+                is_replayed: row.get(3)?,
+            })
+        })?;
+        Ok(kept.pop())
+    }
+
+    fn refuse<T>(&self, idx: i64) -> Result<T, LedgerProblem> {
+        self.check_cluster_id()?;
+        other(format!("entry {idx} has other content"))
+    }
+
+    fn remove_entries(&mut self, first: i64, last: i64) -> Sqlite<()> {
+        let conn = &self.ledger.conn;
+        for table in [
+            "entry",
+            "count_row",
+            "job_row",
+            "snapshot",
+            "event",
+            "spec",
+            "unknown_token",
+            "fault",
+            "finding",
+            "problem",
+        ] {
+            conn.execute(&format!("DELETE FROM {table} WHERE idx BETWEEN ? AND ?"), [first, last])?;
+        }
+        for reopen in [
+            "UPDATE event SET until_idx = ?1, lasts = 1 WHERE until_idx - 1 BETWEEN ?1 AND ?2",
+            "UPDATE token SET until_idx = NULL WHERE until_idx BETWEEN ?1 AND ?2",
+            "UPDATE problem SET seen_idx = ?1 - 1 WHERE seen_idx BETWEEN ?1 AND ?2",
+        ] {
+            conn.execute(reopen, [first, last])?;
+        }
+        sources::remove(conn, first, last)?;
+        self.sources.has_new_run = true;
+        self.replaced = Some((self.replaced.map_or(index(first), |(first, _)| first), index(last)));
+        if last >= self.last {
+            self.last = first - 1;
         }
         Ok(())
     }

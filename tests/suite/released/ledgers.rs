@@ -21,6 +21,9 @@ const LEDGERS: [(i64, &str, &str); 4] = [
     (7, "real-2.0.5-s1", "real-2.0.5/s1"),
 ];
 
+/// It lacks neither events nor accessors.
+const SCHEMA_8: (i64, &str, &str) = (8, "real-2.0.5-s1", "real-2.0.5/s1");
+
 fn ask(db: &str, sql: &str) -> String {
     rows(&Connection::open(db).unwrap(), sql)
 }
@@ -65,12 +68,12 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 
 #[test]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in LEDGERS {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
         let (_dir, db) = released(schema, name);
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
         let queries = queries(&db);
         let before = answers(&db, &queries);
-        assert_eq!(before.len(), 13);
+        assert_eq!(before.len(), if schema == 8 { 14 } else { 13 });
         audit(&db, &fixture(log));
         assert!(answers(&db, &queries) == before, "{schema} {name}");
         let faults = "SELECT job, idx, time, until_idx, counters, cause_rule, cause_idx FROM fault";
@@ -82,7 +85,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 
 #[test]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in LEDGERS {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
         let (dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
@@ -131,11 +134,12 @@ fn what_the_log_has_lost_stays_not_recorded_after_a_migration() {
         run_to(0, &args);
         assert_eq!(ask(&db, "SELECT min(idx), max(idx) FROM entry"), "1|303\n");
         assert_eq!(ask(&db, "SELECT job, idx, lasts, cause_rule FROM fault"), "etl|162|0|parent_recreated\n");
-        let warned = |args: &[&str], what: &str| {
-            run_to(0, args).stderr.contains(&format!("{what} up to entry 180 were not recorded"))
+        let warned = |code, args: &[&str], what: &str| {
+            run_to(code, args).stderr.contains(&format!("{what} up to entry 180 were not recorded"))
         };
-        assert!(warned(&["history", &db], what));
-        assert_eq!(warned(&["spec", "web", &db], "specifications"), schema == 4);
+        // Neither log had entries 181 to 252.
+        assert!(warned(3, &["history", &db], what));
+        assert_eq!(warned(0, &["spec", "web", &db], "specifications"), schema == 4);
     }
 }
 
@@ -147,7 +151,7 @@ fn a_fault_that_schema_4_knew_is_not_new() {
 
 #[test]
 fn a_kill_during_a_migration_loses_nothing() {
-    for (schema, name, log) in LEDGERS {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
         let (_dir, db) = released(schema, name);
         let (queries, bytes) = (queries(&db), fs::read(&db).unwrap());
         let before = answers(&db, &queries);

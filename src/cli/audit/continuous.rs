@@ -1,0 +1,73 @@
+//! `audit --follow` on one server's log: a single replay that continues, and with `--db` a commit after each read.
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use raftscope::audit::report::{AuditReport, FailOn};
+use raftscope::audit::{Audit, Audited};
+use raftscope::error::Error;
+use raftscope::ledger::Ledger;
+use raftscope::record::{self, Recorder};
+use raftscope::replay::Replay;
+
+use super::AuditCommand;
+use super::follow::{Findings, INTERVAL};
+use crate::cli::exit::Exit;
+use crate::cli::follow::{Following, check_format};
+use crate::cli::terminal::Reporter;
+
+impl AuditCommand {
+    pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        check_format(&self.output, "findings")?;
+        let (types, options, reporter) = (&self.query.rows.types, self.options(), &reporter.immediate());
+        let mut following =
+            Following::open(path, self.query.replay.follow_plan(self.query.range.get(), types)?, reporter)?;
+        following.interval = self.old.interval.unwrap_or(INTERVAL);
+        let bodies = following.bodies();
+        let mut ledger = options.db.map(Ledger::open_to_record).transpose()?;
+        let (mut findings, mut summary) = (Findings::new(&self.output), None);
+        while let Some(mut replay) = following.start()? {
+            if summary.is_none() {
+                self.query.rows.filter.check(&replay.evidence)?;
+            }
+            findings.started(following.cause());
+            let mut audit = Audit::of_log(&replay, &bodies, types.clone(), options.min_running);
+            let recorder = ledger.take().map(|ledger| Recorder::new(ledger, &replay, &bodies, types, options.ledger));
+            let (mut recorder, mut revision, mut reported) = (recorder.transpose()?, None, HashSet::new());
+            while following.advance(&mut replay, &mut record::subscribers(&mut audit, recorder.as_mut()))? {
+                audit.proven = audit.proven.max(replay.proven);
+                let has_changed = revision.replace(audit.revision()) != Some(audit.revision());
+                let mut audited = has_changed.then(|| audit.so_far(replay.state()));
+                if let Some(recorder) = &mut recorder {
+                    if let Some(audited) = audited.as_mut().filter(|_| self.fail_on == FailOn::New) {
+                        recorder.mark_known(audited);
+                    }
+                    recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, reporter)?;
+                }
+                let Some(audited) = audited else { continue };
+                // A report tries the remedy on a copy of the state, so only a new finding is worth one.
+                let found: HashSet<_> = audited.all_findings().iter().map(|f| (f.kind, f.at.index)).collect();
+                if !found.is_subset(&reported) {
+                    findings.print_new(&self.report_so_far(&audit, audited, &mut replay)?)?;
+                }
+                reported = found;
+                audit.forget_settled(replay.state());
+            }
+            ledger = recorder.map(Recorder::into_ledger).transpose()?;
+            // The files can be gone if the replay starts over; the next one then brings the summary.
+            summary = Some(self.report_so_far(&audit, audit.so_far(replay.state()), &mut replay));
+        }
+        findings.summary(&summary.unwrap_or_else(|| super::of_nothing(path))?, reporter)?;
+        Ok(following.exit())
+    }
+
+    fn report_so_far(&self, audit: &Audit<'_>, audited: Audited, replay: &mut Replay) -> Result<AuditReport, Error> {
+        let mut report = self.plan().report(audited, replay, ())?;
+        self.apply_baseline(&mut report);
+        report.complete &= !audit.forgotten().has_damage;
+        if self.query.rows.filter.is_empty() && replay.since().is_none() {
+            report.healed += audit.forgotten().healed;
+        }
+        Ok(report)
+    }
+}

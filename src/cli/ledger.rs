@@ -1,0 +1,73 @@
+//! What commands share when they answer from a ledger, and `info LEDGER`.
+
+use raftscope::error::Error;
+use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo};
+use raftscope::render::Format;
+
+use super::exit::Exit;
+use super::flags::{Output, ReplayFlags};
+use super::terminal::Reporter;
+
+/// The columns of `info` in CSV.
+const COLUMNS: &str = "path store size ledger_schema cluster_id rules first_index last_index first_time last_time entries \
+                       entries_without_state complete gaps expired_through events specs problems";
+
+/// Names the gaps that an answer touches.
+pub fn judge(gaps: &[LedgerGap], flags: &ReplayFlags, reporter: &Reporter) -> Exit {
+    const SHOWN: usize = 5;
+    gaps.iter().take(SHOWN).for_each(|gap| reporter.warn(format!("the ledger lacks {gap}")));
+    if gaps.len() > SHOWN {
+        reporter.warn(format!("there are {} gaps; `raftscope info` lists them all", gaps.len()));
+    }
+    if gaps.is_empty() || flags.allow_incomplete { Exit::Success } else { Exit::Incomplete }
+}
+
+/// Something was not found. That is no mistake of the user's if it can be in one of the gaps.
+pub fn unless_in_gap(error: Error, gaps: &[LedgerGap], flags: &ReplayFlags, reporter: &Reporter) -> Error {
+    match error {
+        Error::Usage(text) if judge(gaps, flags, reporter) == Exit::Incomplete => Error::OutOfEvidence(text),
+        error => error,
+    }
+}
+
+pub fn info(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
+    let info = ledger.info()?;
+    ledger.unrecorded()?.into_iter().for_each(|warning| reporter.warn(warning));
+    match output.style.format {
+        Format::Json => output.document(&info),
+        Format::Ndjson | Format::Csv => output.records(COLUMNS, [&info]),
+        _ => output.exact_text(&summary(&info)),
+    }?;
+    Ok(if info.complete { Exit::Success } else { Exit::Incomplete })
+}
+
+fn summary(info: &LedgerInfo) -> String {
+    let mut text = String::new();
+    let mut line = |label: &str, value: &str| text += &format!("{label:<10} {value}\n");
+    line("Path", &info.path);
+    line("Store", &format!("ledger, schema {}, {} bytes", info.ledger_schema, info.size));
+    line("Cluster", info.cluster_id.as_deref().unwrap_or("unknown"));
+    match info.first_index.zip(info.last_index) {
+        Some((first, last)) => line("Entries", &format!("{}, from index {first} to {last}", info.entries)),
+        None => line("Entries", "none"),
+    }
+    if info.entries_without_state > 0 {
+        line("", &format!("{} of them with less detail, for lack of a state", info.entries_without_state));
+    }
+    if let Some((first, last)) = info.first_time.zip(info.last_time) {
+        line("Time", &format!("{} to {}", first.strftime("%F %T"), last.strftime("%F %T")));
+    }
+    if let Some(last) = info.expired_through {
+        line("Expired", &format!("entries up to {last}"));
+    }
+    if info.gaps.is_empty() {
+        line("Gaps", "none");
+    }
+    for (at, gap) in info.gaps.iter().enumerate() {
+        line(if at == 0 { "Gaps" } else { "" }, &gap.to_string());
+    }
+    for (label, rows) in [("Events", info.events), ("Specs", info.specs), ("Problems", info.problems)] {
+        line(label, &rows.to_string());
+    }
+    text
+}

@@ -1,0 +1,118 @@
+//! Which entries a ledger has, and which it lacks.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use rusqlite::{Connection, Result};
+use serde::Serialize;
+
+use super::migrate;
+use super::sql::{CachedQueries, index, time_at};
+use crate::history::{Event, kind};
+use crate::types::Index;
+
+/// Entries that no copy of the log has contributed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct LedgerGap {
+    pub first_index: Index,
+    pub last_index: Index,
+    /// The time of the last entry before the gap.
+    pub after: Option<Timestamp>,
+    /// The time of the first entry after it.
+    pub before: Option<Timestamp>,
+}
+
+impl LedgerGap {
+    pub(super) fn touches(&self, first: Index, last: Index) -> bool {
+        self.first_index <= last && first <= self.last_index
+    }
+
+    /// Its line in a history that ends at `until`.
+    pub(super) fn event(&self, until: Index) -> Event {
+        let text = format!("the ledger lacks {}", LedgerGap { after: None, ..*self });
+        Event { index: self.last_index.min(until), kind: kind::GAP.into(), text, ..Event::default() }
+    }
+}
+
+impl fmt::Display for LedgerGap {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (first, last) = (self.first_index, self.last_index);
+        if first == last { write!(f, "entry {first}") } else { write!(f, "entries {first} to {last}") }?;
+        let Some((after, before)) = self.after.zip(self.before) else { return Ok(()) };
+        let is_one_day = after.strftime("%F").to_string() == before.strftime("%F").to_string();
+        write!(f, " ({} to {})", after.strftime("%F %T"), before.strftime(if is_one_day { "%T" } else { "%F %T" }))
+    }
+}
+
+/// In order.
+pub(super) fn gaps(conn: &Connection) -> Result<Vec<LedgerGap>> {
+    conn.rows("SELECT first_idx, last_idx, after_time, before_time FROM gap ORDER BY 1", [], |row| {
+        let (first_index, last_index) = (index(row.get(0)?), index(row.get(1)?));
+        Ok(LedgerGap { first_index, last_index, after: time_at(row, 2)?, before: time_at(row, 3)? })
+    })
+}
+
+/// What `info` prints of a ledger.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct LedgerInfo {
+    pub path: String,
+    /// Always `ledger`.
+    pub store: &'static str,
+    pub size: i64,
+    pub ledger_schema: i64,
+    pub cluster_id: Option<String>,
+    pub rules: Option<String>,
+    pub first_index: Option<Index>,
+    pub last_index: Option<Index>,
+    pub first_time: Option<Timestamp>,
+    pub last_time: Option<Timestamp>,
+    pub entries: i64,
+    /// The entries that no copy had a state for. Their acts have less detail.
+    pub entries_without_state: i64,
+    /// There is no gap.
+    pub complete: bool,
+    pub gaps: Vec<LedgerGap>,
+    /// The last entry that `--retention` removed.
+    pub expired_through: Option<Index>,
+    pub events: i64,
+    pub specs: i64,
+    pub problems: i64,
+}
+
+impl LedgerInfo {
+    pub(super) fn read(conn: &Connection, path: String) -> Result<Self> {
+        let schema = migrate::version(conn)?;
+        let number = |sql: &str| conn.value::<i64>(sql, []);
+        let count = |rows: &str, since_schema: i64| match schema < since_schema {
+            true => Ok(0),
+            false => number(&format!("SELECT count(*) FROM {rows}")).map(Option::unwrap_or_default),
+        };
+        let time = |order: &str| {
+            let sql = format!("SELECT appended_at FROM entry WHERE appended_at NOT NULL ORDER BY idx {order} LIMIT 1");
+            conn.value::<String>(&sql, []).map(|text| text?.parse().ok())
+        };
+        let gaps = gaps(conn)?;
+        Ok(LedgerInfo {
+            path,
+            store: "ledger",
+            size: number("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")?.unwrap_or_default(),
+            ledger_schema: schema,
+            cluster_id: conn.meta("cluster_id")?,
+            rules: conn.meta("rules")?,
+            first_index: number("SELECT min(idx) FROM entry")?.map(index),
+            last_index: number("SELECT max(idx) FROM entry")?.map(index),
+            first_time: time("ASC")?,
+            last_time: time("DESC")?,
+            entries: count("entry", 0)?,
+            entries_without_state: count("entry WHERE outcome = 'unknown'", 0)?,
+            complete: gaps.is_empty(),
+            gaps,
+            expired_through: number("SELECT value FROM meta WHERE key = 'expired_through'")?.map(index),
+            events: count("event", migrate::WITH_EVENTS)?,
+            specs: count("spec", migrate::WITH_EVENTS)?,
+            problems: count("problem", migrate::WITH_SOURCES)?,
+        })
+    }
+}

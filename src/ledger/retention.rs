@@ -1,0 +1,104 @@
+//! Removes what is older than the retention period, except what still holds at its start.
+
+use std::str::FromStr;
+
+use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
+use rusqlite::{Connection, Result};
+
+use super::sql::{CachedQueries, index, time_text};
+use super::unrecorded::Unrecorded;
+
+/// How far back a ledger reaches, counted from its last entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retention(SignedDuration);
+
+impl FromStr for Retention {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let span = text.parse::<Span>().ok();
+        // Somebody who means six months by `6m` must not lose all but six minutes.
+        let is_ambiguous = text.trim_start_matches(|c: char| c.is_ascii_digit()).trim().eq_ignore_ascii_case("m");
+        let period = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
+        let period = period.filter(|period| period.is_positive() && !is_ambiguous);
+        period.map(Retention).ok_or_else(|| format!("invalid period {text:?}; try 90d, 52w, 12h or 30min"))
+    }
+}
+
+/// Applies a retention period in steps, because each one reads a row for every live job.
+pub(super) struct Pruner {
+    period: SignedDuration,
+    due: Timestamp,
+}
+
+impl Pruner {
+    pub(super) fn new(retention: Retention) -> Self {
+        Pruner { period: retention.0, due: Timestamp::MIN }
+    }
+
+    pub(super) fn prune(&mut self, conn: &Connection) -> Result<()> {
+        // Before Nomad 1.3, only events have a time.
+        let newest = "SELECT coalesce((SELECT appended_at FROM entry ORDER BY idx DESC LIMIT 1),
+                                      (SELECT time FROM event WHERE time NOT NULL ORDER BY idx DESC LIMIT 1))";
+        let newest = conn.value::<String>(newest, [])?.and_then(|text| text.parse::<Timestamp>().ok());
+        // A leader whose clock is far ahead must not empty the ledger.
+        let Some(now) = newest.map(|time| time.min(Timestamp::now())).filter(|now| *now >= self.due) else {
+            return Ok(());
+        };
+        self.due = now.checked_add((self.period / 100).min(SignedDuration::from_hours(1))).unwrap_or(now);
+        let Ok(cutoff) = now.checked_sub(self.period) else { return Ok(()) };
+        let time = "coalesce(appended_at, (SELECT max(time) FROM event WHERE event.idx = entry.idx))";
+        let expired = format!(
+            "SELECT idx FROM entry
+              WHERE idx < (SELECT idx FROM entry WHERE {time} >= ? ORDER BY idx LIMIT 1) AND {time} NOT NULL
+              ORDER BY idx DESC LIMIT 1"
+        );
+        conn.value(&expired, [time_text(cutoff)])?.map_or(Ok(()), |last| remove_through(conn, last))
+    }
+}
+
+/// These turn the rows that hold at `?1` into a new base.
+const REBASE: [&str; 5] = [
+    "INSERT INTO snapshot SELECT NULL, ?1, (SELECT term FROM entry WHERE idx = ?1), 'base', rules, NULL
+       FROM snapshot WHERE idx <= ?1 ORDER BY idx DESC, id DESC LIMIT 1",
+    "DELETE FROM job_row WHERE idx <= ?1 AND (status IS NULL OR id NOT IN (
+         SELECT first_value(id) OVER (PARTITION BY namespace, job ORDER BY idx DESC, id DESC)
+           FROM job_row WHERE idx <= ?1))",
+    "UPDATE job_row SET idx = ?1, from_snapshot = 1 WHERE idx <= ?1",
+    "DELETE FROM count_row WHERE idx <= ?1 AND (pending IS NULL OR id NOT IN (
+         SELECT first_value(id) OVER (PARTITION BY namespace, parent ORDER BY idx DESC, id DESC)
+           FROM count_row WHERE idx <= ?1))",
+    "UPDATE count_row SET idx = ?1, child = NULL, old_status = NULL, new_status = NULL WHERE idx <= ?1",
+];
+
+const REMOVE: [&str; 14] = [
+    "DELETE FROM snapshot WHERE idx <= ?1 AND id IS NOT (SELECT max(id) FROM snapshot WHERE idx = ?1)",
+    "DELETE FROM job_row WHERE idx < ?1",
+    "DELETE FROM count_row WHERE idx < ?1",
+    "DELETE FROM entry WHERE idx <= ?1",
+    "DELETE FROM event WHERE idx <= ?1 AND coalesce(until_idx - 1, idx) <= ?1",
+    // A job keeps the specification that it had at the start, if it existed then.
+    "WITH base (idx) AS (SELECT coalesce(min(idx), 0x7fffffffffffffff) FROM snapshot)
+     DELETE FROM spec WHERE idx <= ?1 AND (
+         EXISTS (SELECT 1 FROM spec later WHERE later.namespace = spec.namespace AND later.job = spec.job
+                    AND later.idx > spec.idx AND later.idx <= ?1)
+         OR (namespace, job) NOT IN (
+             SELECT namespace, job FROM job_row WHERE idx <= (SELECT idx FROM base)
+             UNION SELECT namespace, job FROM event WHERE idx <= (SELECT idx FROM base) AND job NOT NULL))",
+    "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
+    "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1",
+    "DELETE FROM problem WHERE until_idx <= ?1",
+    "DELETE FROM token WHERE until_idx <= ?1",
+    "DELETE FROM unknown_token WHERE idx <= ?1",
+    "DELETE FROM source WHERE last_idx < ?1",
+    "UPDATE source SET first_idx = ?1 + 1 WHERE first_idx <= ?1",
+    "INSERT OR REPLACE INTO meta VALUES ('expired_through', ?1)",
+];
+
+fn remove_through(conn: &Connection, last: i64) -> Result<()> {
+    let rebase: &[&str] = if conn.knows_state(last)? { &REBASE } else { &[] };
+    for sql in rebase.iter().chain(&REMOVE) {
+        conn.execute(sql, [last])?;
+    }
+    Unrecorded::ALL.into_iter().try_for_each(|what| what.filled(conn, index(0), index(last)))
+}

@@ -1,0 +1,76 @@
+//! Small helpers for queries and their values.
+
+use jiff::Timestamp;
+use rusqlite::types::FromSql;
+use rusqlite::{Connection, OptionalExtension, Params, Result, Row};
+
+use crate::types::Index;
+
+pub(super) trait CachedQueries {
+    /// Returns the number of changed rows.
+    fn run(&self, sql: &str, values: impl Params) -> Result<usize>;
+
+    /// The first column of the first row; `None` for NULL and without a row.
+    fn value<T: FromSql>(&self, sql: &str, values: impl Params) -> Result<Option<T>>;
+
+    fn has(&self, sql: &str, values: impl Params) -> Result<bool>;
+
+    fn rows<T>(&self, sql: &str, values: impl Params, read: impl FnMut(&Row<'_>) -> Result<T>) -> Result<Vec<T>>;
+
+    fn meta(&self, key: &str) -> Result<Option<String>> {
+        self.value("SELECT value FROM meta WHERE key = ?", [key])
+    }
+
+    fn put_meta(&self, key: &str, value: &str) -> Result<()> {
+        self.run("INSERT OR REPLACE INTO meta VALUES (?, ?)", [key, value]).map(drop)
+    }
+
+    /// The last entry or snapshot.
+    fn last_idx(&self) -> Result<Option<i64>> {
+        self.value(
+            "SELECT max(idx) FROM (SELECT max(idx) AS idx FROM entry UNION ALL SELECT max(idx) FROM snapshot)",
+            [],
+        )
+    }
+
+    /// Whether the ledger has the statuses and counts of all jobs right after this index.
+    fn knows_state(&self, idx: i64) -> Result<bool> {
+        let sql = "SELECT 1 FROM entry WHERE idx = ?1 AND outcome != 'unknown' UNION ALL SELECT 1 FROM snapshot WHERE idx = ?1";
+        self.has(sql, [idx])
+    }
+}
+
+impl CachedQueries for Connection {
+    fn run(&self, sql: &str, values: impl Params) -> Result<usize> {
+        self.prepare_cached(sql)?.execute(values)
+    }
+
+    fn value<T: FromSql>(&self, sql: &str, values: impl Params) -> Result<Option<T>> {
+        Ok(self.prepare_cached(sql)?.query_row(values, |row| row.get(0)).optional()?.flatten())
+    }
+
+    fn has(&self, sql: &str, values: impl Params) -> Result<bool> {
+        self.prepare_cached(sql)?.exists(values)
+    }
+
+    fn rows<T>(&self, sql: &str, values: impl Params, read: impl FnMut(&Row<'_>) -> Result<T>) -> Result<Vec<T>> {
+        self.prepare_cached(sql)?.query_map(values, read)?.collect()
+    }
+}
+
+/// SQLite's integers are signed; no index comes near the limit.
+pub(super) fn int(n: u64) -> i64 {
+    i64::try_from(n).unwrap_or(i64::MAX)
+}
+
+pub(super) fn index(idx: i64) -> Index {
+    Index(u64::try_from(idx).unwrap_or_default())
+}
+
+pub(super) fn time_text(time: Timestamp) -> String {
+    format!("{time:.9}")
+}
+
+pub(super) fn time_at(row: &Row<'_>, column: usize) -> Result<Option<Timestamp>> {
+    Ok(row.get::<_, Option<String>>(column)?.and_then(|text| text.parse().ok()))
+}

@@ -1,0 +1,159 @@
+//! Ends a transaction: saves the findings, tidies up, and says what changed.
+
+use rusqlite::Result as Sqlite;
+
+use super::rules::RulesFit;
+use super::{LedgerWriter, Written};
+use crate::audit::Audited;
+use crate::fsm::state::State;
+use crate::ledger::findings::{self, AuditedSpan};
+use crate::ledger::sql::{CachedQueries, index, int};
+use crate::ledger::{Ledger, LedgerError, coverage};
+use crate::replay::notes::Notes;
+use crate::types::{Index, IndexSpan};
+
+impl LedgerWriter<'_> {
+    /// Marks what an audit of the same replay found and the ledger knew before.
+    pub fn mark_known(&mut self, audited: &mut Audited) {
+        self.attempt(|writer| Ok(findings::mark_known(&writer.ledger.conn, audited, writer.last)?));
+    }
+
+    /// Why [`LedgerWriter::finish`] will leave the ledger as it was, after a replay without an error.
+    pub fn unsaved(&self) -> Option<String> {
+        let (end, last) = (self.end, self.last);
+        match self.stale.first() {
+            _ if self.error.is_some() || self.has_changes() => None,
+            Some(stale) => Some(format!("the cluster has overwritten this log from entry {} on", stale.start())),
+            None if self.is_damaged => Some("this log has lost entries that the ledger has".into()),
+            None if end < last => Some(format!("it already has this log, which ends at entry {end}")),
+            None if self.rules.fit == RulesFit::Other => Some("it has these entries under other rules".into()),
+            None => None,
+        }
+    }
+
+    /// Saves what an audit of the same replay found, adds to it what only the ledger knows, and ends the transaction.
+    /// `state` is where the replay ended. Also returns the first and last entry that the log has replaced since the last run.
+    pub fn finish(mut self, state: &State, audited: &mut Audited) -> Result<(Ledger, IndexSpan), LedgerError> {
+        self.attempt(|writer| writer.write_waiting(None));
+        self.write_findings(audited, Index(0));
+        let replaced = self.replaced;
+        self.commit(state, ())?;
+        Ok((self.ledger, replaced))
+    }
+
+    /// For the writer of the next replay. What was not committed is dropped.
+    pub(crate) fn into_ledger(self) -> Result<Ledger, LedgerError> {
+        match self.ledger.discard() {
+            Ok(()) => Ok(self.ledger),
+            Err(error) => Err(self.ledger.failed(error.into())),
+        }
+    }
+
+    pub(super) fn has_changes(&self) -> bool {
+        self.ledger.is_migrating || self.ledger.conn.total_changes() != self.changes
+    }
+
+    /// `audited` has every finding that reaches the entry `complete_from`. It gains what only the ledger knows.
+    pub(crate) fn write_findings(&mut self, audited: &mut Audited, complete_from: Index) {
+        self.attempt(|writer| {
+            let conn = &writer.ledger.conn;
+            findings::recall(conn, &mut audited.faults)?;
+            if !writer.has_committed {
+                findings::complete(conn, &audited.faults)?;
+            }
+            let Some(span) = writer.audited_span(int(complete_from.0))? else { return Ok(()) };
+            Ok(findings::replace(conn, audited, span)?)
+        });
+    }
+
+    /// Where this run's findings replace the ledger's; `None` if it knows no better.
+    fn audited_span(&self, complete_from: i64) -> Sqlite<Option<AuditedSpan>> {
+        let resumes = self.ledger_resumes()?;
+        let is_trusted = self.rules.fit == RulesFit::Same && !self.is_damaged;
+        let from = match self.first_written {
+            None if !is_trusted || resumes.is_some() => return Ok(None),
+            Some(first) if !is_trusted => first,
+            _ => self.base,
+        };
+        // Older entries were audited when their rules were in force.
+        let section = "SELECT max(idx) FROM snapshot WHERE role = 'rules' AND idx <= ?";
+        let section = self.ledger.conn.value(section, [self.first_written.unwrap_or(self.end)])?.unwrap_or(0);
+        let from = from.max(section).max(complete_from);
+        Ok((from <= self.end).then_some(AuditedSpan { from, is_from_base: from == self.base, resumes }))
+    }
+
+    /// The index from which the ledger knows later states than this run; `None` if it knows none.
+    pub(super) fn ledger_resumes(&self) -> Sqlite<Option<i64>> {
+        let sql = "SELECT min(idx) FROM (
+                       SELECT min(idx) AS idx FROM snapshot WHERE idx > ?1
+                       UNION ALL SELECT min(idx) - 1 FROM entry WHERE idx > ?1 AND outcome != 'unknown')";
+        self.ledger.conn.value(sql, [self.end])
+    }
+
+    /// Returns the first error since the last commit, or makes everything since then permanent.
+    pub(crate) fn commit(&mut self, state: &State, notes: impl Notes) -> Result<(), LedgerError> {
+        self.attempt(|writer| writer.try_commit(state, notes));
+        self.error.take().map_or(Ok(()), |problem| Err(self.ledger.failed(problem)))
+    }
+
+    fn try_commit(&mut self, state: &State, mut notes: impl Notes) -> Written {
+        self.check_cluster(state)?;
+        self.finish_specs()?;
+        self.sources.save(&self.ledger.conn)?;
+        self.join_later_states()?;
+        if let Some(pruner) = &mut self.pruner {
+            pruner.prune(&self.ledger.conn)?;
+        }
+        match self.unsaved() {
+            Some(_) if self.ledger.is_recording => {}
+            Some(reason) => notes.note(format!("nothing was saved to the ledger: {reason}")),
+            None => self.save_meta()?,
+        }
+        self.ledger.commit()?;
+        (self.changes, self.has_committed) = (self.ledger.conn.total_changes(), true);
+        if let Some((first, last)) = self.replaced.take() {
+            notes.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
+        }
+        if std::mem::take(&mut self.sources.has_new_run) || self.end <= self.last {
+            self.report_gaps(notes)?;
+        }
+        Ok(())
+    }
+
+    fn save_meta(&mut self) -> Sqlite<()> {
+        self.save_cluster_ids()?;
+        let conn = &self.ledger.conn;
+        if self.end > self.last && self.rules.fit != RulesFit::Vaguer {
+            conn.put_meta("rules", &self.rules.name)?;
+        }
+        conn.put_meta("raftscope", env!("CARGO_PKG_VERSION"))?;
+        let steps = [
+            "UPDATE snapshot SET role = iif(role = 'base', 'gap', 'base')
+              WHERE (role = 'base') != (id = (SELECT id FROM snapshot ORDER BY idx, id LIMIT 1))",
+            "INSERT OR REPLACE INTO meta SELECT 'first_idx', min(idx) FROM entry",
+            "INSERT OR REPLACE INTO meta SELECT 'last_idx', max(idx) FROM entry",
+            "INSERT OR REPLACE INTO meta
+             SELECT 'base_kind', iif(idx = 0, 'empty', 'snapshot') FROM snapshot WHERE role = 'base'
+             UNION ALL SELECT 'base_idx', idx FROM snapshot WHERE role = 'base'
+             UNION ALL SELECT 'base_term', term FROM snapshot WHERE role = 'base'",
+            "DELETE FROM meta WHERE key = 'expired_through' AND value >= (SELECT min(idx) FROM entry)",
+        ];
+        steps.into_iter().try_for_each(|sql| conn.run(sql, []).map(drop))
+    }
+
+    fn report_gaps(&mut self, mut notes: impl Notes) -> Sqlite<()> {
+        let gaps = coverage::gaps(&self.ledger.conn)?;
+        let first = index(self.ledger.conn.value("SELECT min(first_idx) FROM source", [])?.unwrap_or(0));
+        for old in self.gaps.iter().filter(|old| old.first_index >= first) {
+            if !gaps.iter().any(|gap| gap.touches(old.first_index, old.last_index)) {
+                notes.note(format!("filled the ledger's gap, {old}"));
+            }
+        }
+        let is_known = |first, last| self.gaps.iter().any(|old| (old.first_index, old.last_index) == (first, last));
+        for gap in gaps.iter().filter(|gap| !is_known(gap.first_index, gap.last_index)) {
+            notes.warn(format!("the ledger lacks {gap}; add an older copy or another server's log to fill the gap"));
+        }
+        self.gaps = gaps;
+        Ok(())
+    }
+}

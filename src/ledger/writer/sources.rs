@@ -1,0 +1,126 @@
+//! Tracks which entries this copy of the log covers, and where its account of them is the best so far.
+//!
+//! The copy that starts from the older state knows more, then the one with the older first entry. This ranking does not
+//! depend on the order in which copies arrive, so the ledger's events do not either.
+
+use std::ops::RangeInclusive;
+
+use rusqlite::{Connection, Result, params};
+
+use crate::ledger::sql::CachedQueries;
+
+#[derive(Default)]
+pub(super) struct RunSources {
+    /// The unbroken runs of entries in this copy.
+    runs: Vec<Run>,
+    /// What other copies know at least as well as the last run does.
+    rivals: Vec<RangeInclusive<i64>>,
+    /// What an older schema recorded.
+    migrated: Vec<RangeInclusive<i64>>,
+    /// The entries whose events this copy supplies.
+    won: Vec<RangeInclusive<i64>>,
+    /// The gaps can have changed since the last commit.
+    pub has_new_run: bool,
+}
+
+struct Run {
+    /// Of its row, once it has one.
+    id: Option<i64>,
+    first: i64,
+    last: i64,
+    base: i64,
+    /// It has added something since it was last saved.
+    is_dirty: bool,
+}
+
+impl RunSources {
+    /// Moves on to an entry. If it does not follow the last one, it begins a run whose state is known from `base` on.
+    pub fn reach(&mut self, conn: &Connection, idx: i64, base: i64) -> Result<()> {
+        match self.runs.last_mut() {
+            Some(run) if run.last == idx - 1 => {
+                run.last = idx;
+                Ok(())
+            }
+            _ => self.begin(conn, Run { id: None, first: idx, last: idx, base, is_dirty: false }),
+        }
+    }
+
+    pub fn reach_state(&mut self, conn: &Connection, idx: i64) -> Result<()> {
+        match self.runs.last() {
+            Some(run) if run.last == idx => Ok(()),
+            _ => {
+                self.begin(conn, Run { id: None, first: idx.saturating_add(1), last: idx, base: idx, is_dirty: false })
+            }
+        }
+    }
+
+    fn begin(&mut self, conn: &Connection, run: Run) -> Result<()> {
+        let entries = |row: &rusqlite::Row<'_>| Ok(row.get(0)?..=row.get(1)?);
+        // Retention moves the start of a row, which must not cost it its rank.
+        let better = "SELECT first_idx, last_idx FROM source
+                       WHERE last_idx >= ?1 AND (base_idx < ?2 OR (base_idx = ?2 AND (first_idx <= ?1 OR first_idx > ?2 + 1)))";
+        self.rivals = conn.rows(better, [run.first, run.base], entries)?;
+        let migrated =
+            "SELECT max(first_idx, coalesce((SELECT value + 1 FROM meta WHERE key = 'no_events_through'), 0)),
+                               last_idx
+                          FROM source WHERE kind = 'migrated' AND last_idx >= ?";
+        self.migrated = conn.rows(migrated, [run.first], entries)?;
+        self.runs.push(run);
+        self.has_new_run = true;
+        Ok(())
+    }
+
+    /// Whether this copy knows more of an entry than those that the ledger has it from.
+    pub fn knows_better(&self, idx: i64, is_replayed: bool) -> bool {
+        !covers(&self.rivals, idx) && (is_replayed || !covers(&self.migrated, idx))
+    }
+
+    pub fn win(&mut self, idx: i64) {
+        let first = self.won.pop_if(|won| *won.end() == idx - 1).map_or(idx, |won| *won.start());
+        self.won.push(first..=idx);
+        self.contribute();
+    }
+
+    pub fn contribute(&mut self) {
+        self.runs.last_mut().into_iter().for_each(|run| run.is_dirty = true);
+    }
+
+    pub fn has_won(&self, idx: i64) -> bool {
+        covers(&self.won, idx)
+    }
+
+    /// This copy's last entry up to `idx`.
+    pub fn entry_up_to(&self, idx: i64) -> Option<i64> {
+        self.runs.iter().rfind(|run| run.first <= idx).map(|run| run.last.min(idx))
+    }
+
+    pub fn save(&mut self, conn: &Connection) -> Result<()> {
+        for run in self.runs.iter_mut().filter(|run| run.is_dirty) {
+            let sql = "INSERT INTO source VALUES (?, ?, ?, ?, 'log')
+                       ON CONFLICT DO UPDATE SET last_idx = excluded.last_idx RETURNING id";
+            run.id = conn.value(sql, params![run.id, run.first, run.last, run.base])?;
+            run.is_dirty = false;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn covers(ranges: &[RangeInclusive<i64>], idx: i64) -> bool {
+    ranges.iter().rev().any(|range| range.contains(&idx))
+}
+
+/// Notes the indexes that a restore skipped: they are no gap.
+pub(super) fn add_restore(conn: &Connection, first: i64, last: i64) -> Result<()> {
+    let sql = "INSERT INTO source SELECT NULL, ?1, ?2, NULL, 'restore'
+                WHERE NOT EXISTS (SELECT 1 FROM source WHERE kind = 'restore' AND first_idx <= ?1 AND last_idx = ?2)";
+    conn.run(sql, [first, last]).map(drop)
+}
+
+pub(super) fn remove(conn: &Connection, first: i64, last: i64) -> Result<()> {
+    let steps = [
+        "INSERT INTO source SELECT NULL, ?2 + 1, last_idx, base_idx, kind FROM source WHERE first_idx <= ?2 AND last_idx > ?2",
+        "DELETE FROM source WHERE first_idx > ?1 AND first_idx <= ?2",
+        "UPDATE source SET last_idx = ?1 - 1 WHERE first_idx <= ?2 AND last_idx >= ?1",
+    ];
+    steps.into_iter().try_for_each(|sql| conn.execute(sql, [first, last]).map(drop))
+}

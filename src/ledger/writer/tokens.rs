@@ -1,0 +1,131 @@
+//! Remembers ACL tokens, so that one copy of the log can name a token that only another copy knows.
+
+use rusqlite::{Result as Sqlite, params};
+use sha2::{Digest, Sha256};
+
+use super::LedgerWriter;
+use crate::entry::body::acl::TokenNames;
+use crate::entry::message::Message;
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
+use crate::evidence::{LogType, Record};
+use crate::fsm::outcome::RowChange;
+use crate::fsm::row::{Origin, Source};
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::history::{Event, senders};
+use crate::ledger::sql::{CachedQueries, int};
+use crate::replay::Replayed;
+use crate::rows::{self, StateRow};
+
+/// How events call a sender and an object whose name they lack.
+const UNKNOWN_SENDER: &str = "unknown token";
+const TOKEN_NOUN: &str = "ACL token ";
+
+impl LedgerWriter<'_> {
+    pub(super) fn write_snapshot_tokens(&self, state: &State) -> Sqlite<()> {
+        let tokens = rows::all(TableName::AclTokens, state);
+        tokens.iter().try_for_each(|(_, row)| self.write_token_row(row))?;
+        let accessors = serde_json::Value::from_iter(tokens.iter().map(|(id, _)| &*id.key.id)).to_string();
+        // A restore can bring a token back.
+        let sql = "UPDATE token SET until_idx = iif(until_idx IS NULL, ?1, NULL)
+                    WHERE coalesce(until_idx, idx) <= ?1
+                      AND (until_idx NOT NULL) = (accessor IN (SELECT value FROM json_each(?2)))";
+        if self.end > self.last {
+            self.ledger.conn.run(sql, params![self.end, accessors])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn write_changed_tokens(&self, entry: &Replayed<'_>) -> Sqlite<()> {
+        for change in &entry.step.changes {
+            let RowChange::Row { table: table @ TableName::AclTokens, key, .. } = change else { continue };
+            match entry.state.row(*table, key) {
+                Some(row) => self.write_token_row(&StateRow::Other(*table, key.clone(), row.clone()))?,
+                None => self.end_token(self.end, &key.id)?,
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn write_requested_tokens(&self, record: &Record<'_>) -> Sqlite<()> {
+        let idx = int(record.index.0);
+        match (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten() {
+            Some(Ok(Message::AclTokenUpsert(_) | Message::AclTokenBootstrap(_))) => {
+                let names = TokenNames::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
+                let mut tokens = names.tokens.iter().chain(&names.token);
+                tokens.try_for_each(|token| self.write_token(idx, &token.accessor, &token.name, &token.secret))
+            }
+            Some(Ok(Message::AclTokenDelete(delete))) => {
+                delete.accessor_ids.iter().try_for_each(|id| self.end_token(idx, id))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn write_token_row(&self, row: &StateRow) -> Sqlite<()> {
+        // A token whose row cannot be read stays unknown.
+        let Some(Ok(row)) = self.bodies.map(|bodies| row.build(bodies)) else { return Ok(()) };
+        self.write_token(row.int("ModifyIndex"), row.text("AccessorID"), row.text("Name"), row.text("SecretID"))
+    }
+
+    fn write_token(&self, idx: i64, accessor: &str, name: &str, secret: &str) -> Sqlite<()> {
+        let sql = "INSERT INTO token VALUES (?1, ?2, ?3, NULL, ?4)
+                   ON CONFLICT DO UPDATE SET idx = ?1, secret_hash = ?4 WHERE idx > ?1";
+        let hash = hash(secret);
+        if self.ledger.conn.run(sql, params![idx, accessor, name, hash])? > 0 {
+            self.name_token(&hash)?;
+            self.name_token(accessor)?;
+        }
+        Ok(())
+    }
+
+    fn end_token(&self, idx: i64, accessor: &str) -> Sqlite<()> {
+        let sql = "UPDATE token SET until_idx = ?1 WHERE accessor = ?2 AND (until_idx IS NULL OR until_idx > ?1)";
+        self.ledger.conn.run(sql, params![idx, accessor]).map(drop)
+    }
+
+    /// Completes a saved event that lacks the name of a token: now, or when a later run brings the token.
+    pub(super) fn name_tokens_of(&self, event: &Event) -> Sqlite<()> {
+        let secret =
+            || senders::token(&self.bodies?.body(Origin { source: Source::Entry(event.index), offset: 0 }).ok()?.bytes);
+        let sender = (event.by == UNKNOWN_SENDER && event.accessor.is_empty()).then(secret).flatten();
+        let is_unnamed = event.text.strip_prefix(TOKEN_NOUN).is_some_and(|rest| rest.starts_with(&event.object));
+        for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&event.object)) {
+            self.ledger
+                .conn
+                .run("INSERT OR IGNORE INTO unknown_token VALUES (?, ?)", params![token, int(event.index.0)])?;
+            self.name_token(token)?;
+        }
+        Ok(())
+    }
+
+    /// `token` is an accessor or the hash of a secret.
+    fn name_token(&self, token: &str) -> Sqlite<()> {
+        let conn = &self.ledger.conn;
+        // Nomad ignores the secret in an update, so a secret keeps its first owner.
+        let owner = "SELECT accessor FROM token WHERE accessor = ?1 OR secret_hash = ?1 ORDER BY idx LIMIT 1";
+        let Some(accessor) = conn.value::<String>(owner, [token])? else { return Ok(()) };
+        for idx in
+            conn.rows("DELETE FROM unknown_token WHERE token = ? RETURNING idx", [token], |row| row.get::<_, i64>(0))?
+        {
+            let then =
+                "SELECT nullif(name, '') FROM token WHERE accessor = ?1 ORDER BY idx > ?2, abs(idx - ?2) LIMIT 1";
+            let name = conn.value(then, params![accessor, idx])?.unwrap_or_else(|| accessor.clone());
+            if token == accessor {
+                let sql = "UPDATE event SET text = replace(text, object, ?) WHERE idx = ? AND object = ?";
+                conn.run(sql, params![name, idx, accessor])?;
+            } else {
+                let sql =
+                    "UPDATE event SET done_by = ?, accessor = ? WHERE idx = ? AND done_by = ? AND accessor IS NULL";
+                conn.run(sql, params![name, accessor, idx, UNKNOWN_SENDER])?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// A secret is a random UUID, so its hash does not give it away.
+fn hash(secret: &str) -> String {
+    Sha256::digest(secret.to_ascii_lowercase()).iter().map(|byte| format!("{byte:02x}")).collect()
+}
