@@ -1,83 +1,11 @@
 //! `audit --follow` beside a log that grows: each finding once, as it comes, and the summary at Ctrl-C.
 
-use std::io::{BufRead, BufReader, Read};
-use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
-use std::time::Duration;
-
 use crate::common::fixture;
-use crate::support::run::interrupt;
+use crate::follow::program::Following;
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::{put, write_bolt, write_entries};
 use serde_json::Value;
-
-/// For a line, on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// An audit that follows a log, and has looked once.
-struct Following {
-    child: Child,
-    stdout: Receiver<String>,
-    stderr: Receiver<String>,
-}
-
-/// The lines of a stream, as they come.
-fn lines(stream: impl Read + Send + 'static) -> Receiver<String> {
-    let (tell, hear) = mpsc::channel();
-    std::thread::spawn(move || {
-        BufReader::new(stream).lines().map_while(Result::ok).try_for_each(|line| tell.send(line))
-    });
-    hear
-}
-
-impl Drop for Following {
-    fn drop(&mut self) {
-        // It has ended already where the test went well.
-        let _ = self.child.kill();
-    }
-}
-
-impl Following {
-    fn start(path: &Path) -> Self {
-        Self::with(&["audit", "--follow"], path)
-    }
-
-    fn with(command: &[&str], path: &Path) -> Self {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-            .args(command)
-            .args(["--format", "ndjson"])
-            .arg(path)
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let (stdout, stderr) = (lines(child.stdout.take().unwrap()), lines(child.stderr.take().unwrap()));
-        let following = Following { child, stdout, stderr };
-        following.waits_for("waiting for new entries");
-        following
-    }
-
-    /// Reads the messages up to one with these words.
-    fn waits_for(&self, words: &str) {
-        while !self.stderr.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no {words:?}")).contains(words) {}
-    }
-
-    /// The next finding.
-    fn next(&self) -> Value {
-        serde_json::from_str(&self.stdout.recv_timeout(PATIENCE).unwrap()).unwrap()
-    }
-
-    /// Presses Ctrl-C; the findings that were not read yet.
-    fn end(mut self) -> Vec<Value> {
-        interrupt(&self.child);
-        let words = self.stderr.iter().collect::<Vec<_>>().join("\n");
-        assert_eq!(self.child.wait().unwrap().code(), Some(130), "{words}");
-        assert!(words.contains("replayed as Nomad"), "{words}");
-        self.stdout.iter().map(|line| serde_json::from_str(&line).unwrap()).collect()
-    }
-}
 
 #[test]
 fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
@@ -93,7 +21,7 @@ fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
     let mut before = entries.clone();
     (before[at].kind, before[at].data) = (LogType::Noop, Vec::new());
     write_entries(&path, Layout::default(), &before, term).unwrap();
-    let following = Following::start(&path);
+    let following = Following::with(&["audit", "--follow"], &path);
     let mut transaction = Transaction::default();
     entries[at].term += 1;
     put(&mut transaction, &entries[at]);
@@ -150,7 +78,7 @@ fn a_log_that_is_exchanged_for_another_one_is_told() {
     let (path, new) = (dir.path().join("raft.db"), dir.path().join("new"));
     let grown = |entries| write_bolt(&new, Layout::default(), &mut History::new(Plot::default()), entries).unwrap();
     std::fs::copy(fixture("real-1.0.4/s2/raft.db"), &path).unwrap();
-    let following = Following::start(&path);
+    let following = Following::with(&["audit", "--follow"], &path);
     grown(300);
     std::fs::rename(&new, &path).unwrap();
     following.waits_for("this is the log of another cluster now");

@@ -9,9 +9,11 @@
 
 pub mod bolt;
 pub mod dice;
+pub mod dispatches;
 pub mod history;
 pub mod msgpack;
 pub mod requests;
+pub mod server;
 pub mod tar;
 pub mod wal;
 pub mod wild;

@@ -181,6 +181,14 @@ impl Wal {
         gone.iter().try_for_each(|segment| fs::remove_file(self.name(segment)))
     }
 
+    /// Removes all entries, as after a restore or an installed snapshot.
+    pub fn begin_anew(&mut self, first: u64) -> Result<()> {
+        let gone = std::mem::take(&mut self.segments);
+        self.next = first;
+        self.begin()?;
+        gone.iter().try_for_each(|segment| fs::remove_file(self.name(segment)))
+    }
+
     /// Removes the entries behind `last`, which another leader is about to replace. They stay in the segment.
     pub fn drop_after(&mut self, last: u64) -> Result<()> {
         self.write(&[], true)?;

@@ -122,7 +122,7 @@ pub fn collect_jobs(jobs: &[(String, String)]) -> Vec<u8> {
     )
 }
 
-pub(super) fn body(job: &Job, out: &mut Vec<u8>) {
+pub fn body(job: &Job, out: &mut Vec<u8>) {
     let periodic = (job.sort == Sort::Periodic).then_some(Map(&[
         ("Enabled", &true),
         ("ProhibitOverlap", &false),

@@ -7,7 +7,7 @@ mod job;
 
 pub use alloc::{Alloc, ClientUpdate, Deployment, Plan, client_update, collect_deployments, plan};
 pub use cluster::{configuration, namespace, node_ready, node_register, reconcile};
-pub use job::{Job, Sort, collect_jobs, deregister, register};
+pub use job::{Job, Sort, body as job_body, collect_jobs, deregister, register};
 
 use super::msgpack::{Encode, List, Map, Nil, Omitting, Unsigned, with};
 
@@ -161,7 +161,7 @@ pub fn watch_deployment(eval: &Eval) -> Vec<u8> {
 }
 
 /// An evaluation that waits for the scheduler.
-fn pending(eval: &Eval, out: &mut Vec<u8>) {
+pub fn pending(eval: &Eval, out: &mut Vec<u8>) {
     Omitting(&[
         ("CreateTime", &eval.created),
         ("DeploymentID", &eval.deployment),

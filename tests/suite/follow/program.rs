@@ -1,0 +1,83 @@
+//! Runs a command that follows a log.
+
+use std::io::{BufRead, BufReader, Read};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::support::run::interrupt;
+
+/// For a line, on a busy machine.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// A command that follows a log, and has looked once.
+pub struct Following {
+    child: Child,
+    stdout: Receiver<String>,
+    stderr: Receiver<String>,
+}
+
+/// The lines of a stream, as they come.
+fn lines(stream: impl Read + Send + 'static) -> Receiver<String> {
+    let (tell, hear) = mpsc::channel();
+    std::thread::spawn(move || {
+        BufReader::new(stream).lines().map_while(Result::ok).try_for_each(|line| tell.send(line))
+    });
+    hear
+}
+
+impl Drop for Following {
+    fn drop(&mut self) {
+        // It has ended already where the test went well.
+        let _ = self.child.kill();
+    }
+}
+
+impl Following {
+    pub fn with(command: &[&str], path: &Path) -> Self {
+        let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
+            .args(command)
+            .args(["--format", "ndjson"])
+            .arg(path)
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let (stdout, stderr) = (lines(child.stdout.take().unwrap()), lines(child.stderr.take().unwrap()));
+        let following = Following { child, stdout, stderr };
+        following.waits_for("waiting for new entries");
+        following
+    }
+
+    /// Reads the messages up to one with these words.
+    pub fn waits_for(&self, words: &str) {
+        while !self.stderr.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no {words:?}")).contains(words) {}
+    }
+
+    pub fn next(&self) -> Value {
+        serde_json::from_str(&self.stdout.recv_timeout(PATIENCE).unwrap()).unwrap()
+    }
+
+    pub fn take(&self, lines: usize) -> Vec<Value> {
+        (0..lines).map(|_| self.next()).collect()
+    }
+
+    /// Sends SIGTERM; the lines that were not read yet.
+    pub fn terminate(mut self) -> Vec<Value> {
+        assert!(Command::new("sh").args(["-c", &format!("kill {}", self.child.id())]).status().unwrap().success());
+        assert_eq!(self.child.wait().unwrap().code(), Some(0), "{:?}", Vec::from_iter(&self.stderr));
+        self.stdout.iter().map(|line| serde_json::from_str(&line).unwrap()).collect()
+    }
+
+    /// Ends an audit with Ctrl-C; the findings that were not read yet.
+    pub fn end(mut self) -> Vec<Value> {
+        interrupt(&self.child);
+        let words = self.stderr.iter().collect::<Vec<_>>().join("\n");
+        assert_eq!(self.child.wait().unwrap().code(), Some(130), "{words}");
+        assert!(words.contains("replayed as Nomad"), "{words}");
+        self.stdout.iter().map(|line| serde_json::from_str(&line).unwrap()).collect()
+    }
+}

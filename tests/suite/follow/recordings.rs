@@ -1,0 +1,251 @@
+//! Recordings of real servers, played back a few entries at a time: a follower says what one run over all of it says.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+use std::path::Path;
+
+use raftscope::evidence::LogType;
+use raftscope::follow::{FollowPlan, FollowStep, Follower};
+use raftscope::history::{Event, EventId, History, Scope};
+use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
+use raftscope::rows::{Bodies, LogBodies};
+use raftscope::types::{Index, Version};
+
+use super::{BACKENDS, server};
+use crate::support::cases::fixture;
+use crate::support::synth::history::{Entry, LogType as Kind};
+use crate::support::synth::server::{Backend, StandInServer};
+
+struct RecordedSnapshot {
+    term: u64,
+    state: Vec<u8>,
+}
+
+/// What is still to be played, by index.
+#[derive(Default)]
+pub struct Playback {
+    entries: BTreeMap<u64, Entry>,
+    snapshots: BTreeMap<u64, RecordedSnapshot>,
+}
+
+impl Playback {
+    /// Joins copies of one log.
+    pub fn of(names: &[&str]) -> Self {
+        let mut playback = Playback::default();
+        for evidence in names.iter().map(|name| replay::open(&fixture(name)).unwrap()) {
+            let mut add = |record: raftscope::evidence::Record<'_>| {
+                let kind = match record.kind {
+                    LogType::Command => Kind::Command,
+                    LogType::Noop => Kind::Noop,
+                    LogType::Configuration => Kind::Configuration,
+                    _ => Kind::Barrier,
+                };
+                let (index, appended_at) = (record.index.0, record.appended_at.map(|at| at.as_nanosecond() as i64));
+                playback
+                    .entries
+                    .insert(index, Entry { index, term: record.term.0, kind, data: record.data.to_vec(), appended_at });
+            };
+            evidence.log.entries(Index(0)..=Index(u64::MAX), &mut add).unwrap();
+            for snapshot in &evidence.snapshots {
+                let mut state = vec![0x80];
+                let read = snapshot.records(&mut |record| {
+                    state.extend([&[record.kind], record.value].concat());
+                    ControlFlow::Continue(())
+                });
+                assert_eq!(read.unwrap(), None);
+                playback
+                    .snapshots
+                    .insert(snapshot.info().index.0, RecordedSnapshot { term: snapshot.info().term.0, state });
+            }
+        }
+        playback
+    }
+
+    /// Plays so many entries, with a compaction after each snapshot. False at the end.
+    pub fn play(&mut self, count: usize, server: &mut StandInServer, trailing: u64) -> bool {
+        let has_more = !self.entries.is_empty();
+        for (index, entry) in std::iter::from_fn(|| self.entries.pop_first()).take(count) {
+            while let Some(due) = self.snapshots.first_entry().filter(|due| *due.key() < index) {
+                let (index, RecordedSnapshot { term, state }) = due.remove_entry();
+                server.snapshot(index, term, &state);
+                server.compact(trailing);
+            }
+            server.append(&[entry]);
+        }
+        has_more
+    }
+}
+
+#[derive(Default)]
+struct Followed {
+    events: Vec<Event>,
+    /// At each start.
+    versions: Vec<Version>,
+}
+
+fn follow(names: &[&str], backend: Backend, step: usize) -> Followed {
+    let ((dir, mut server), mut playback) = (server(backend), Playback::of(names));
+    let mut follower = Follower::new(dir.path(), FollowPlan { whole_log: true, ..FollowPlan::default() });
+    assert!(follower.start(()).unwrap().is_none(), "the log is empty");
+    playback.play(step, &mut server, 20);
+    let (bodies, mut followed, mut heard) = (follower.bodies(), Followed::default(), Index(0));
+    loop {
+        let mut replay = follower.start(()).unwrap().unwrap();
+        followed.versions.push(replay.chosen.rules.version);
+        let (mut history, repeated) = (History::of_log(&replay, &bodies, Scope::Job), heard);
+        loop {
+            match follower.advance(&mut replay, &mut [&mut history], ()).unwrap() {
+                FollowStep::StartOver => break,
+                FollowStep::Grew => {
+                    followed
+                        .events
+                        .extend(history.news(replay.state()).into_iter().filter(|event| event.index > repeated));
+                    heard = replay.range.1;
+                }
+                FollowStep::Idle if playback.play(step, &mut server, 20) => {}
+                FollowStep::Idle => return followed,
+            }
+        }
+    }
+}
+
+fn whole_log(path: &Path) -> Replay {
+    ReplaySource::open(path, ()).unwrap().replay_whole_log(&ReplayPlan::default(), ()).unwrap().unwrap()
+}
+
+fn at_once<T>(name: &str, scope: Scope, read: impl FnOnce(&mut History<'_>, &Replay) -> T) -> T {
+    let mut replay = whole_log(&fixture(name));
+    let evidence = replay.evidence.clone();
+    let bodies: &dyn Bodies = &LogBodies::of(&evidence);
+    let mut history = History::of_log(&replay, bodies, scope);
+    replay.run(&mut [&mut history]).unwrap();
+    read(&mut history, &replay)
+}
+
+fn news(name: &str, scope: Scope) -> Vec<Event> {
+    at_once(name, scope, |history, replay| history.news(replay.state()))
+}
+
+fn lines(events: &[Event]) -> Vec<String> {
+    let line = |(id, event): (&EventId, &Event)| format!("{id} {} by {}", event.sentence(), event.by);
+    EventId::of_all(events).iter().zip(events).map(line).collect()
+}
+
+#[track_caller]
+fn assert_same(ours: &[String], theirs: &[String], what: &str) {
+    let only = |a: &[String], b: &[String]| a.iter().filter(|line| !b.contains(line)).cloned().collect::<Vec<_>>();
+    let (extra, missing) = (only(ours, theirs), only(theirs, ours));
+    assert!(extra.is_empty() && missing.is_empty(), "{what}: extra {extra:#?}, missing {missing:#?}");
+    assert!(ours.len() == theirs.len() && !ours.is_empty(), "{what}: {} and {} lines", ours.len(), theirs.len());
+}
+
+#[test]
+fn a_night_and_restores_are_followed_from_the_first_entry() {
+    for name in
+        ["night-1/server.tar.gz", "production/after-restore.tar.xz", "restored_fault/raft.tar.xz", "real-2.0.5/s1"]
+    {
+        for (backend, step) in BACKENDS.into_iter().zip([7, 3]) {
+            assert_same(
+                &lines(&follow(&[name], backend, step).events),
+                &lines(&news(name, Scope::Job)),
+                &format!("{name} {backend:?}"),
+            );
+        }
+    }
+}
+
+#[test]
+fn the_version_becomes_clear_and_changes_with_an_upgrade() {
+    for versions in ["1.3.14", "1.7.7", "1.11.2", "no-client", "1.5.6-to-1.7.7", "1.7.7-to-1.11.3"] {
+        let name = format!("versions/{versions}/raft.tar.xz");
+        let followed = follow(&[&name], Backend::Bolt, 2);
+        let last = whole_log(&fixture(&name)).chosen.rules.version;
+        assert!(
+            followed.versions.last() == Some(&last) && followed.versions.len() < 10,
+            "{name}: {:?}",
+            followed.versions
+        );
+        assert_same(&lines(&followed.events), &lines(&news(&name, Scope::Job)), &name);
+    }
+}
+
+const RUNS: [&str; 4] =
+    ["production/run-1.tar.xz", "production/run-2-missed.tar.xz", "production/run-3.tar.xz", "production/run-4.tar.xz"];
+
+#[test]
+fn six_real_compactions_need_no_new_start_and_each_copy_has_the_same_ids() {
+    for backend in BACKENDS {
+        let followed = follow(&RUNS, backend, 9);
+        assert_eq!(followed.versions.len(), 1);
+        for name in RUNS {
+            let copy = whole_log(&fixture(name));
+            let part = |events: &[Event], first: Index| -> Vec<Event> {
+                let is_in =
+                    |event: &&Event| event.scope == Scope::Cluster && (first..=copy.last()).contains(&event.index);
+                events.iter().filter(is_in).cloned().collect()
+            };
+            let both = [&followed.events, &news(name, Scope::Cluster)];
+            let [ours, theirs] = both.map(|events| lines(&part(events, copy.base.index().next())));
+            assert_same(&ours, &theirs, name);
+            let [ours, theirs] = both.map(|events| EventId::of_all(&part(events, copy.holdings.bounds.unwrap().0)));
+            assert_eq!(ours, theirs, "{name}");
+        }
+    }
+}
+
+#[test]
+fn an_act_has_the_same_id_without_any_state() {
+    for name in ["night-1/server.tar.gz", "acts/1.11.3.tar.xz", "acts/1.7.7.tar.xz"] {
+        let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
+        playback.snapshots.clear();
+        playback.entries.remove(&1);
+        playback.play(usize::MAX, &mut server, 0);
+        let both = [news(name, Scope::Cluster), news(dir.path().to_str().unwrap(), Scope::Cluster)];
+        // Only the state shows that a request had no effect, so each side has entries of its own.
+        let [ours, theirs] =
+            both.each_ref().map(|events| events.iter().map(|event| event.index).collect::<BTreeSet<_>>());
+        let [replayed, bare] = both.map(|mut events| {
+            events.retain(|event| ours.contains(&event.index) && theirs.contains(&event.index));
+            EventId::of_all(&events)
+                .iter()
+                .zip(&events)
+                .map(|(id, event)| format!("{id} {}", event.object))
+                .collect::<Vec<_>>()
+        });
+        assert_same(&bare, &replayed, name);
+    }
+}
+
+#[test]
+fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
+    for name in ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "real-1.10.5/raft.db.xz"] {
+        let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
+        let last = playback.entries.last_key_value().unwrap().1.clone();
+        // A month in which nothing happens.
+        for hour in 1..=720 {
+            let (index, appended_at) =
+                (last.index + hour, last.appended_at.map(|at| at + hour as i64 * 3_600_000_000_000));
+            playback.entries.insert(index, Entry { index, appended_at, kind: Kind::Barrier, data: Vec::new(), ..last });
+        }
+        let mut plan = FollowPlan { whole_log: true, ..FollowPlan::default() };
+        plan.replay.rules = replay::rules::RulesName::Version(whole_log(&fixture(name)).chosen.rules.version);
+        playback.play(1, &mut server, u64::MAX);
+        let mut follower = Follower::new(dir.path(), plan);
+        let (bodies, mut replay) = (follower.bodies(), follower.start(()).unwrap().unwrap());
+        let mut history = History::of_log(&replay, &bodies, Scope::Job);
+        let (mut settled, mut open) = (Vec::new(), Vec::new());
+        while playback.play(11, &mut server, u64::MAX) {
+            assert_eq!(follower.advance(&mut replay, &mut [&mut history], ()).unwrap(), FollowStep::Grew);
+            let drained = history.drain(replay.state());
+            settled.extend(drained.settled);
+            open = drained.open;
+        }
+        assert!(open.iter().all(|stretch| stretch.event.text.contains("to the end of the log")), "{open:#?}");
+        let line = |event: &Event| format!("{} {} by {}", event.index, event.sentence(), event.by);
+        let whole = at_once(dir.path().to_str().unwrap(), Scope::Job, |history, _| {
+            history.events.clear();
+            history.finish().iter().map(line).collect::<Vec<_>>()
+        });
+        assert_same(&settled.iter().chain(&open).map(|stretch| line(&stretch.event)).collect::<Vec<_>>(), &whole, name);
+    }
+}

@@ -1,0 +1,99 @@
+//! Changes a raft directory the way a running server does.
+
+use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::json;
+
+use super::bolt::{Db, Layout, Transaction};
+use super::history::Entry;
+use super::put;
+use super::wal::Wal;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Backend {
+    Bolt,
+    Wal { segment_bytes: u64 },
+}
+
+enum Store {
+    Bolt(Db),
+    Wal(Wal),
+}
+
+pub struct StandInServer {
+    dir: PathBuf,
+    store: Store,
+    /// The indexes of its log.
+    held: Range<u64>,
+    snapshots: Vec<PathBuf>,
+}
+
+impl StandInServer {
+    pub fn new(dir: &Path, backend: Backend) -> Self {
+        let store = match backend {
+            Backend::Bolt => Store::Bolt(Db::create(&dir.join("raft.db"), Layout::default()).unwrap()),
+            Backend::Wal { segment_bytes } => Store::Wal(Wal::create(&dir.join("wal"), segment_bytes).unwrap()),
+        };
+        StandInServer { dir: dir.to_owned(), store, held: 1..1, snapshots: Vec::new() }
+    }
+
+    /// Overwrites any entries from the first of these. After a gap, a write-ahead log begins anew.
+    pub fn append(&mut self, entries: &[Entry]) {
+        let (first, end) = (entries[0].index, entries[entries.len() - 1].index + 1);
+        match &mut self.store {
+            Store::Bolt(db) => {
+                let mut transaction = deleting(end..self.held.end);
+                entries.iter().for_each(|entry| put(&mut transaction, entry));
+                db.commit(transaction).unwrap();
+            }
+            Store::Wal(wal) => {
+                if first < self.held.end {
+                    wal.drop_after(first - 1).unwrap();
+                } else if first > self.held.end {
+                    wal.begin_anew(first).unwrap();
+                }
+                wal.append(entries).unwrap();
+            }
+        }
+        self.held.end = end;
+    }
+
+    /// Keeps so many of the last entries.
+    pub fn compact(&mut self, trailing: u64) {
+        let first = self.held.end.saturating_sub(trailing).max(self.held.start);
+        match &mut self.store {
+            Store::Bolt(db) => db.commit(deleting(self.held.start..first)).unwrap(),
+            Store::Wal(wal) => wal.drop_before(first).unwrap(),
+        }
+        self.held.start = first;
+    }
+
+    /// Writes a snapshot, and deletes all but the last two.
+    pub fn snapshot(&mut self, index: u64, term: u64, state: &[u8]) {
+        let id = format!("{term}-{index}-1770090000000");
+        let done = self.dir.join("snapshots").join(&id);
+        let unfinished = done.with_extension("tmp");
+        let mut crc = crc64fast::Digest::new();
+        crc.write(state);
+        let crc = STANDARD.encode(crc.sum64().to_be_bytes());
+        let meta = json!({"ID": id, "Index": index, "Term": term, "Size": state.len(), "CRC": crc});
+        fs::create_dir_all(&unfinished).unwrap();
+        fs::write(unfinished.join("state.bin"), state).unwrap();
+        fs::write(unfinished.join("meta.json"), meta.to_string()).unwrap();
+        fs::rename(unfinished, &done).unwrap();
+        self.snapshots.push(done);
+        if self.snapshots.len() > 2 {
+            fs::remove_dir_all(self.snapshots.remove(0)).unwrap();
+        }
+    }
+}
+
+fn deleting(indexes: Range<u64>) -> Transaction {
+    let mut transaction = Transaction::default();
+    indexes.for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    transaction
+}
