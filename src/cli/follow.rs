@@ -100,7 +100,7 @@ impl Following {
         pager::never();
         Ok(Following {
             interval: INTERVAL,
-            follower: Follower::new(path, plan),
+            follower: Follower::new(path, plan).reading_ahead(INTERVAL),
             reporter: reporter.immediate(),
             signal: StopSignal::listen()?,
             is_behind: true,

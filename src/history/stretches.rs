@@ -35,6 +35,13 @@ pub(super) struct Causes {
     rollouts: HashMap<JobKey, HashMap<Id, Rollout>>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Telling {
+    /// Only what was known at the first entry.
+    Beginning,
+    Whole,
+}
+
 struct SentAt {
     at: Stamp,
     sender: Sender,
@@ -156,7 +163,7 @@ impl History<'_> {
         for (job, shortfall) in self.restarts.shortfalls() {
             let at = shortfall.from.index;
             if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
-                let event = self.shortfall(&job, &shortfall, &running(&shortfall));
+                let event = self.shortfall(&job, &shortfall, Telling::Whole);
                 stretches.push(Stretch { event, last: shortfall.until.unwrap_or(self.restarts.now()).index });
             }
         }
@@ -169,9 +176,7 @@ impl History<'_> {
         for (job, shortfall) in self.restarts.single_shortfalls() {
             // Without a loss, only its length tells a shortfall from an ordinary start.
             if shortfall.from.index > after && shortfall.loss.is_some() {
-                let group = shortfall.group.iter().map(|group| format!(" {group}")).collect::<String>();
-                let event = self.shortfall(&job, &shortfall, &format!("too few{group} allocations running"));
-                events.push(moved(event, shortfall.from));
+                events.push(moved(self.shortfall(&job, &shortfall, Telling::Beginning), shortfall.from));
             }
             if let Some(until) = shortfall.until.filter(|until| until.index > after) {
                 let event = line("shortfall_ended", format!("shortfall ended: {}", running(&shortfall)));
@@ -190,8 +195,12 @@ impl History<'_> {
         moved(self.restarted(restart), steps.max_by_key(|at| (at.index, at.time)).unwrap_or(self.restarts.now()))
     }
 
-    /// `what` happened, followed by its cause.
-    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall, what: &str) -> Event {
+    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall, telling: Telling) -> Event {
+        let what = match (telling, &shortfall.group) {
+            (Telling::Whole, _) => running(shortfall),
+            (Telling::Beginning, Some(group)) => format!("too few allocations of {group} running"),
+            (Telling::Beginning, None) => "too few allocations running".to_owned(),
+        };
         let said =
             |cause: &str| Event { scope: Scope::Job, ..line("shortfall", format!("{what}{cause}")) }.of_job(Some(job));
         let at = stamp(shortfall.from);
@@ -210,7 +219,7 @@ impl History<'_> {
             }
             LossKind::Update => match self.causes.rollout(job, at.index) {
                 Some(Rollout { version, has_failed, .. }) => {
-                    let end = if *has_failed { ", which failed" } else { "" };
+                    let end = if *has_failed && telling == Telling::Whole { ", which failed" } else { "" };
                     (Sender::Server, format!("during the deployment of version {version}{end}"))
                 }
                 None => (Sender::Server, format!("after the scheduler stopped {alloc}")),

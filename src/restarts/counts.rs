@@ -102,7 +102,9 @@ impl Counts {
     pub(super) fn forget_settled(&mut self, state: &State, now: Moment, has_restart: impl Fn(&JobKey) -> bool) {
         self.asked.retain(|alloc, _| state.alloc(alloc).is_some());
         self.jobs.retain(|job, counts| {
-            if has_restart(job) {
+            // A shortfall says how the deployment that caused it ended.
+            let is_deploying = || state.deployments_of(job).any(|deployment| deployment.is_active());
+            if has_restart(job) || counts.is_service && counts.samples.len() <= MOST_SAMPLES && is_deploying() {
                 return true;
             }
             counts.tenures.retain(|alloc, tenure| tenure.until.is_none() && state.alloc(alloc).is_some());

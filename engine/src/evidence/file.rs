@@ -7,6 +7,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::EvidenceError;
 
@@ -82,6 +83,14 @@ impl File {
             again.len = about.len();
         }
         again
+    }
+
+    /// The time since its last change; `None` for a part of a file.
+    pub(super) fn age(&self) -> Option<Duration> {
+        match &self.inner {
+            Inner::Disk(file) if !self.is_part => file.metadata().ok()?.modified().ok()?.elapsed().ok(),
+            _ => None,
+        }
     }
 
     /// Whether Linux lists an exclusive lock on the file, as a running server holds. Trying the lock would disturb it.

@@ -10,15 +10,18 @@ use super::json::TypeNumber;
 use super::locate::{Located, locate};
 use super::place::Dir;
 use super::snapshot::{self, Snapshot};
-use super::spool::{EntryMark, Spool};
+use super::spool::{EntryMark, Spool, SpoolView};
 use super::store::Store;
 use super::wal::Wal;
-use super::window::{self, Window};
+use super::window::{self, StoreKind, Window};
 use super::{Damage, Evidence, EvidenceError, Log, NoLog, Remarks, at_or_after, last_entry_of};
 use crate::types::{Index, IndexSpan, Position};
 
 /// File systems round modification times, so a younger one does not prove that a file is unchanged.
 const TIME_RESOLUTION: Duration = Duration::from_secs(3);
+
+/// Reading ahead stops after so many bytes, so that a reader that hangs does not fill the disk.
+const MOST_READ_AHEAD: u64 = 1 << 30;
 
 /// How the server's log departed from the entries that were read before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,6 +45,10 @@ pub(crate) struct Mirror {
     numbers: TypeNumber,
     spool: Arc<Spool>,
     snapshots: Vec<MirroredSnapshot>,
+    /// Snapshots that bridge the gaps which reading ahead has met.
+    bridges: Vec<Snapshot>,
+    /// The size of the spool after the last refresh.
+    refreshed_bytes: u64,
     window: Window,
     /// As of the last refresh; it knows which batches are verified.
     wal: Option<Box<Wal>>,
@@ -59,6 +66,8 @@ impl Mirror {
             numbers,
             spool: Arc::default(),
             snapshots: Vec::new(),
+            bridges: Vec::new(),
+            refreshed_bytes: 0,
             window: Window::default(),
             wal: None,
             modified: None,
@@ -67,12 +76,9 @@ impl Mirror {
         }
     }
 
-    pub fn path(&self) -> &Path {
-        &self.path
-    }
-
-    pub fn log(&self) -> &dyn Log {
-        &self.spool
+    /// The last entry that was copied; 0 without one.
+    pub fn last(&self) -> Index {
+        self.spool.bounds().unwrap_or_default().1
     }
 
     /// By index.
@@ -80,11 +86,12 @@ impl Mirror {
         self.snapshots.iter().map(|mirrored| &mirrored.snapshot)
     }
 
-    /// Its log changes with the mirror; the rest does not.
-    pub fn evidence(&self) -> Evidence {
-        let (first_index, last_index) = self.spool.bounds().unzip();
-        let window = Window { first_index, last_index, terms: self.spool.terms(), ..self.window.clone() };
-        Evidence { log: Box::new(self.spool.clone()), snapshots: self.snapshots().cloned().collect(), window }
+    /// With the entries up to `last`. Its log loses those that are released or overwritten later.
+    pub fn evidence(&self, last: Index) -> Evidence {
+        let log = Box::new(SpoolView { spool: self.spool.clone(), last });
+        let (first_index, last_index) = log.bounds().unzip();
+        let window = Window { first_index, last_index, terms: self.spool.terms(last), ..self.window.clone() };
+        Evidence { log, snapshots: self.snapshots().cloned().collect(), window }
     }
 
     pub fn hold_snapshots_from(&mut self, first: Index) {
@@ -99,12 +106,10 @@ impl Mirror {
 
     /// After an error, the next refresh continues where this one ended.
     pub fn refresh(&mut self) -> Result<(), EvidenceError> {
-        let modified =
-            fs::metadata(&self.path).ok().filter(fs::Metadata::is_file).and_then(|file| file.modified().ok());
-        if modified.is_some() && modified == self.modified {
+        if self.is_unchanged() {
             return Ok(());
         }
-        let modified = modified.filter(|time| time.elapsed().is_ok_and(|age| age > TIME_RESOLUTION));
+        let modified = self.modified().filter(|time| time.elapsed().is_ok_and(|age| age > TIME_RESOLUTION));
         let earlier = self.wal.take();
         let mut found = self.open(earlier.as_deref())?;
         if found.has_snapshot_after_log() {
@@ -119,16 +124,47 @@ impl Mirror {
             self.copy_new(&found, earlier.as_deref())?;
         }
         self.merge_snapshots(found.snapshots);
-        match found.store {
-            Store::RaftDb(db) => self.doubts.extend(db.remarks.doubts),
-            Store::Wal(wal) => {
-                self.doubts.extend_from_slice(&wal.remarks.doubts);
-                self.wal = Some(wal).filter(|wal| matches!(wal.dir, Dir::Disk(_)));
-            }
-            _ => {}
-        }
-        self.modified = modified;
+        let doubts = self.remember(found.store);
+        self.doubts.extend(doubts);
+        (self.modified, self.refreshed_bytes) = (modified, self.spool.bytes());
         Ok(())
+    }
+
+    /// Copies new entries while the reader is busy. Changes nothing that the reader has seen; a refresh does the rest.
+    pub fn read_ahead(&mut self) -> Result<(), EvidenceError> {
+        let is_live = matches!(self.window.store, StoreKind::Boltdb | StoreKind::Wal) && !self.is_unchanged();
+        let has_room = self.spool.bytes() < self.refreshed_bytes + MOST_READ_AHEAD;
+        let Some(ours) = last_entry_of(&self.spool).filter(|_| is_live && has_room) else { return Ok(()) };
+        let found = self.open(self.wal.as_deref())?;
+        let log = found.store.log().unwrap_or(&NoLog);
+        let Some(theirs) = last_entry_of(log) else { return Ok(()) };
+        if self.compare(log, ours, theirs)?.is_some() {
+            return Ok(());
+        }
+        let earlier = self.wal.take();
+        self.copy_new(&found, earlier.as_deref())?;
+        let lacks = |index| self.spool.at_or_before(index).is_some_and(|before| before.index < index);
+        let is_bridge = |index| ours.0 < index && index < theirs.0 && lacks(index);
+        self.bridges.extend(found.snapshots.into_iter().filter(|snapshot| is_bridge(snapshot.info().index)));
+        self.remember(found.store);
+        Ok(())
+    }
+
+    fn modified(&self) -> Option<SystemTime> {
+        fs::metadata(&self.path).ok().filter(fs::Metadata::is_file)?.modified().ok()
+    }
+
+    fn is_unchanged(&self) -> bool {
+        self.modified.is_some() && self.modified == self.modified()
+    }
+
+    /// Keeps a write-ahead log for the next reading, and returns the doubts about any log.
+    fn remember(&mut self, store: Store) -> Vec<String> {
+        match store {
+            Store::RaftDb(db) => db.remarks.doubts,
+            Store::Wal(wal) if matches!(wal.dir, Dir::Disk(_)) => self.wal.insert(wal).remarks.doubts.clone(),
+            _ => Vec::new(),
+        }
     }
 
     fn open(&self, earlier: Option<&Wal>) -> Result<Located, EvidenceError> {
@@ -144,7 +180,7 @@ impl Mirror {
         let departure = self.compare(log, ours, theirs)?;
         match departure {
             Some(Departure::Overwritten(first)) => self.spool.retain(Index(0)..=first.prev()),
-            Some(_) => (self.spool, self.snapshots) = Default::default(),
+            Some(_) => (self.spool, self.snapshots, self.bridges) = Default::default(),
             // Only the next entries can show whether ours were overwritten, or whether the server is catching up.
             None if theirs.0 < ours.0 => self.doubts.push(format!(
                 "the log was replaced: it ended with entry {} of term {} and ends with entry {} of term {}",
@@ -194,8 +230,7 @@ impl Mirror {
 
     fn copy_new(&mut self, found: &Located, earlier: Option<&Wal>) -> Result<(), EvidenceError> {
         let log = found.store.log().unwrap_or(&NoLog);
-        let end = || self.spool.bounds().unwrap_or_default().1;
-        if let Some(deleted) = earlier.filter(|_| log.bounds().is_none_or(|(first, _)| first > end().next())) {
+        if let Some(deleted) = earlier.filter(|_| log.bounds().is_none_or(|(first, _)| first > self.last().next())) {
             // A restore deletes the whole write-ahead log, but its last segment is still open here. Entries of the
             // same leader as the snapshot's cannot have been overwritten.
             let deleted = deleted.read_on();
@@ -207,7 +242,7 @@ impl Mirror {
             }
         }
         let Some((first, last)) = log.bounds() else { return Ok(()) };
-        let (end, mut lost) = (end(), None);
+        let (end, mut lost) = (self.last(), None);
         if let Some(snapshot) = found.snapshots.iter().find(|s| first > end && s.info().index.next() == first) {
             let info = snapshot.info();
             let is_new_term = at_or_after(log, first).is_some_and(|(_, term)| term > info.term);
@@ -231,7 +266,8 @@ impl Mirror {
         listed.retain(|snapshot| !snapshot.is_leftover() && (snapshot.info().id.is_some() || !has_others));
         let is_listed = |known: &Snapshot| listed.iter().any(|snapshot| snapshot.info() == known.info());
         self.snapshots.retain(|mirrored| mirrored.is_held || is_listed(&mirrored.snapshot));
-        for snapshot in listed {
+        let bridges = std::mem::take(&mut self.bridges).into_iter().map(|snapshot| (snapshot, true));
+        for (snapshot, is_held) in bridges.chain(listed.into_iter().map(|snapshot| (snapshot, false))) {
             // Rows name a snapshot by its index, so a second one at the same index must not take its place.
             let info = snapshot.info();
             if !self
@@ -240,7 +276,7 @@ impl Mirror {
             {
                 // Its copies inherit the verdict.
                 snapshot.verify();
-                self.snapshots.push(MirroredSnapshot { snapshot, is_held: false });
+                self.snapshots.push(MirroredSnapshot { snapshot, is_held });
             }
         }
         self.snapshots.sort_by_key(|mirrored| mirrored.snapshot.info().index);

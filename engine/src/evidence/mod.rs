@@ -59,7 +59,7 @@ impl From<Located> for Evidence {
         found.check_log_reaches_snapshots();
         let (window, doubts) = window::of(&found.store, found.remarks);
         let log: Box<dyn Log> = match found.store {
-            Store::RaftDb(db) => Box::new(pinned::PinnedLog::new(db)),
+            Store::RaftDb(db) => Box::new(pinned::PinnedLog::new(db, !found.snapshots.is_empty())),
             Store::Wal(wal) => wal,
             Store::Json(json) => Box::new(json),
             Store::None(_) | Store::Missing(_) | Store::Lost(_) => Box::new(NoLog),

@@ -5,11 +5,15 @@
 
 use std::ops::RangeInclusive;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use super::raftdb::RaftDb;
 use super::spool::Spool;
 use super::{EvidenceError, Log, LogSink};
 use crate::types::{Index, IndexSpan};
+
+/// By default, a server compacts within four minutes of the entry that made a snapshot due.
+const RECENT: Duration = Duration::from_secs(300);
 
 pub(super) struct PinnedLog {
     db: Box<RaftDb>,
@@ -19,13 +23,16 @@ pub(super) struct PinnedLog {
 }
 
 impl PinnedLog {
-    pub fn new(db: Box<RaftDb>) -> Self {
-        PinnedLog { has_server: db.bolt().file().is_locked(), db, copy: OnceLock::new() }
+    pub fn new(db: Box<RaftDb>, has_snapshots: bool) -> Self {
+        let file = db.bolt().file();
+        // The lock is not visible from another container, and a server that restarts has none.
+        let has_server = file.is_locked() || has_snapshots && file.age().is_some_and(|age| age < RECENT);
+        PinnedLog { has_server, db, copy: OnceLock::new() }
     }
 
     fn log(&self) -> &dyn Log {
         match self.copy.get() {
-            Some(Some(copy)) if copy.bounds().is_some() => copy,
+            Some(Some(copy)) if copy.bounds().is_some() && copy.bounds() == self.db.bounds() => copy,
             _ => &self.db,
         }
     }

@@ -36,6 +36,7 @@ impl EntryMark {
     }
 }
 
+#[derive(Clone)]
 struct SpooledEntry {
     mark: EntryMark,
     file: Arc<fs::File>,
@@ -63,10 +64,6 @@ struct Content {
 }
 
 impl Content {
-    fn position(&self, index: Index) -> usize {
-        self.entries.partition_point(|entry| entry.mark.index < index)
-    }
-
     fn push(&mut self, record: &Record<'_>) -> io::Result<()> {
         let (file, offset) = match self.entries.back() {
             Some(last) if last.offset < SMALLEST_FILE.max(self.bytes / 8) => {
@@ -137,17 +134,53 @@ impl Spool {
         content.bytes = content.entries.iter().map(|entry| entry.len as u64).sum();
     }
 
+    pub fn bytes(&self) -> u64 {
+        self.content().bytes
+    }
+
+    fn at_or_after(&self, index: Index) -> Option<SpooledEntry> {
+        let content = self.content();
+        content.entries.get(content.entries.partition_point(|entry| entry.mark.index < index)).cloned()
+    }
+
     pub fn at_or_before(&self, index: Index) -> Option<EntryMark> {
         let content = self.content();
         let after = content.entries.partition_point(|entry| entry.mark.index <= index);
         Some(content.entries.get(after.checked_sub(1)?)?.mark)
     }
 
-    pub fn terms(&self) -> Vec<TermSpan> {
+    /// Scans as if no entry had come after `limit`.
+    fn scan_up_to(&self, limit: Index, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        let Some((first, last)) = self.bounds() else { return Ok(()) };
+        let (start, end) = range.into_inner();
+        let mut buffer = Vec::new();
+        let mut sequence = Sequence::new((start > first).then_some(start), end.min(limit), sink);
+        // A sink can take any time, so no lock is held while it runs.
+        let next = |entry: &SpooledEntry| self.at_or_after(entry.mark.index.next()).filter(|_| entry.mark.index < last);
+        for entry in std::iter::successors(self.at_or_after(start).filter(|_| start <= end.min(limit)), next) {
+            for damage in entry.damage.iter().filter(|damage| damage.last >= Some(start)) {
+                let (from, to) = damage.first.zip(damage.last).unwrap_or_default();
+                if sequence.lost(from.max(start), to, damage.clone()).is_break() {
+                    return Ok(());
+                }
+            }
+            if sequence.entry(entry.read(&mut buffer)?).is_break() {
+                return Ok(());
+            }
+        }
+        if start <= end && last < end && last <= limit {
+            let doubts = self.content().doubts.clone();
+            let _ = doubts.into_iter().map(Scanned::Damaged).try_for_each(sink);
+        }
+        Ok(())
+    }
+
+    /// Of the entries up to `last`.
+    pub fn terms(&self, last: Index) -> Vec<TermSpan> {
         let (content, mut spans, mut next) = (self.content(), Vec::new(), 0);
-        while let Some(first) = content.entries.get(next).map(|entry| entry.mark) {
+        while let Some(first) = content.entries.get(next).map(|entry| entry.mark).filter(|first| first.index <= last) {
             next = content.entries.partition_point(|entry| entry.mark.term <= first.term).max(next + 1);
-            let last_index = content.entries.get(next - 1).map_or(first.index, |entry| entry.mark.index);
+            let last_index = content.entries.get(next - 1).map_or(first.index, |entry| entry.mark.index.min(last));
             spans.push(TermSpan { term: first.term, first_index: first.index, last_index });
         }
         spans
@@ -161,33 +194,36 @@ impl Log for Spool {
     }
 
     fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
-        let Some((first, last)) = self.bounds().filter(|_| !range.is_empty()) else { return Ok(()) };
-        let (start, end) = range.into_inner();
-        let (content, mut buffer) = (self.content(), Vec::new());
-        let mut sequence = Sequence::new((start > first).then_some(start), end, sink);
-        for entry in content.entries.range(content.position(start)..) {
-            for damage in entry.damage.iter().filter(|damage| damage.last >= Some(start)) {
-                let (from, to) = damage.first.zip(damage.last).unwrap_or_default();
-                if sequence.lost(from.max(start), to, damage.clone()).is_break() {
-                    return Ok(());
-                }
-            }
-            if sequence.entry(entry.read(&mut buffer)?).is_break() {
-                return Ok(());
-            }
-        }
-        if end > last {
-            let _ = content.doubts.iter().cloned().map(Scanned::Damaged).try_for_each(sink);
-        }
-        Ok(())
+        self.scan_up_to(Index(u64::MAX), range, sink)
     }
 
     fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
-        let (content, mut data) = (self.content(), Vec::new());
-        match content.entries.get(content.position(index)) {
+        let mut data = Vec::new();
+        match self.at_or_after(index) {
             Some(entry) if entry.mark.index == index => entry.read(&mut data)?,
             _ => return Ok(None),
         };
         Ok(Some(data))
+    }
+}
+
+/// A spool as it was when it ended at `last`.
+pub(super) struct SpoolView {
+    pub spool: Arc<Spool>,
+    pub last: Index,
+}
+
+impl Log for SpoolView {
+    fn bounds(&self) -> IndexSpan {
+        let (first, _) = self.spool.bounds()?;
+        Some((first, self.spool.at_or_before(self.last)?.index))
+    }
+
+    fn scan(&self, range: RangeInclusive<Index>, sink: LogSink<'_>) -> Result<(), EvidenceError> {
+        self.spool.scan_up_to(self.last, range, sink)
+    }
+
+    fn data(&self, index: Index) -> Result<Option<Vec<u8>>, EvidenceError> {
+        self.spool.data(index)
     }
 }

@@ -5,12 +5,14 @@ use std::path::Path;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use raftscope::error::Error;
+use raftscope::evidence;
 use raftscope::follow::{FollowPlan, StartCause};
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::{Haystack, Subject};
 use raftscope::history::{Event, EventId, History, Wanted};
 use raftscope::ledger::LedgerReader;
 use raftscope::render::Format;
+use raftscope::render::text::visible;
 use raftscope::replay::Replay;
 use raftscope::replay::range::LogMoment;
 use raftscope::types::Index;
@@ -73,7 +75,9 @@ impl HistoryCommand {
         follow::check_format(&self.output, "acts")?;
         // A directory that has no log yet looks like the name of a job.
         let (what, path) = match &self.operands[..] {
-            [only] if only.is_dir() && raftscope::evidence::last_entry(path).is_err() => (None, only.as_path()),
+            [only] if only.is_dir() && (only.is_absolute() || evidence::last_entry(path).is_err()) => {
+                (None, only.as_path())
+            }
             _ => (what, path),
         };
         let plan = FollowPlan { whole_log: true, ..self.replay.follow_plan(self.range.get(), &self.types.0)? };
@@ -214,6 +218,6 @@ impl Feed<'_> {
         let event = line.event;
         let time = event.time.map(|at| at.time.strftime("%F %T").to_string()).unwrap_or_default();
         let text = format!("{time:<19}  {:>7}  {sender:<16}  {}", event.index.0, event.sentence());
-        self.output.ready_text(&format!("{}\n", raftscope::render::text::visible(&text)))
+        self.output.ready_text(&format!("{}\n", visible(&text)))
     }
 }

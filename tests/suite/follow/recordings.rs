@@ -240,7 +240,8 @@ fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
             settled.extend(drained.settled);
             open = drained.open;
         }
-        assert!(open.iter().all(|stretch| stretch.event.text.contains("to the end of the log")), "{open:#?}");
+        let lasts = |job: &str| open.iter().any(|stretch| stretch.event.job == job && stretch.last == replay.last());
+        assert!(!settled.is_empty() && open.iter().all(|stretch| lasts(&stretch.event.job)), "{name}: {open:?}");
         let line = |event: &Event| format!("{} {} by {}", event.index, event.sentence(), event.by);
         let whole = at_once(dir.path().to_str().unwrap(), Scope::Job, |history, _| {
             history.events.clear();

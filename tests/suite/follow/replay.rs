@@ -1,5 +1,7 @@
 //! What a follower keeps, reads and tells its subscribers.
 
+use std::time::Duration;
+
 use raftscope::evidence::{Damage, Record};
 use raftscope::follow::{FollowPlan, FollowStep, Follower, StartCause};
 use raftscope::fsm::table::TableName;
@@ -88,6 +90,26 @@ fn rows_outlive_compactions_and_old_evidence_is_released() {
             assert!(last.0 - first.0 <= 50 && lab.replay.evidence.snapshots.len() <= 3, "{first} to {last}");
         }
         assert_eq!(lab.heard.entries, Vec::from_iter(1..=lab.log.index));
+    }
+}
+
+#[test]
+fn entries_are_copied_while_the_caller_is_busy() {
+    for mut lab in BACKENDS.map(Lab::new) {
+        lab.follower = lab.follower.reading_ahead(Duration::from_millis(5));
+        for _ in 0..4 {
+            lab.append(5);
+            let is_copied = |_| {
+                std::thread::sleep(Duration::from_millis(5));
+                lab.replay.evidence.log.data(Index(lab.log.index)).unwrap().is_some()
+            };
+            assert!((0..10_000).any(is_copied));
+            lab.snapshot();
+            lab.server.compact(1);
+        }
+        assert_eq!(lab.replay.evidence.log.bounds(), Some((Index(1), Index(10))));
+        assert_eq!(lab.advance(), FollowStep::Grew);
+        assert_eq!(lab.heard.entries, Vec::from_iter(1..=30));
     }
 }
 

@@ -19,6 +19,7 @@ use std::borrow::Cow;
 use std::ops::{ControlFlow, RangeInclusive};
 use std::path::Path;
 use std::sync::{Arc, PoisonError, RwLock};
+use std::time::Duration;
 
 use super::base::{Base, Hole};
 use super::notes::Notes;
@@ -126,6 +127,12 @@ impl Follower {
         }
     }
 
+    /// Keeps copying the log on another thread while the caller is busy, so that no compaction overtakes it.
+    pub fn reading_ahead(self, interval: Duration) -> Self {
+        self.tail.read_ahead(interval);
+        self
+    }
+
     pub fn bodies(&self) -> FollowedBodies {
         self.bodies.clone()
     }
@@ -139,12 +146,12 @@ impl Follower {
         // Later starts use the very entries that caused them.
         if self.cause == StartCause::First || self.tail.is_empty() {
             self.tail.refresh(&mut notes)?;
-            self.tail.mirror.departure = None;
+            self.tail.mirror().departure = None;
         }
         if self.tail.is_empty() {
             return Ok(None);
         }
-        self.tail.mirror.hold_snapshots_from(Index(0));
+        self.tail.mirror().hold_snapshots_from(Index(0));
         let evidence = self.tail.evidence();
         evidence.window.notes.iter().for_each(|note| notes.note(note.as_str()));
         let since = self.since(&evidence, &mut notes)?;
@@ -215,7 +222,7 @@ impl Follower {
             return Ok(FollowStep::Idle);
         }
         if !holes.is_empty() {
-            self.tail.mirror.hold_snapshots_from(heard);
+            self.tail.mirror().hold_snapshots_from(heard);
         }
         let mut all: Vec<&mut dyn Subscriber> = Vec::from_iter(is_inferred.then_some(&mut self.version as _));
         all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
@@ -237,7 +244,7 @@ impl Follower {
         if last <= heard && overwritten.is_none() {
             return Ok(None);
         }
-        self.tail.mirror.release_before(Index(heard.0.saturating_sub(KEPT_ENTRIES)));
+        self.tail.mirror().release_before(Index(heard.0.saturating_sub(KEPT_ENTRIES)));
         let evidence = self.tail.evidence();
         let first = self.since(&evidence, notes)?.unwrap_or_default().max(self.heard.map_or(Index(0), Index::next));
         self.heard = Some(last);
@@ -245,14 +252,15 @@ impl Follower {
     }
 
     fn departure(&mut self, heard: Index, mut notes: impl Notes) -> Option<StartCause> {
-        match self.tail.mirror.departure.take()? {
+        let departure = self.tail.mirror().departure.take()?;
+        match departure {
             Departure::Overwritten(first) => (first <= heard).then_some(StartCause::Overwritten(first)),
-            Departure::Recovered(index) => (index == heard).then(|| {
-                self.tail.mirror.release_before(index.next());
+            Departure::Recovered(index) => (index == heard && index < self.tail.last()).then(|| {
+                self.tail.mirror().release_before(index.next());
                 StartCause::Reinterpreted
             }),
             Departure::Replaced => {
-                let path = self.tail.mirror.path().display();
+                let path = self.tail.path.display();
                 notes.warn(format!("{path}: the log was replaced by an unrelated one; reading that from its start"));
                 self.plan.replay.range.since = None;
                 Some(StartCause::Replaced)

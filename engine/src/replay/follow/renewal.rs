@@ -41,7 +41,7 @@ impl Renewal {
         self.decoding.as_ref().map_or_else(|| self.next(replay, tail).is_some(), JoinHandle::is_finished)
     }
 
-    fn next<'t>(&self, replay: &Replay, tail: &'t LogTail) -> Option<&'t SnapshotInfo> {
+    fn next(&self, replay: &Replay, tail: &LogTail) -> Option<SnapshotInfo> {
         let snapshot = tail.newest_snapshot(replay.range.1).filter(|snapshot| snapshot.index > self.checked)?;
         let affordable = SMALL_SNAPSHOT.max((tail.bytes - self.bytes) * GROWTH_DIVISOR);
         (snapshot.size <= affordable || !replay.has_current_state()).then_some(snapshot)
@@ -51,9 +51,9 @@ impl Renewal {
     pub fn renew(&mut self, replay: &mut Replay, tail: &mut LogTail) -> Result<bool, EvidenceError> {
         let mut is_small = false;
         if self.decoding.is_none()
-            && let Some(&SnapshotInfo { index, size, .. }) = self.next(replay, tail)
+            && let Some(SnapshotInfo { index, size, .. }) = self.next(replay, tail)
         {
-            tail.mirror.hold_snapshots_from(index);
+            tail.mirror().hold_snapshots_from(index);
             let (chosen, evidence) = (replay.chosen.clone(), replay.evidence.clone());
             let decode =
                 move || start::under(&chosen, &evidence, Base::Snapshot(index), &mut SnapshotCache::default(), ());
@@ -71,7 +71,7 @@ impl Renewal {
             return Ok(true);
         }
         self.bytes = tail.bytes;
-        tail.mirror.release_before(previous);
+        tail.mirror().release_before(previous);
         let agrees = replay.has_current_state() && differences(replay.state(), fsm.state()).is_empty();
         if agrees {
             replay.fsm = fsm;

@@ -1,23 +1,29 @@
 //! The end of a followed log: reads it, outlasts a server that is away, and knows how much of it is committed.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::Duration;
 
 use crate::entry::message::Message;
 use crate::entry::message_type::number_of;
 use crate::evidence::mirror::{Departure, Mirror};
-use crate::evidence::snapshot::SnapshotInfo;
+use crate::evidence::snapshot::{Snapshot, SnapshotInfo};
 use crate::evidence::{Evidence, EvidenceError, LogType};
 use crate::replay::committed;
 use crate::replay::notes::Notes;
-use crate::replay::whatif::Altered;
 use crate::types::Index;
 
 /// A server's files are inconsistent for moments. Trouble gets a warning once it has lasted for so many reads.
 const PATIENCE: u64 = 3;
 
 pub(super) struct LogTail {
-    pub mirror: Mirror,
+    pub path: PathBuf,
+    mirror: Arc<Mutex<Mirror>>,
+    /// Set by each refresh, and cleared by the thread that reads ahead.
+    is_keeping_up: Arc<AtomicBool>,
     /// The last entry that is proven to be committed.
     pub proven: Index,
     /// Of all payloads so far.
@@ -33,7 +39,9 @@ pub(super) struct LogTail {
 impl LogTail {
     pub fn new(path: &Path, committed_only: bool) -> Self {
         LogTail {
-            mirror: Mirror::new(path, number_of),
+            path: path.to_path_buf(),
+            mirror: Arc::new(Mutex::new(Mirror::new(path, number_of))),
+            is_keeping_up: Arc::default(),
             proven: Index(0),
             bytes: 0,
             counted: Index(0),
@@ -43,18 +51,42 @@ impl LogTail {
         }
     }
 
+    pub fn mirror(&self) -> MutexGuard<'_, Mirror> {
+        self.mirror.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts a thread that reads the log after each interval without a refresh. It ends with this value.
+    pub fn read_ahead(&self, interval: Duration) {
+        let (mirror, is_keeping_up) = (Arc::downgrade(&self.mirror), self.is_keeping_up.clone());
+        thread::spawn(move || {
+            while let Some(mirror) = mirror.upgrade() {
+                if !is_keeping_up.swap(false, Ordering::Relaxed)
+                    && let Ok(mut mirror) = mirror.try_lock()
+                {
+                    // The next refresh reports an error that lasts.
+                    let _ = mirror.read_ahead();
+                }
+                thread::sleep(interval);
+            }
+        });
+    }
+
     pub fn refresh(&mut self, mut notes: impl Notes) -> Result<(), EvidenceError> {
-        let trouble = match self.mirror.refresh() {
-            Ok(()) => self.mirror.doubts.first().map(|doubt| format!("{}: {doubt}", self.mirror.path().display())),
+        self.is_keeping_up.store(true, Ordering::Relaxed);
+        let mut mirror = self.mirror();
+        let trouble = match mirror.refresh() {
+            Ok(()) => mirror.doubts.first().map(|doubt| format!("{}: {doubt}", self.path.display())),
             Err(error) if self.has_begun || error.is_overtaken() => Some(format!("{error}; it is tried again")),
             Err(error) => return Err(error),
         };
+        let (departure, log) = (mirror.departure, mirror.evidence(mirror.last()).log);
+        drop(mirror);
         self.has_begun = true;
         self.troubled_reads = if trouble.is_some() { self.troubled_reads + 1 } else { 0 };
         if let Some(trouble) = trouble.filter(|_| self.troubled_reads == PATIENCE) {
             notes.warn(trouble);
         }
-        match self.mirror.departure {
+        match departure {
             Some(Departure::Replaced) => (self.proven, self.counted) = Default::default(),
             Some(Departure::Overwritten(first)) => {
                 (self.proven, self.counted) = (self.proven.min(first.prev()), self.counted.min(first.prev()));
@@ -62,7 +94,7 @@ impl LogTail {
             _ => {}
         }
         self.proven = self.proven.max(self.newest_snapshot(Index(u64::MAX)).map_or(Index(0), |info| info.index));
-        self.mirror.log().entries(self.counted.next()..=Index(u64::MAX), &mut |record| {
+        log.entries(self.counted.next()..=Index(u64::MAX), &mut |record| {
             let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
             self.proven = self.proven.max(committed::proves(&record, message.as_ref(), || None).unwrap_or_default());
             self.bytes += record.data.len() as u64;
@@ -70,9 +102,9 @@ impl LogTail {
         })
     }
 
-    pub fn newest_snapshot(&self, up_to: Index) -> Option<&SnapshotInfo> {
-        let usable = self.mirror.snapshots().filter(|snapshot| snapshot.is_usable());
-        usable.map(|snapshot| snapshot.info()).rfind(|info| info.index <= up_to)
+    pub fn newest_snapshot(&self, up_to: Index) -> Option<SnapshotInfo> {
+        let is_wanted = |snapshot: &&Snapshot| snapshot.is_usable() && snapshot.info().index <= up_to;
+        self.mirror().snapshots().rfind(is_wanted).map(|snapshot| snapshot.info().clone())
     }
 
     /// The last entry to hand out; 0 without one.
@@ -85,11 +117,7 @@ impl LogTail {
     }
 
     pub fn evidence(&self) -> Evidence {
-        let mut evidence = self.mirror.evidence();
-        if self.committed_only {
-            evidence.log = Box::new(Altered::up_to(evidence.log, self.proven));
-        }
-        evidence
+        self.mirror().evidence(self.last())
     }
 }
 

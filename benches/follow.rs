@@ -1,0 +1,195 @@
+//! What following costs beside a busy server: `cargo bench --bench follow` (Linux, about five minutes).
+//!
+//! A stand-in server keeps `RAFTSCOPE_BENCH_JOBS` (25,000) dispatched jobs alive, which makes snapshots of about 100 MB.
+//! It first logs ten entries a second for `RAFTSCOPE_BENCH_SECONDS` (120), with a compaction every 30 seconds. Then it
+//! logs as fast as the followers read, with Nomad's default compactions, until it has written ten times the entries.
+//! `RAFTSCOPE_BENCH_WAL=1` writes a write-ahead log instead of a `raft.db`.
+
+#[allow(dead_code, reason = "each benchmark uses a part of it")]
+#[path = "support/mod.rs"]
+mod support;
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::thread::{sleep, spawn};
+use std::time::{Duration, Instant};
+
+use rusqlite::{Connection, OpenFlags};
+use support::number;
+use support::synth::dispatches::Dispatches;
+use support::synth::server::{Backend, StandInServer};
+
+/// Nomad's defaults.
+const SNAPSHOT_THRESHOLD: usize = 8192;
+const TRAILING_LOGS: u64 = 10_240;
+
+const TICK: Duration = Duration::from_millis(100);
+const TICKS_BETWEEN_SNAPSHOTS: u64 = 300;
+
+/// When an entry was written, or seen in a follower's output.
+#[derive(Clone, Copy)]
+struct Sighting {
+    index: u64,
+    at: Instant,
+}
+
+impl Sighting {
+    fn now(index: u64) -> Self {
+        Sighting { index, at: Instant::now() }
+    }
+}
+
+struct Follower {
+    name: &'static str,
+    process: Child,
+    sightings: Receiver<Sighting>,
+    last: Sighting,
+}
+
+impl Follower {
+    fn start(name: &'static str, dir: &Path) -> (Self, Sender<Sighting>) {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        command.args(name.split(' ')).args(["--quiet", "--format", "ndjson", "raft"]).current_dir(dir);
+        let (process, (sender, sightings)) = (command.stdout(Stdio::piped()).spawn().unwrap(), channel());
+        (Follower { name, process, sightings, last: Sighting::now(0) }, sender)
+    }
+
+    fn history(dir: &Path) -> Self {
+        let (mut follower, sender) = Follower::start("history --follow", dir);
+        let lines = BufReader::new(follower.process.stdout.take().unwrap()).lines().map_while(Result::ok);
+        let index = |line: String| serde_json::from_str::<serde_json::Value>(&line).ok()?["index"].as_u64();
+        spawn(move || lines.filter_map(index).try_for_each(|index| sender.send(Sighting::now(index))));
+        follower
+    }
+
+    fn recorder(dir: &Path) -> Self {
+        let (follower, sender) = Follower::start("audit --follow --db ledger", dir);
+        let path = dir.join("ledger");
+        let last = move || -> rusqlite::Result<i64> {
+            let ledger = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+            ledger.query_row("SELECT max(idx) FROM entry", [], |row| row.get(0))
+        };
+        spawn(move || {
+            while sender.send(Sighting::now(last().unwrap_or(0).unsigned_abs())).is_ok() {
+                sleep(TICK / 2);
+            }
+        });
+        follower
+    }
+
+    /// When the follower had come to this entry.
+    fn wait_for(&mut self, index: u64) -> Instant {
+        while self.last.index < index {
+            assert!(self.process.try_wait().unwrap().is_none(), "{} has ended", self.name);
+            self.last = self.sightings.recv().unwrap();
+        }
+        self.last.at
+    }
+
+    fn proc(&self, file: &str) -> String {
+        fs::read_to_string(format!("/proc/{}/{file}", self.process.id())).unwrap()
+    }
+
+    /// The 14th and 15th field count hundredths of a second in user and kernel mode.
+    fn cpu_seconds(&self) -> f64 {
+        self.proc("stat").split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap() / 100.0).sum()
+    }
+
+    fn print_size(&self, entries: u64) {
+        let status = self.proc("status");
+        let megabytes = |key| {
+            let mut words = status.split_whitespace().skip_while(|word| *word != key);
+            words.nth(1).unwrap().parse::<u64>().unwrap() * 1024 / 1_000_000
+        };
+        let files = fs::read_dir(format!("/proc/{}/fd", self.process.id())).unwrap().flatten().map(|fd| fd.path());
+        let deleted = files.filter(|fd| fd.read_link().is_ok_and(|file| file.to_string_lossy().ends_with("(deleted)")));
+        let disk = deleted.filter_map(|fd| fd.metadata().ok()).map(|file| file.len()).sum::<u64>() / 1_000_000;
+        let (name, now, peak, cpu) = (self.name, megabytes("VmRSS:"), megabytes("VmHWM:"), self.cpu_seconds());
+        println!(
+            "{name:<27} {entries:>7} entries: memory {now} MB, peak {peak} MB, temporary disk {disk} MB, CPU {cpu:.1} s"
+        );
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ = self.process.kill().and_then(|()| self.process.wait());
+    }
+}
+
+struct Cluster {
+    server: StandInServer,
+    log: Dispatches,
+}
+
+impl Cluster {
+    fn dispatch(&mut self, count: usize) {
+        self.log.take(count).chunks(256).for_each(|batch| self.server.append(batch));
+    }
+
+    /// Returns the size of the snapshot.
+    fn compact(&mut self) -> usize {
+        let state = self.log.state();
+        self.server.snapshot(self.log.index, self.log.term, &state);
+        self.server.compact(TRAILING_LOGS);
+        state.len()
+    }
+
+    fn burst(&mut self, followers: &mut [Follower]) {
+        self.dispatch(SNAPSHOT_THRESHOLD);
+        followers.iter_mut().for_each(|follower| _ = follower.wait_for(self.log.index));
+    }
+
+    fn measure_steady_load(&mut self, followers: &mut [Follower]) {
+        let cpu_before: Vec<f64> = followers.iter().map(Follower::cpu_seconds).collect();
+        let (began, mut written) = (Instant::now(), Vec::new());
+        for tick in 0..10 * number("RAFTSCOPE_BENCH_SECONDS", 120) {
+            sleep((TICK * tick as u32).saturating_sub(began.elapsed()));
+            if tick % TICKS_BETWEEN_SNAPSHOTS == 0 {
+                self.compact();
+            }
+            self.dispatch(1);
+            written.push(Sighting::now(self.log.index));
+        }
+        for (follower, before) in followers.iter_mut().zip(cpu_before) {
+            let share = 100.0 * (follower.cpu_seconds() - before) / began.elapsed().as_secs_f64();
+            let mut delays: Vec<Duration> =
+                written.iter().map(|entry| follower.wait_for(entry.index) - entry.at).collect();
+            delays.sort();
+            let [median, p99, most] =
+                [50, 99, 100].map(|percent| delays[(delays.len() - 1) * percent / 100].as_millis());
+            println!(
+                "{:<27} {share:.1} % of a core; delay: median {median} ms, p99 {p99} ms, most {most} ms",
+                follower.name
+            );
+        }
+    }
+}
+
+fn main() {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let (raft, jobs) = (dir.path().join("raft"), number("RAFTSCOPE_BENCH_JOBS", 25_000) as usize);
+    let backend =
+        if number("RAFTSCOPE_BENCH_WAL", 0) == 0 { Backend::Bolt } else { Backend::Wal { segment_bytes: 64 << 20 } };
+    fs::create_dir(&raft).unwrap();
+    let mut cluster = Cluster { server: StandInServer::new(&raft, backend), log: Dispatches::new(jobs) };
+    cluster.dispatch(jobs);
+    println!("{backend:?}, {jobs} jobs, snapshots of {} MB", cluster.compact() / 1_000_000);
+
+    let mut followers = [Follower::history(dir.path()), Follower::recorder(dir.path())];
+    // After this burst the followers have to move onto the next snapshot, so the measurement includes that.
+    followers.iter_mut().for_each(|follower| _ = follower.wait_for(cluster.log.index));
+    cluster.burst(&mut followers);
+    cluster.measure_steady_load(&mut followers);
+
+    for entries in [1, 3, 10].map(|times| times * cluster.log.index) {
+        while cluster.log.index < entries {
+            cluster.compact();
+            cluster.burst(&mut followers);
+        }
+        followers.iter().for_each(|follower| follower.print_size(cluster.log.index));
+    }
+}
