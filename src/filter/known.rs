@@ -95,7 +95,7 @@ impl Filter {
         let is_meant = |value: &Value, [accessor, name, _]: &SenderToken| value.fits(name) || value.begins(accessor);
         for condition in self.0.iter().filter(|condition| condition.key == Key::By) {
             let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
-            condition.senders.replace(meant.map(|[.., secret]| secret.clone()).collect());
+            condition.senders.replace(meant.flat_map(|[accessor, _, secret]| [accessor, secret]).cloned().collect());
         }
         for Sought { others, .. } in sought.iter_mut().filter(|sought| sought.condition.key == Key::By) {
             others.extend(tokens.iter().flat_map(|[accessor, name, _]| [accessor, name]).cloned());

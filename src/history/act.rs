@@ -2,6 +2,7 @@
 
 use super::Scope;
 use super::object::{ClusterObject, ObjectKind};
+use super::placement::UnplacedGroup;
 use super::senders::Sender;
 use crate::fsm::id::{Id, Word};
 use crate::replay::clock::EntryTime;
@@ -145,6 +146,11 @@ pub(super) enum JobAction {
     Evaluated,
     Launched,
     Dispatched,
+    /// An allocation of a periodic or dispatched job ended, after so many nanoseconds.
+    RunEnded {
+        ending: RunEnding,
+        nanos: Option<i64>,
+    },
     Stopped,
     Purged,
     Collected,
@@ -168,6 +174,16 @@ pub(super) enum JobAction {
         made_by: VersionSource,
         changes: Phrases,
     },
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum RunEnding {
+    Succeeded,
+    /// The client reported no exit.
+    Completed,
+    Failed(Option<String>),
+    Stopped,
+    Lost,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -216,6 +232,11 @@ pub(super) enum AllocAction {
     Health {
         is_healthy: bool,
     },
+    /// A task failed, or waits for a template.
+    TaskTrouble {
+        task: String,
+        what: String,
+    },
     TaskEvent {
         task: String,
         event: String,
@@ -230,12 +251,6 @@ pub(super) struct EvalAction {
     pub trigger: Option<Word>,
     pub status: Word,
     pub unplaced: Vec<UnplacedGroup>,
-}
-
-#[derive(Clone, Debug)]
-pub(super) struct UnplacedGroup {
-    pub name: String,
-    pub reasons: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -310,7 +325,14 @@ impl Act {
     pub fn scope(&self) -> Scope {
         use {AllocAction as A, DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
         match &self.action {
-            Action::Job(_, J::Launched | J::Collected | J::Restored { .. })
+            // The blocked evaluation repeats the reasons of the completed one, but outlives it in a snapshot.
+            Action::Eval(_, eval)
+                if !eval.unplaced.is_empty() && (eval.status == "complete" || self.effect == Effect::BeforeLog) =>
+            {
+                Scope::Job
+            }
+            Action::Job(_, J::Launched | J::RunEnded { .. } | J::Collected | J::Restored { .. })
+            | Action::Alloc(_, A::TaskTrouble { .. })
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Object(_, O::Restored(_)) => Scope::Job,
             Action::Deployment(_, D::Started { .. }) | Action::Object(_, O::Serving { .. } | O::Claimed { .. }) => {

@@ -4,27 +4,20 @@ use std::sync::Arc;
 
 use super::act::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction, Stamp,
-    VersionSource,
 };
 use super::object::{ClusterObject, ObjectId, ObjectKind};
 use super::senders::Sender;
 use super::subject::Subject;
-use super::{History, deployments, job_words, lives, object_acts};
+use super::tasks::{ClientMessage, TaskReader};
+use super::versions::KeptVersion;
+use super::{History, deployments, lives, object_acts, placement};
 use crate::entry::body::task_events;
 use crate::fsm::row::{Alloc, Eval, Job};
-use crate::fsm::state::{State, fold};
+use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, global};
 use crate::replay::clock::EntryTime;
-use crate::rows::{Row, StateRow};
-use crate::types::Index;
-
-/// A version of a job in a snapshot.
-struct KeptVersion {
-    job: Arc<Job>,
-    row: Row,
-    /// The row with all counts 0, which a scaling leaves the same.
-    unscaled: Row,
-}
+use crate::rows::StateRow;
+use crate::types::{Index, JobKey};
 
 impl History<'_> {
     /// `None` if the log has the entry.
@@ -55,7 +48,10 @@ impl History<'_> {
                 self.older_object(ObjectKind::Token, &global(accessor), state);
                 self.older_jobs(state);
             }
-            Some(Subject::Job(key)) => state.job(key).into_iter().for_each(|job| self.older_versions(job, state)),
+            Some(Subject::Job(key)) => {
+                state.job(key).into_iter().for_each(|job| self.older_versions(job, state));
+                self.older_trouble(key, state);
+            }
             Some(Subject::Alloc(id)) => state.alloc(id).into_iter().for_each(|alloc| self.older_alloc(alloc, state)),
             Some(Subject::Eval(id)) => state.eval(id).into_iter().for_each(|eval| self.older_eval(eval)),
             Some(Subject::Deployment(id)) => {
@@ -82,36 +78,38 @@ impl History<'_> {
     }
 
     fn older_versions(&mut self, job: &Job, state: &State) {
-        let versions = state.versions(&fold(&job.key)).iter().filter(|version| version.key == job.key);
-        let mut kept: Vec<KeptVersion> = versions.filter_map(|job| self.kept_version(job)).collect();
-        kept.sort_by_key(|version| version.job.version);
+        let mut kept = KeptVersion::all(&job.key, state, self.bodies);
         while let Some(version) = kept.pop() {
-            let previous = kept.last().filter(|previous| previous.job.version + 1 == version.job.version);
-            let made_by = version.source(previous, &kept);
-            let accessor = version.row.text("NomadTokenID");
-            let sender = match made_by {
-                VersionSource::Submission if !accessor.is_empty() => self.senders.of_accessor(accessor),
-                _ => Sender::Unnamed,
-            };
-            // A copy can inherit the time as well.
-            let time = version.row.int("SubmitTime");
-            let time = if kept.iter().all(|older| older.row.int("SubmitTime") < time) { time } else { 0 };
-            let changes = previous.filter(|_| !version.job.stop).map(|p| job_words::changes(&p.row, &version.row));
+            let sender = version.submitter(&kept).map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
+            let (made_by, changes) = (version.source(&kept), version.changes(&kept));
             let action = JobAction::Version { number: version.job.version, made_by, changes };
-            let target = JobTarget { key: job.key.clone(), parent: None };
-            self.older(version.job.job_modify_index, time, sender, Action::Job(target, action));
+            let action = Action::Job(JobTarget { key: job.key.clone(), parent: None }, action);
+            self.older(version.job.job_modify_index, version.time(&kept).unwrap_or(0), sender, action);
         }
     }
 
-    fn kept_version(&self, job: &Arc<Job>) -> Option<KeptVersion> {
-        let row = self.build(&StateRow::Job(job.clone()))?;
-        let mut unscaled = row.clone();
-        for group in unscaled.list_mut("TaskGroups") {
-            group.set("Count", 0);
-            // Stops and starts switch the policy off and on.
-            group.set("Scaling", Row::Null);
+    /// The last failure of each task, and the placements that wait.
+    fn older_trouble(&mut self, key: &JobKey, state: &State) {
+        let mut allocs: Vec<_> = state.allocs_of(key).collect();
+        allocs.sort_by_key(|alloc| &alloc.id);
+        for alloc in allocs {
+            let Ok(body) = self.bodies.body(alloc.origin) else { continue };
+            for (task, events) in task_events::read(&body.bytes, body.offset as u64).unwrap_or_default().tasks.0 {
+                let job = alloc.job.as_ref().map(|job| job.origin);
+                let mut news = TaskReader::default().read(&events).into_iter().rev();
+                if let Some((time, what)) = news.find_map(|n| Some((n.time, self.trouble_words(&n.step, job)?))) {
+                    let action = AllocAction::TaskTrouble { task: task.into(), what };
+                    let action = Action::Alloc(JobPart::of(&alloc.id, key), action);
+                    self.older(alloc.indexes.modify, time, Sender::Client, action);
+                }
+            }
         }
-        Some(KeptVersion { job: job.clone(), row, unscaled })
+        let is_unplaced = |eval: &&Arc<Eval>| !placement::of_stored(eval.origin, self.bodies).is_empty();
+        let last = state.evals_of(key).filter(|eval| eval.status == "complete").max_by_key(|eval| eval.indexes.modify);
+        let blocked = || state.evals_of(key).find(|eval| eval.status == "blocked");
+        if let Some(eval) = last.filter(is_unplaced).or_else(blocked) {
+            self.older_eval(eval);
+        }
     }
 
     fn older_eval(&mut self, eval: &Arc<Eval>) {
@@ -132,8 +130,14 @@ impl History<'_> {
             tasks.iter().flat_map(|(name, task)| task.events.iter().map(move |e| (name, e))).collect();
         events.sort_by_key(|(_, event)| event.time);
         for (task, event) in events {
-            let exit = lives::exit(event).map(|exit| format!(", {exit}")).unwrap_or_default();
-            let action = AllocAction::TaskEvent { task: task.to_string(), event: event.kind.to_lowercase() + &exit };
+            let detail = lives::exit(event).map(|exit| format!(", {exit}")).or_else(|| {
+                let message = ClientMessage::of_trouble(event)?;
+                Some(format!(": {}", message.without_secrets_of(&row["Job"])))
+            });
+            let action = AllocAction::TaskEvent {
+                task: task.to_string(),
+                event: event.kind.to_lowercase() + &detail.unwrap_or_default(),
+            };
             self.older(last, event.time, Sender::Client, of(action));
         }
         if alloc.is_server_terminal() {
@@ -158,27 +162,6 @@ impl History<'_> {
                 let changed = Action::Object(object, ObjectAction::Changed(None));
                 self.older(indexes.modify, row.int("ModifyTime"), Sender::Unnamed, changed);
             }
-        }
-    }
-}
-
-impl KeptVersion {
-    /// Stops, scalings, reverts and children copy a version together with its `NomadTokenID`. That field names the
-    /// sender only if this version cannot be such a copy.
-    fn source(&self, previous: Option<&KeptVersion>, older: &[KeptVersion]) -> VersionSource {
-        let is_original = |other: &KeptVersion| {
-            other.row["NomadTokenID"] == self.row["NomadTokenID"]
-                && job_words::changes(&other.unscaled, &self.unscaled).is_empty()
-        };
-        // A revert can have copied a version that Nomad has dropped since, file and all.
-        let knows_all_older = older.len() as u64 == self.job.version;
-        match self.job.stop {
-            true if previous.is_some_and(|previous| !previous.job.stop) => VersionSource::Stop,
-            _ if self.job.stop || !self.job.parent_id.is_empty() || older.iter().any(is_original) => {
-                VersionSource::Unknown
-            }
-            _ if knows_all_older => VersionSource::Submission,
-            _ => VersionSource::Unknown,
         }
     }
 }

@@ -1,20 +1,18 @@
 //! What became of allocations and evaluations, from what a request without a state carries.
 
-use super::act::{Action, AllocAction, Effect, EvalAction, JobPart};
+use super::act::{Action, AllocAction, Effect, EvalAction, JobPart, RunEnding};
 use super::requests::Request;
 use super::senders::Sender;
-use super::{History, Scope, job_key, lives};
+use super::{History, Scope, job_key, lives, placement};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::eval::{CarriedEvals, EvalBody};
 use crate::entry::body::task_events;
-use crate::entry::json::write_body;
 use crate::entry::message::Message;
-use crate::entry::redact::Redactor;
 use crate::entry::wire::Wire;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::id::{Id, Word};
-use crate::rows::Row;
+use crate::fsm::row::{Origin, Source};
 
 impl History<'_> {
     pub(super) fn carried_lives(&mut self, request: &Request<'_>) {
@@ -39,6 +37,7 @@ impl History<'_> {
         match request.message {
             Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
             Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.reported(alloc, request)),
+            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unplaced_evals(&update.evals, request),
             Message::EvalDelete(delete) => {
                 for id in &delete.allocs {
                     self.add(Sender::Server, Action::Alloc(self.alloc(id, request), AllocAction::Collected));
@@ -56,8 +55,7 @@ impl History<'_> {
             return;
         }
         let is_new = before.is_none() && ["pending", "blocked"].contains(&status.as_str());
-        let row = eval.failed_groups.0.then(|| eval_row(eval, request.record)).flatten();
-        let unplaced = row.map(|row| lives::unplaced(&row)).unwrap_or_default();
+        let unplaced = placement::of_eval(request.record.data, eval.at);
         let action = EvalAction { trigger: is_new.then_some(trigger), status, unplaced };
         self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job_key(&eval.namespace, &eval.job_id)), action));
     }
@@ -67,10 +65,16 @@ impl History<'_> {
             let reason = if body.preempted_by.is_empty() { &*body.desired_description } else { "preempted" };
             let action = AllocAction::ToldToStop { reason: reason.to_owned() };
             self.add(Sender::Server, Action::Alloc(self.alloc(&body.id, request), action));
+            if body.client_status == "lost" {
+                self.run_ended(&self.alloc(&body.id, request), Sender::Server, RunEnding::Lost, None);
+            }
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
             let (id, job) = (Id::new(&body.id), job_key(&body.namespace, &body.job_id));
             self.recall.owners.insert(id.clone(), job.clone());
+            let spec = body.job.as_ref().or(plan.job.as_ref());
+            self.recall.reports.entry(id.clone()).or_default().job =
+                spec.map(|job| Origin { source: Source::Entry(self.at.index), offset: job.at });
             if !is_placement(body) {
                 continue;
             }
@@ -94,6 +98,7 @@ impl History<'_> {
         if self.is_new_restart(&alloc.id, body, request) {
             self.add(Sender::Unnamed, Action::Alloc(alloc.clone(), AllocAction::Restarted));
         }
+        self.outcomes(body, request);
         let (status, failure) = (Word::new(&body.client_status), lives::failure(&alloc.id, request));
         let before = self.recall.statuses.insert(alloc.id.clone(), status.clone());
         let action = match &before {
@@ -141,11 +146,4 @@ pub(super) fn is_placement(alloc: &AllocBody<'_>) -> bool {
 pub(super) fn evals<'a>(record: &Record<'a>) -> Vec<EvalBody<'a>> {
     let carried = CarriedEvals::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
     carried.eval.into_iter().chain(carried.evals).chain(carried.preemptions).collect()
-}
-
-fn eval_row(eval: &EvalBody<'_>, record: &Record<'_>) -> Option<Row> {
-    let mut json = Vec::new();
-    write_body(record.kind, record.data, &mut Redactor::hiding(), &mut json).ok()?;
-    let body = Row::from(serde_json::from_slice::<serde_json::Value>(&json).ok()?);
-    body.list("Evals").iter().find(|row| row.text("ID") == eval.id).cloned()
 }

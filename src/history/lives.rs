@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use super::act::{Action, AllocAction, EvalAction, JobPart, UnplacedGroup};
+use super::act::{Action, AllocAction, EvalAction, JobPart, RunEnding};
 use super::requests::Request;
 use super::senders::Sender;
-use super::{History, Scope};
+use super::{History, Scope, job_key, placement};
+use crate::entry::body::eval::EvalBody;
 use crate::entry::body::task_events::{self, TaskEvent};
 use crate::entry::message::Message;
-use crate::fsm::id::Id;
+use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
-use crate::rows::{Row, StateRow};
 
 impl History<'_> {
     pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
@@ -31,6 +31,7 @@ impl History<'_> {
         }
         if self.scope >= Scope::Job {
             self.deployment_lives(entry);
+            self.setbacks(request, entry);
         }
         if self.scope < Scope::Object {
             return;
@@ -59,11 +60,37 @@ impl History<'_> {
         }
     }
 
+    /// Failures and the ends of runs, which the history of a job shows.
+    fn setbacks(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
+        match request.message {
+            Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|body| self.outcomes(body, request)),
+            // A wider scope has all evaluations anyway.
+            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unplaced_evals(&update.evals, request),
+            Message::ApplyPlanResults(_) => {
+                let was_live =
+                    entry.net.allocs.iter().filter(|row| row.before.is_some_and(|a| !a.is_client_terminal()));
+                for alloc in was_live.filter_map(|row| row.after).filter(|alloc| alloc.client_status == "lost") {
+                    self.run_ended(&JobPart::of(&alloc.id, &alloc.job_key), Sender::Server, RunEnding::Lost, None);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn unplaced_evals(&mut self, evals: &[EvalBody<'_>], request: &Request<'_>) {
+        for eval in evals.iter().filter(|eval| eval.failed_groups.0 && eval.status == "complete") {
+            let unplaced = placement::of_eval(request.record.data, eval.at);
+            let action = EvalAction { trigger: None, status: Word::new(&eval.status), unplaced };
+            let part = JobPart::of(&Id::new(&eval.id), &job_key(&eval.namespace, &eval.job_id));
+            self.add(Sender::Server, Action::Eval(part, action));
+        }
+    }
+
     pub(super) fn evaluated(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
         let action = EvalAction {
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
-            unplaced: self.build(&StateRow::Eval(eval.clone())).map(|row| unplaced(&row)).unwrap_or_default(),
+            unplaced: placement::of_stored(eval.origin, self.bodies),
         };
         Action::Eval(JobPart::of(&eval.id, &eval.job), action)
     }
@@ -97,15 +124,6 @@ impl History<'_> {
             add(reporter, AllocAction::Health { is_healthy });
         }
     }
-}
-
-pub(super) fn unplaced(eval: &Row) -> Vec<UnplacedGroup> {
-    let groups = eval["FailedTGAllocs"].fields().map(|(name, metric)| {
-        let reasons = ["ConstraintFiltered", "ClassFiltered", "DimensionExhausted"].iter();
-        let reasons = reasons.flat_map(|key| metric[key].fields()).map(|(reason, _)| reason.to_string());
-        UnplacedGroup { name: name.to_string(), reasons: reasons.collect() }
-    });
-    groups.collect()
 }
 
 /// Why the tasks of an allocation failed, if its client reports a failure in this request.

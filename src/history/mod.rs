@@ -5,6 +5,7 @@
 //! Nothing here knows an output format.
 
 mod act;
+pub(crate) mod authors;
 mod before_log;
 mod carried_lives;
 pub mod chain;
@@ -19,12 +20,16 @@ mod names;
 mod object;
 mod object_acts;
 mod object_words;
+mod outcomes;
+pub(crate) mod placement;
 mod recall;
 mod requests;
 mod search;
 pub mod senders;
 mod stretches;
 pub mod subject;
+pub(crate) mod tasks;
+pub(crate) mod versions;
 pub mod why;
 mod words;
 
@@ -59,7 +64,7 @@ use senders::{Namesakes, Sender, Senders};
 use stretches::Causes;
 pub use stretches::Stretch;
 use subject::Subject;
-pub(crate) use words::kind;
+pub(crate) use words::{first_few, kind, time_span};
 
 /// Who has to ask for an event to see it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -304,21 +309,21 @@ impl<'b> History<'b> {
 }
 
 /// The beginning of an ID, as Nomad shows it.
-fn short(id: &impl ToString) -> String {
+pub(crate) fn short(id: &impl ToString) -> String {
     id.to_string().chars().take(8).collect()
 }
 
-fn job_key(namespace: &str, id: &str) -> JobKey {
+pub(crate) fn job_key(namespace: &str, id: &str) -> JobKey {
     JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
 }
 
 /// `web` or `prod/web`.
-fn job_name(key: &JobKey) -> String {
+pub(crate) fn job_name(key: &JobKey) -> String {
     if *key.namespace == *"default" { key.id.to_string() } else { key.to_string() }
 }
 
 /// The message of an entry that is not replayed; `None` for raft's own entries and for one that cannot be decoded.
-fn decode<'a>(record: &Record<'a>) -> Option<Message<'a>> {
+pub(crate) fn decode<'a>(record: &Record<'a>) -> Option<Message<'a>> {
     (record.kind == LogType::Command).then(|| Message::read(record.data)?.ok()).flatten()
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::act::Effect;
 use super::decode;
 use super::object::{self, ObjectId, ObjectKind, ObjectWrite};
+use super::outcomes::EarlierReport;
 use crate::entry::message::Message;
 use crate::evidence::Log;
 use crate::fsm::id::{Id, Word};
@@ -68,6 +69,7 @@ pub(super) struct Recall {
     pub owners: HashMap<Id, JobKey>,
     /// The status of each allocation and evaluation.
     pub statuses: HashMap<Id, Word>,
+    pub reports: HashMap<Id, EarlierReport>,
     pub health: HashMap<Id, bool>,
     /// What caused each evaluation.
     pub triggers: HashMap<Id, Word>,

@@ -2,7 +2,8 @@
 
 use super::act::{
     Act, Action, AllocAction, ClusterAction, DeploymentAction, Effect, EvalAction, GroupCount, JobAction, JobEdit,
-    JobPart, JobTarget, NodeAction, ObjectAction, Phrases, RefusedRequest, Rollback, Stamp, Undone, VersionSource,
+    JobPart, JobTarget, NodeAction, ObjectAction, Phrases, RefusedRequest, Rollback, RunEnding, Stamp, Undone,
+    VersionSource,
 };
 use super::object::ClusterObject;
 use super::senders::Sender;
@@ -25,6 +26,10 @@ impl From<&Act> for Event {
     fn from(act: &Act) -> Self {
         let mut event = match &act.action {
             Action::Cluster(action) => cluster(action, act.at),
+            Action::Job(target, action @ JobAction::RunEnded { .. }) => {
+                let (ending, run) = (job(action), line("run", "run").about_job(target));
+                Event { kind: ending.kind, text: format!("{} {}", run.text, ending.text), ..run }
+            }
             Action::Job(target, action) => job(action).about_job(target),
             Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))).about(part),
             Action::Eval(part, action) => eval(action).after(&format!("evaluation {}", short(&part.id))).about(part),
@@ -141,7 +146,7 @@ fn rollback(how: Rollback, detail: &str) -> Event {
 }
 
 /// `a, b, c and 4 more`.
-pub(super) fn first_few(items: &[String]) -> String {
+pub(crate) fn first_few(items: &[String]) -> String {
     const SHOWN: usize = 8;
     match items.split_at_checked(SHOWN) {
         Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
@@ -164,6 +169,7 @@ fn job(action: &JobAction) -> Event {
         JobAction::Evaluated => line("evaluated", "evaluated by request"),
         JobAction::Launched => line("launched", "launched"),
         JobAction::Dispatched => line("dispatched", "dispatched"),
+        JobAction::RunEnded { ending, nanos } => run(ending, *nanos),
         JobAction::Stopped => line("stopped", "stopped"),
         JobAction::Purged => line(kind::PURGED, "purged"),
         JobAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
@@ -188,6 +194,29 @@ fn job(action: &JobAction) -> Event {
             let changes = changes.map(|changes| format!(" ({})", changes.join(", "))).unwrap_or_default();
             line(kind::OLDER, format!("version {number} {verb}{changes}"))
         }
+    }
+}
+
+fn run(ending: &RunEnding, nanos: Option<i64>) -> Event {
+    let after = nanos.map(|nanos| format!(" after {}", time_span(nanos))).unwrap_or_default();
+    match ending {
+        RunEnding::Succeeded => line("run_succeeded", format!("succeeded{after}, exit code 0")),
+        RunEnding::Completed => line("run_completed", format!("completed{after}")),
+        RunEnding::Failed(reason) => line("run_failed", format!("failed{after}{}", colon(reason.as_deref()))),
+        RunEnding::Stopped => line("run_stopped", format!("was stopped{after}")),
+        RunEnding::Lost => line("run_lost", "was lost with its node"),
+    }
+}
+
+/// `8 s`, `12 min`, `3 h`, `5 days`.
+pub(crate) fn time_span(nanos: i64) -> String {
+    let seconds = nanos.saturating_add(500_000_000) / 1_000_000_000;
+    match seconds {
+        ..=0 => "less than a second".to_owned(),
+        1..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..259_200 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
     }
 }
 
@@ -238,6 +267,7 @@ fn alloc(action: &AllocAction) -> Event {
             line("status", format!("reported as {}{}", status.as_str(), colon(failure.as_deref())))
         }
         AllocAction::Health { is_healthy } => line("health", if *is_healthy { "healthy" } else { "unhealthy" }),
+        AllocAction::TaskTrouble { task, what } => line("task", format!("task {task} {what}")),
         AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {event}")),
         AllocAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
         AllocAction::Purged => line("deleted", "deleted by the purge of its job"),
@@ -248,7 +278,7 @@ fn eval(EvalAction { trigger, status, unplaced }: &EvalAction) -> Event {
     let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", cause(trigger.as_str())));
     let mut text = made.unwrap_or_default() + status.as_str();
     for group in unplaced {
-        let reasons = if group.reasons.is_empty() { "no node was available".into() } else { group.reasons.join(", ") };
+        let reasons = group.obstacles.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         text += &format!("; {} not placed: {reasons}", group.name);
     }
     line("evaluation", text)

@@ -7,6 +7,7 @@ pub mod acl;
 pub mod alloc;
 pub mod cluster;
 pub mod deployment;
+pub mod details;
 pub mod eval;
 pub mod job;
 pub mod misc;

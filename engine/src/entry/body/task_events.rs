@@ -25,6 +25,8 @@ wire_struct! {
         /// The client's clock, unix nanoseconds.
         time: i64 = "Time",
         restart_reason: WireText<'a> = "RestartReason",
+        /// The client's sentence about it, which can quote secrets.
+        message: WireText<'a> = "DisplayMessage",
         exit_code: i64 = "ExitCode",
         signal: i64 = "Signal",
         fails_task: bool = "FailsTask",

@@ -200,7 +200,8 @@ impl State {
         self.rows.get(&table).into_iter().flatten()
     }
 
-    pub(crate) fn services_of(&self, alloc: &Id) -> impl Iterator<Item = &RowKey> {
+    /// The keys of the allocation's service registrations.
+    pub fn services_of(&self, alloc: &Id) -> impl Iterator<Item = &RowKey> {
         self.services_of_allocs.get(alloc).into_iter().flatten()
     }
 

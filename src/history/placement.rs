@@ -1,0 +1,96 @@
+//! Why the scheduler found no node for a task group.
+
+use std::fmt;
+
+use crate::entry::body::details::{EvalDetails, PlacementMetric};
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::Reader;
+use crate::fsm::row::Origin;
+use crate::rows::Bodies;
+
+#[derive(Clone, Debug)]
+pub(crate) struct UnplacedGroup {
+    pub name: String,
+    /// Those of the nodes that came closest are first.
+    pub obstacles: Vec<Obstacle>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    Exhausted {
+        resource: String,
+        nodes: i64,
+    },
+    PortTaken {
+        port: i64,
+        nodes: i64,
+    },
+    Quota(String),
+    Constraint {
+        text: String,
+        nodes: i64,
+    },
+    MissingDriver {
+        nodes: i64,
+    },
+    /// "computed class ineligible": the scheduler remembered that such nodes do not fit, but not why.
+    UnnamedConstraint {
+        nodes: i64,
+    },
+    NoNodes,
+}
+
+impl Obstacle {
+    /// The nodes would do if they had room.
+    pub fn is_lack_of_room(&self) -> bool {
+        matches!(self, Obstacle::Exhausted { .. } | Obstacle::PortTaken { .. } | Obstacle::Quota(_))
+    }
+}
+
+impl fmt::Display for Obstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let count = |nodes: &i64| format!("{nodes} node{}", if *nodes == 1 { "" } else { "s" });
+        match self {
+            Obstacle::Exhausted { resource, nodes } => write!(f, "{resource} is exhausted on {}", count(nodes)),
+            Obstacle::PortTaken { port, nodes } => write!(f, "port {port} is taken on {}", count(nodes)),
+            Obstacle::Quota(limit) => write!(f, "the quota is reached ({limit})"),
+            Obstacle::Constraint { text, nodes } => write!(f, "the constraint {text} excludes {}", count(nodes)),
+            Obstacle::MissingDriver { nodes } => write!(f, "a driver is missing on {}", count(nodes)),
+            Obstacle::UnnamedConstraint { nodes } => write!(f, "a constraint excludes {}", count(nodes)),
+            Obstacle::NoNodes => f.write_str("no node is available"),
+        }
+    }
+}
+
+/// The groups that a stored evaluation could not place; none if it cannot be read.
+pub(crate) fn of_stored(eval: Origin, bodies: &dyn Bodies) -> Vec<UnplacedGroup> {
+    bodies.body(eval).map(|body| of_eval(&body.bytes, body.offset as u64)).unwrap_or_default()
+}
+
+/// The same for the evaluation at `offset` of an entry.
+pub(super) fn of_eval(data: &[u8], offset: u64) -> Vec<UnplacedGroup> {
+    let mut reader = Reader::at(data, usize::try_from(offset).unwrap_or(usize::MAX));
+    let mut groups = EvalDetails::read(&mut reader).unwrap_or_default().failed_groups.0;
+    groups.sort_by(|a, b| a.0.cmp(&b.0));
+    groups.into_iter().map(|(name, metric)| UnplacedGroup { name: name.into(), obstacles: obstacles(metric) }).collect()
+}
+
+fn obstacles(mut metric: PlacementMetric<'_>) -> Vec<Obstacle> {
+    metric.dimensions.0.sort();
+    metric.constraints.0.sort();
+    let exhausted = metric.dimensions.0.into_iter().map(|(resource, nodes)| {
+        let port = resource.rsplit_once('=').filter(|(text, _)| text.contains("port collision"));
+        match port.and_then(|(_, port)| port.parse().ok()) {
+            Some(port) => Obstacle::PortTaken { port, nodes },
+            None => Obstacle::Exhausted { resource: resource.into(), nodes },
+        }
+    });
+    let excluded = metric.constraints.0.into_iter().map(|(text, nodes)| match &*text {
+        "computed class ineligible" => Obstacle::UnnamedConstraint { nodes },
+        "missing drivers" => Obstacle::MissingDriver { nodes },
+        _ => Obstacle::Constraint { text: text.into(), nodes },
+    });
+    let quotas = metric.quotas.into_iter().map(|limit| Obstacle::Quota(limit.into()));
+    let found: Vec<Obstacle> = exhausted.chain(quotas).chain(excluded).collect();
+    if found.is_empty() { vec![Obstacle::NoNodes] } else { found }
+}

@@ -1,0 +1,281 @@
+//! Reads the task events that clients report, and tells failures from requested restarts and stops.
+
+use std::fmt;
+
+use crate::entry::body::task_events::{TaskEvent, TaskState};
+use crate::entry::redact::{Redactor, Secrecy};
+use crate::rows::Row;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TaskFailure {
+    Exit {
+        code: i64,
+        signal: i64,
+    },
+    OutOfMemory,
+    /// A health check or a hook made the client end the task.
+    Killed(ClientMessage),
+    /// `step` is the type of the event, such as `driver failure`.
+    Start {
+        step: String,
+        message: ClientMessage,
+    },
+}
+
+impl TaskFailure {
+    fn of_exit(event: &TaskEvent<'_>) -> Self {
+        match event.details.oom_killed == "true" {
+            true => TaskFailure::OutOfMemory,
+            false => TaskFailure::Exit { code: event.exit_code, signal: event.signal },
+        }
+    }
+
+    pub fn is_at_start(&self) -> bool {
+        matches!(self, TaskFailure::Start { .. })
+    }
+
+    /// Messages have IDs and times in them, so they do not count.
+    pub fn is_like(&self, other: &TaskFailure) -> bool {
+        match (self, other) {
+            (TaskFailure::Start { step, .. }, TaskFailure::Start { step: other, .. }) => step == other,
+            (TaskFailure::Killed(_), TaskFailure::Killed(_)) => true,
+            _ => self == other,
+        }
+    }
+
+    /// What follows "task main". `job` is called only if there is a message to show.
+    pub fn words<R: std::borrow::Borrow<Row>>(&self, job: impl FnOnce() -> Option<R>) -> String {
+        let quoted = |message: &ClientMessage| {
+            job().map(|job| format!(": {}", message.without_secrets_of(job.borrow()))).unwrap_or_default()
+        };
+        match self {
+            TaskFailure::Exit { code, signal: 0 } => format!("ended with exit code {code}"),
+            TaskFailure::Exit { code, signal } => format!("was killed by signal {signal} (exit code {code})"),
+            TaskFailure::OutOfMemory => "ran out of memory (OOM kill)".to_owned(),
+            TaskFailure::Killed(message) => format!("was stopped by its client{}", quoted(message)),
+            TaskFailure::Start { step, message } => format!("did not start: {step}{}", quoted(message)),
+        }
+    }
+}
+
+/// The text of a task event, which can quote the secrets of its job.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct ClientMessage(String);
+
+impl fmt::Debug for ClientMessage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("ClientMessage(..)")
+    }
+}
+
+impl ClientMessage {
+    fn of(event: &TaskEvent<'_>) -> Self {
+        const RPC_PREFIX: &str = "rpc error: code = Unknown desc = ";
+        ClientMessage(event.message.replace(RPC_PREFIX, ""))
+    }
+
+    /// `None` unless the event says why a task does not start.
+    pub(super) fn of_trouble(event: &TaskEvent<'_>) -> Option<Self> {
+        matches!(TaskReader::default().step(event)?, TaskStep::Failed(_) | TaskStep::Waiting(_))
+            .then(|| Self::of(event))
+    }
+
+    /// For matching, not for output.
+    pub fn unredacted(&self) -> &str {
+        &self.0
+    }
+
+    /// One line. The path of a task's program stays, since most driver errors are about it.
+    pub fn without_secrets_of(&self, job: &Row) -> String {
+        const LONGEST: usize = 300;
+        let mut job = job.clone();
+        for task in job.list_mut("TaskGroups").iter_mut().flat_map(|group| group.list_mut("Tasks")) {
+            if let Some(config) = task.get_mut("Config").filter(|config| !config.text("command").contains(' ')) {
+                config.set("command", Row::Null);
+            }
+        }
+        let mut secrets = Vec::new();
+        secret_texts(&job, Secrecy::ROW, &mut secrets);
+        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.text.len()));
+        let mut redactor = Redactor::hiding();
+        let mut text = self.0.clone();
+        for secret in secrets.iter().filter(|secret| self.0.contains(secret.text)) {
+            text = text.replace(secret.text, &redactor.marker(secret.name, secret.text.as_bytes()).to_string());
+        }
+        let mut json = Vec::new();
+        redactor.write(Secrecy::ROW, text.as_bytes(), &mut json);
+        let text: String = serde_json::from_slice(&json).unwrap_or_default();
+        let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        match line.char_indices().nth(LONGEST) {
+            Some((end, _)) => format!("{}…", line.split_at(end).0),
+            None => line,
+        }
+    }
+}
+
+struct SecretText<'r> {
+    name: &'static str,
+    text: &'r str,
+}
+
+/// Each secret and each of its lines, since an error about a template quotes a line.
+fn secret_texts<'r>(value: &'r Row, secrecy: Secrecy, found: &mut Vec<SecretText<'r>>) {
+    const SHORTEST: usize = 8;
+    if let Some((text, name)) = value.as_text().zip(secrecy.hides_text()) {
+        let lines = text.lines().map(str::trim).filter(|line| line.len() >= SHORTEST);
+        found.extend(lines.map(|text| SecretText { name, text }));
+    } else if let Row::List(items) = value {
+        items.iter().for_each(|item| secret_texts(item, secrecy.item(), found));
+    } else {
+        value.fields().for_each(|(key, field)| secret_texts(field, secrecy.value(key.as_bytes()).0, found));
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TaskStep {
+    /// Earlier events dropped out of the client's list before they were read.
+    Missed,
+    Started,
+    /// The client stopped or restarted the task on request.
+    Interrupted,
+    /// The task exited with 0, and stays ended.
+    Finished,
+    Failed(TaskFailure),
+    /// A template lacks a value.
+    Waiting(ClientMessage),
+    /// The templates are rendered, and the driver works on the task.
+    Preparing,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TaskNews {
+    /// The client's clock, unix nanoseconds.
+    pub time: i64,
+    pub step: TaskStep,
+}
+
+/// Follows one task through the reports of its client, each of which repeats the last ten events.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct TaskReader {
+    last_event: Option<i64>,
+    /// Unknown until an event shows it.
+    is_asked_to_end: Option<bool>,
+    /// An exit that is a failure only if the client goes on to apply the restart policy.
+    doubtful_exit: Option<TaskFailure>,
+}
+
+impl TaskReader {
+    /// What this report says that the earlier ones did not.
+    pub fn read(&mut self, task: &TaskState<'_>) -> Vec<TaskNews> {
+        let mut news = Vec::new();
+        let known = task.events.iter().rposition(|event| Some(event.time) == self.last_event);
+        if let Some(first) = task.events.first().filter(|first| known.is_none() && first.kind != "Received") {
+            *self = TaskReader::default();
+            news.push(TaskNews { time: first.time, step: TaskStep::Missed });
+        }
+        for event in task.events.iter().skip(known.map_or(0, |known| known + 1)) {
+            news.extend(self.step(event).map(|step| TaskNews { time: event.time, step }));
+            self.last_event = Some(event.time);
+        }
+        if task.state == "dead" && self.doubtful_exit.take() == Some(TaskFailure::Exit { code: 0, signal: 0 }) {
+            news.extend(self.last_event.map(|time| TaskNews { time, step: TaskStep::Finished }));
+        }
+        news
+    }
+
+    fn step(&mut self, event: &TaskEvent<'_>) -> Option<TaskStep> {
+        let message = || ClientMessage::of(event);
+        let cannot_start = |step| Some(TaskStep::Failed(TaskFailure::Start { step, message: message() }));
+        match &*event.kind {
+            "Started" => {
+                (self.is_asked_to_end, self.doubtful_exit) = (Some(false), None);
+                Some(TaskStep::Started)
+            }
+            "Restart Signaled" | "Killing" | "Leader Task Dead" | "Sibling Task Failed" | "Main Tasks Dead" => {
+                let was_asked = self.is_asked_to_end.replace(true);
+                match (event.fails_task && event.kind == "Killing") || event.reason().starts_with("healthcheck") {
+                    true if was_asked.is_none() && event.fails_task => cannot_start("setup failure".to_owned()),
+                    true => Some(TaskStep::Failed(TaskFailure::Killed(message()))),
+                    false => Some(TaskStep::Interrupted),
+                }
+            }
+            "Terminated" if self.is_asked_to_end != Some(true) => {
+                let exit = TaskFailure::of_exit(event);
+                if self.is_asked_to_end.is_some() && exit != (TaskFailure::Exit { code: 0, signal: 0 }) {
+                    return Some(TaskStep::Failed(exit));
+                }
+                self.doubtful_exit = Some(exit);
+                None
+            }
+            // A requested restart gives no reason.
+            "Restarting" | "Not Restarting" => {
+                self.doubtful_exit.take().filter(|_| !event.reason().is_empty()).map(TaskStep::Failed)
+            }
+            "Driver Failure"
+            | "Setup Failure"
+            | "Failed Validation"
+            | "Failed Artifact Download"
+            | "Task hook failed" => cannot_start(event.kind.to_lowercase()),
+            "Template" if event.message.starts_with("Missing") => Some(TaskStep::Waiting(message())),
+            "Driver" => Some(TaskStep::Preparing),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Each event is `Type`, `Type:exit code` or `Type:restart reason`.
+    fn failures(events: &[&'static str]) -> Vec<String> {
+        let events = events.iter().zip(1..).map(|(event, time)| {
+            let (kind, detail) = event.split_once(':').unwrap_or((event, ""));
+            let exit_code = detail.parse().unwrap_or(0);
+            TaskEvent { kind: kind.into(), time, exit_code, restart_reason: detail.into(), ..TaskEvent::default() }
+        });
+        let (task, mut reader) = (TaskState { events: events.collect(), ..Default::default() }, TaskReader::default());
+        let news = reader.read(&task);
+        assert_eq!(reader.read(&task), []);
+        let words = |news: TaskNews| match news.step {
+            TaskStep::Failed(failure) => Some(failure.words(|| None::<Row>)),
+            _ => None,
+        };
+        news.into_iter().filter_map(words).collect()
+    }
+
+    #[test]
+    fn a_requested_exit_is_not_a_failure() {
+        assert!(failures(&["Started", "Restart Signaled", "Terminated:130", "Restarting", "Started"]).is_empty());
+        assert!(failures(&["Terminated:130", "Restarting", "Started", "Killing", "Terminated:137"]).is_empty());
+        assert_eq!(failures(&["Started", "Terminated:130"]), ["ended with exit code 130"]);
+        assert_eq!(failures(&["Terminated:3", "Restarting:Restart within policy"]), ["ended with exit code 3"]);
+    }
+
+    #[test]
+    fn a_service_that_exits_with_0_fails() {
+        assert!(failures(&["Started", "Terminated:0"]).is_empty());
+        let restarted = ["Started", "Terminated:0", "Restarting:Restart within policy"];
+        assert_eq!(failures(&restarted), ["ended with exit code 0"]);
+    }
+
+    #[test]
+    fn a_restart_by_a_health_check_is_one_failure() {
+        let events = ["Started", "Restart Signaled:healthcheck", "Terminated:130", "Restarting:Restart within policy"];
+        assert_eq!(failures(&events), ["was stopped by its client"]);
+    }
+
+    #[test]
+    fn a_message_loses_the_secrets_of_its_job() {
+        let task = json!({
+            "Config": {"command": "/opt/app/serve", "args": ["hunter2hunter2"]},
+            "Templates": [{"EmbeddedTmpl": "A=1\nopen sesame\n"}],
+        });
+        let job = Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}));
+        let message = ClientMessage("/opt/app/serve hunter2hunter2:\n'open sesame' https://me:pw@host/a".into());
+        let hidden = "/opt/app/serve [args#1]: '[EmbeddedTmpl#2]' https://[Credential#3]@host/a";
+        assert_eq!(message.without_secrets_of(&job), hidden);
+    }
+}
