@@ -18,6 +18,7 @@ mod commitment;
 mod compare;
 mod completions;
 mod diff;
+mod doctor;
 mod exit;
 mod export;
 mod find;
@@ -93,6 +94,7 @@ macro_rules! commands {
 }
 
 commands! {
+    Doctor(doctor::DoctorCommand),
     Audit(audit::AuditCommand),
     History(history::HistoryCommand),
     Why(why::WhyCommand),

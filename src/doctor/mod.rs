@@ -1,1 +1,170 @@
-//! What is wrong with jobs, nodes and the cluster.
+//! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
+//!
+//! [`Doctor`] subscribes to a replay. It notes in `charts/` what the state forgets. After each entry it runs the
+//! `checks/` on what the entry touched, and `episodes.rs` opens and closes problems by their answers.
+
+mod causes;
+mod charts;
+mod checks;
+mod constraints;
+mod episodes;
+mod exam;
+mod job_exam;
+mod patient;
+mod problem;
+mod report;
+mod schedule;
+mod sighting;
+mod stored;
+
+use std::collections::BTreeSet;
+
+use crate::entry::message::Message;
+use crate::evidence::Record;
+use crate::fsm::state::State;
+use crate::history::{self, authors::Authors};
+use crate::replay::clock::{self, EntryTime};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::rows::Bodies;
+use crate::types::{Index, Term};
+use charts::{ChartedRequest, Charts};
+use episodes::Episodes;
+use exam::{Exam, Occasion};
+use patient::Patient;
+pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
+pub use report::{DoctorReport, Incident};
+use stored::StoredValues;
+
+/// Finds the problems in a replay. Its memory follows what is alive, apart from the resolved problems.
+pub struct Doctor<'b> {
+    stored: StoredValues<'b>,
+    authors: Authors<'b>,
+    charts: Charts,
+    episodes: Episodes,
+    now: Mark,
+    /// When each snapshot of the evidence was taken.
+    snapshots: Vec<Mark>,
+    /// Who to examine again when the log's time has passed so many unix nanoseconds.
+    appointments: BTreeSet<(i64, Patient)>,
+    has_base: bool,
+}
+
+impl<'b> Doctor<'b> {
+    /// For a replay that has not run yet.
+    pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let snapshots = replay.evidence.snapshots.iter().map(|snapshot| snapshot.info()).map(|info| Mark {
+            index: info.index,
+            time: clock::taken_at(info).map(|at| at.time),
+            or_earlier: false,
+        });
+        Doctor {
+            stored: StoredValues::new(bodies),
+            authors: Authors::new(replay, bodies),
+            charts: Charts::default(),
+            episodes: Episodes::default(),
+            now: Mark::default(),
+            snapshots: snapshots.collect(),
+            appointments: BTreeSet::new(),
+            has_base: false,
+        }
+    }
+
+    /// The last entry or snapshot that was examined.
+    pub fn now(&self) -> Mark {
+        self.now
+    }
+
+    /// The resolved problems and the open ones. `state` is that of the replay.
+    pub fn problems(&self, state: &State) -> Vec<Problem> {
+        let exam = Exam::new(state, &self.charts, &self.stored, &self.authors, self.now, Occasion::Entry);
+        self.episodes.problems(&exam)
+    }
+
+    pub fn forget_resolved(&mut self) {
+        self.episodes.forget_resolved();
+    }
+
+    /// False if the body of a row could not be read, so that a check may have missed something.
+    pub fn is_complete(&self) -> bool {
+        self.stored.was_all_readable()
+    }
+
+    fn advance(&mut self, index: Index, time: Option<EntryTime>) {
+        self.now = Mark { index, time: time.map(|at| at.time).or(self.now.time), or_earlier: false };
+    }
+
+    fn examine(&mut self, patients: Vec<Patient>, state: &State, occasion: Occasion) {
+        let exam = Exam::new(state, &self.charts, &self.stored, &self.authors, self.now, occasion);
+        for patient in patients {
+            self.episodes.examine(&patient, &exam);
+            self.appointments.extend(exam.take_appointment().map(|time| (time, patient)));
+        }
+        self.episodes.release_nodes(self.now);
+    }
+
+    fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {
+        let heard = self.charts.last_entry();
+        let taken = self.snapshots.iter().find(|taken| taken.index == index).and_then(|taken| taken.time);
+        let time = heard.time.filter(|_| heard.index == index).or(taken).or(self.now.time);
+        let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
+        self.now = Mark { index, time, or_earlier: false };
+        self.charts.load(state, &self.stored, self.now);
+        let mut patients = patient::all(state);
+        patients.extend(self.episodes.patients());
+        self.examine(patients, state, occasion);
+    }
+}
+
+impl Subscriber for Doctor<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        true
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        // No state may follow a hole, and the charts must go on fitting the last one.
+        if self.has_base && self.snapshots.iter().all(|taken| taken.index < record.index) {
+            return;
+        }
+        let time = EntryTime::of_record(record).map(|at| at.time).or(self.charts.last_entry().time);
+        self.charts.advance(Mark { index: record.index, time, or_earlier: false });
+        if let Some(message) = &history::decode(record) {
+            self.authors.unreplayed(message, record.data);
+            let (stored, authors) = (&self.stored, &self.authors);
+            self.charts.request(ChartedRequest { message, data: record.data, state: None, stored, authors });
+        }
+    }
+
+    fn base(&mut self, state: &State, index: Index, _: Term) {
+        if !std::mem::replace(&mut self.has_base, true) {
+            self.examine_all(state, index, Occasion::Snapshot);
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.authors.rebase(rebased.state);
+        self.examine_all(rebased.state, rebased.index, Occasion::Snapshot);
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.authors.rebase(restored.state);
+        self.examine_all(restored.state, restored.index, Occasion::Restore);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.advance(entry.record.index, EntryTime::of(&entry));
+        self.authors.entry(&entry);
+        self.charts.entry(&entry, self.now, &self.stored, &self.authors);
+        let mut patients = patient::touched(&entry, &self.charts, &self.episodes);
+        while self.appointments.first().is_some_and(|(time, _)| Some(*time) <= self.now.nanos()) {
+            patients.extend(self.appointments.pop_first().map(|(_, patient)| patient));
+        }
+        patients.sort_unstable();
+        patients.dedup();
+        let occasion = match entry.message {
+            Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
+            Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,
+            _ => Occasion::Entry,
+        };
+        self.examine(patients, entry.state, occasion);
+    }
+}

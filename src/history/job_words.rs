@@ -49,7 +49,7 @@ pub fn changes(before: &Row, after: &Row) -> Vec<String> {
 }
 
 /// Servers turn empty lists and maps into null, so a stored job and a submitted one differ in that.
-fn is_same(old: &Row, new: &Row) -> bool {
+pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
     match (old, new) {
         (Row::List(old), Row::List(new)) => old.len() == new.len() && old.iter().zip(new).all(|(a, b)| is_same(a, b)),
         (Row::Object(old), Row::Object(new)) => {

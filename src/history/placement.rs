@@ -40,10 +40,11 @@ pub(crate) enum Obstacle {
     NoNodes,
 }
 
-impl Obstacle {
-    /// The nodes would do if they had room.
-    pub fn is_lack_of_room(&self) -> bool {
-        matches!(self, Obstacle::Exhausted { .. } | Obstacle::PortTaken { .. } | Obstacle::Quota(_))
+impl UnplacedGroup {
+    /// Some nodes would do if they had room.
+    pub fn lacks_room(&self) -> bool {
+        use Obstacle::{Exhausted, PortTaken, Quota};
+        self.obstacles.iter().any(|obstacle| matches!(obstacle, Exhausted { .. } | PortTaken { .. } | Quota(_)))
     }
 }
 

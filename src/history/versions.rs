@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::act::VersionSource;
 use super::job_words;
+pub(crate) use super::job_words::is_same;
 use crate::fsm::row::Job;
 use crate::fsm::state::{State, fold};
 use crate::rows::{Bodies, Row, StateRow};

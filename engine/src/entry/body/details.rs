@@ -58,6 +58,12 @@ wire_struct! {
         is_paused: bool = "PauseEvalBroker",
         rejects_jobs: bool = "RejectJobRegistration",
     }
+    ServiceDetails {
+        name: WireText<'a> = "ServiceName",
+        job_id: WireText<'a> = "JobID",
+        address: WireText<'a> = "Address",
+        port: i64 = "Port",
+    }
     VariableDetails {
         key_id: WireText<'a> = "KeyID",
         /// Unix nanoseconds.

@@ -1,0 +1,109 @@
+//! `doctor`: what is wrong with jobs, nodes and the cluster, since when, and what led to it?
+
+pub(super) mod text;
+
+use std::path::Path;
+
+use clap::Args;
+use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
+use raftscope::doctor::{Doctor, DoctorReport, Mark, Problem};
+use raftscope::error::Error;
+use raftscope::filter::Filter;
+use raftscope::record::AuditOptions;
+use raftscope::render::Format;
+use raftscope::replay::{Purpose, Replay};
+use raftscope::rows::LogBodies;
+use raftscope::types::Index;
+
+use super::audit::audit_replay;
+use super::exit::Exit;
+use super::flags::{Output, PathArg, Query};
+use super::terminal::Reporter;
+use text::ProblemText;
+
+/// The columns of a problem in CSV.
+const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next";
+
+/// What is wrong with jobs, nodes and the cluster, since when, and what led to it.
+#[derive(Args, Debug)]
+#[command(
+    override_usage = "raftscope doctor [OPTIONS] [PATH]",
+    before_help = "Examples:
+  raftscope doctor server/raft
+  raftscope doctor --all --filter job=web server/raft
+  raftscope doctor --until 120 --format json server/raft"
+)]
+pub struct DoctorCommand {
+    #[command(flatten)]
+    path: PathArg,
+    /// Also list the problems that ended, and every problem under a cause.
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    query: Query,
+    #[command(flatten)]
+    output: Output,
+}
+
+impl DoctorCommand {
+    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.path.one("doctor")?;
+        let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
+            return self.print(DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path), None, None, reporter);
+        };
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut doctor = Doctor::new(&replay, &bodies);
+        let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
+        let audit = audit_replay(&plan, &mut replay, AuditOptions::default(), &mut [&mut doctor], reporter)?;
+        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+        if self.all && replay.base.index() > Index(0) {
+            reporter.note(format!("problems that ended before entry {} are not listed", replay.base.index()));
+        }
+        let exit = self.print(report(&doctor, &audit, &replay, &path), Some(&replay), replay.since(), reporter);
+        // To free a large state takes a while, and the program ends now.
+        std::mem::forget((replay, doctor));
+        exit
+    }
+
+    fn print(
+        &self,
+        mut report: DoctorReport,
+        replay: Option<&Replay>,
+        since: Option<Index>,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
+        let (all_open, is_table) = (open(&report), self.output.style.format == Format::Table);
+        report.filter(&self.query.rows.filter, replay)?;
+        let verdict = match report.problems.iter().any(Problem::is_open_error) {
+            true => AuditVerdict::Findings,
+            false if report.complete => AuditVerdict::Clean,
+            false => AuditVerdict::Inconclusive,
+        };
+        let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
+        report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
+        report.problems.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
+        match self.output.style.format {
+            Format::Table if reporter.is_quiet() && verdict == AuditVerdict::Clean => {}
+            Format::Table => {
+                let mut words = ProblemText::new(&report, &self.output.style);
+                words.open(self.all);
+                if self.all {
+                    words.resolved();
+                }
+                words.totals(all_open - open(&report), self.all);
+                self.output.ready_text(&words.text)?;
+            }
+            Format::Json => self.output.document(&report)?,
+            _ => self.output.records(COLUMNS, &report.problems)?,
+        }
+        Ok(self.query.replay.exit(verdict))
+    }
+}
+
+/// The report of a doctor and an audit that have heard the same replay.
+pub(super) fn report(doctor: &Doctor<'_>, audit: &AuditReport, replay: &Replay, path: &Path) -> DoctorReport {
+    let problems = doctor.problems(replay.state());
+    DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete && doctor.is_complete(), path)
+}

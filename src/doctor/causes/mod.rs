@@ -1,0 +1,53 @@
+//! Links a problem to an act through a relation in the evidence: a version of its job, a variable it reads, its node.
+
+pub mod nodes;
+pub mod placement;
+pub mod tasks;
+pub mod versions;
+
+use super::charts::acts::ActTarget;
+use super::charts::scheduler::SwitchedOn;
+use super::exam::Exam;
+use super::{Mark, ProblemCause};
+use crate::history::authors::Author;
+
+/// An act in words that work with and without a sender.
+pub(super) struct Deed<'d> {
+    /// A regular verb in the past tense: `deleted`.
+    pub verb: &'d str,
+    pub object: &'d str,
+    /// What follows both, with its separator.
+    pub rest: &'d str,
+}
+
+impl ProblemCause {
+    /// Something that nobody is known to have done.
+    pub(super) fn event(at: Mark, text: impl Into<String>) -> Self {
+        ProblemCause { index: at.index, time: at.time, by: None, accessor: None, text: text.into() }
+    }
+}
+
+impl Exam<'_> {
+    pub(super) fn act(&self, at: Mark, by: Option<&Author>, Deed { verb, object, rest }: Deed<'_>) -> ProblemCause {
+        let Some(by) = by else { return ProblemCause::event(at, format!("{object} was {verb}{rest}")) };
+        ProblemCause {
+            by: Some(by.name.clone()),
+            accessor: Some(by.accessor.clone()).filter(|accessor| !accessor.is_empty()),
+            ..ProblemCause::event(at, format!("{} {verb} {object}{rest}", self.authors.distinct(by)))
+        }
+    }
+
+    /// The act that deleted `target`, if the log has it.
+    pub(super) fn deletion(&self, target: &ActTarget, deed: Deed<'_>) -> Option<ProblemCause> {
+        self.charts.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), deed))
+    }
+
+    /// `setting` is the name of the switch in the scheduler's configuration.
+    pub(super) fn switch(&self, switch: &SwitchedOn, setting: &str) -> ProblemCause {
+        let deed = match switch.at.or_earlier {
+            true => Deed { verb: "saved", object: "the scheduler configuration", rest: &format!(" with {setting} on") },
+            false => Deed { verb: "turned on", object: setting, rest: " in the scheduler configuration" },
+        };
+        self.act(switch.at, switch.by.as_ref(), deed)
+    }
+}

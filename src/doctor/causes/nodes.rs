@@ -1,0 +1,66 @@
+//! Why a node takes no work.
+
+use super::Deed;
+use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::charts::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible};
+use crate::doctor::exam::{Exam, NodeExam};
+use crate::doctor::{Mark, ProblemCause};
+use crate::fsm::row::Alloc;
+use crate::history::authors::Author;
+use crate::types::Index;
+
+/// The last missed heartbeat up to an entry.
+pub fn silence(node: NodeExam<'_>, by: Index) -> Option<ProblemCause> {
+    let at = node.chart.silences().filter(|at| at.index <= by).last()?;
+    Some(ProblemCause::event(at, format!("node {} stopped sending heartbeats", node.chart.name)))
+}
+
+/// What became of the node of an allocation that was lost by that entry.
+pub fn loss<'e>(exam: &'e Exam<'e>, alloc: &Alloc, by: Index) -> Option<ProblemCause> {
+    match exam.node(&alloc.node_id) {
+        Some(node) => silence(node, by).filter(|cause| cause.index > alloc.indexes.create),
+        None => {
+            let deed = Deed { verb: "purged", object: &format!("node {}", exam.host_of(alloc)), rest: "" };
+            exam.deletion(&ActTarget::Node(alloc.node_id.clone()), deed).filter(|cause| cause.index <= by)
+        }
+    }
+}
+
+fn sender(node: NodeExam<'_>, at: Mark) -> Option<Author> {
+    node.exam.charts.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)?.by.clone()
+}
+
+/// The start of the node's last drain.
+pub fn drain(node: NodeExam<'_>) -> Option<ProblemCause> {
+    let at = node.chart.last(&[DrainStarted])?.at;
+    // The node remembers who changed the drain last.
+    let is_unchanged = node.chart.last(&[DrainStarted, DrainChanged])?.kind == DrainStarted;
+    let stored = node.row.last_drain.as_ref().filter(|_| is_unchanged).map(|drain| &*drain.accessor_id);
+    let accessor = stored.map(|by| by.strip_prefix("token:").unwrap_or(by)).filter(|by| is_uuid(by));
+    let by = sender(node, at).or_else(|| node.exam.authors.of_accessor(accessor?));
+    let object = &format!("a drain of node {}", node.chart.name);
+    Some(node.exam.act(at, by.as_ref(), Deed { verb: "started", object, rest: "" }))
+}
+
+/// Without ACLs, the field has a placeholder.
+fn is_uuid(text: &str) -> bool {
+    text.len() == 36 && text.bytes().all(|byte| byte == b'-' || byte.is_ascii_hexdigit())
+}
+
+/// What made the node ineligible, which a drain does too.
+pub fn ineligibility(node: NodeExam<'_>) -> Option<ProblemCause> {
+    let turn = node.chart.last(&[DrainStarted, MadeIneligible, MadeEligible])?;
+    let deed = Deed { verb: "marked", object: &format!("node {}", node.chart.name), rest: " as ineligible" };
+    match turn.kind {
+        _ if node.row.eligibility != "ineligible" => None,
+        DrainStarted => drain(node),
+        MadeIneligible => Some(node.exam.act(turn.at, sender(node, turn.at).as_ref(), deed)),
+        _ => None,
+    }
+}
+
+/// The first reason for which the node takes no work now.
+pub fn absence(node: NodeExam<'_>) -> Option<ProblemCause> {
+    let silence = silence(node, node.exam.now.index).filter(|_| node.is_down());
+    silence.into_iter().chain(ineligibility(node)).min_by_key(|cause| cause.index)
+}

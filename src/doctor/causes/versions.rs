@@ -1,0 +1,109 @@
+//! The version of a job that a problem goes back to. A later scaling, or a change to another group, is not to blame.
+
+use super::Deed;
+use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::exam::Exam;
+use crate::doctor::stored::named;
+use crate::doctor::{Mark, ProblemCause};
+use crate::fsm::row::Deployment;
+use crate::history::versions::{KeptVersion, is_same};
+use crate::history::{first_few, job_name};
+use crate::rows::Row;
+use crate::types::{Index, JobKey};
+
+/// The fields of a job, of a group and of its tasks that bear on a kind of problem.
+pub struct Aspect {
+    job: &'static [&'static str],
+    group: &'static [&'static str],
+    task: &'static [&'static str],
+}
+
+pub const PLACEMENT: Aspect = Aspect {
+    job: &["Constraints", "Datacenters", "NodePool", "Stop"],
+    group: &["Count", "Constraints", "Networks", "Volumes", "EphemeralDisk"],
+    task: &["Driver", "Resources", "Constraints"],
+};
+
+pub const EXECUTION: Aspect = Aspect {
+    job: &["Meta"],
+    group: &["Meta", "Networks", "Volumes"],
+    task: &["Driver", "Config", "Env", "Meta", "Templates", "Artifacts", "User", "Resources", "Vault", "VolumeMounts"],
+};
+
+pub const SCHEDULE: Aspect = Aspect { job: &["Meta", "Periodic"], ..EXECUTION };
+
+impl Aspect {
+    fn differs(&self, old: &Row, new: &Row, group: &str) -> bool {
+        let differ = |old: &Row, new: &Row, keys: &[&str]| keys.iter().any(|key| !is_same(&old[key], &new[key]));
+        let [old_group, new_group] = [old, new].map(|job| named(job, "TaskGroups", group));
+        let task_differs = |task: &Row| differ(named(old_group, "Tasks", task.text("Name")), task, self.task);
+        differ(old, new, self.job)
+            || differ(old_group, new_group, self.group)
+            || old_group.list("Tasks").len() != new_group.list("Tasks").len()
+            || new_group.list("Tasks").iter().any(task_differs)
+    }
+}
+
+pub struct SuspectVersion {
+    pub number: u64,
+    pub at: Mark,
+    /// A deployment of it, or of a later version up to the problem, succeeded.
+    pub was_stable: bool,
+    pub cause: ProblemCause,
+}
+
+/// The last version up to an entry that changed this aspect of a group; `None` if Nomad has dropped it.
+pub fn last_change(exam: &Exam<'_>, job: &JobKey, group: &str, aspect: &Aspect, by: Index) -> Option<SuspectVersion> {
+    let mut older = KeptVersion::all(job, exam.state, exam.stored);
+    older.retain(|version| version.job.job_modify_index <= by);
+    let mut was_stable = false;
+    loop {
+        let version = older.pop()?;
+        was_stable |= version.job.stable;
+        if version.job.version == 0 || aspect.differs(&version.previous(&older)?.row, &version.row, group) {
+            let cause = cause(exam, &version, &older);
+            return Some(SuspectVersion { number: version.job.version, at: cause.at(), was_stable, cause });
+        }
+    }
+}
+
+/// The act that made the version that the job had at an entry.
+pub fn current_at(exam: &Exam<'_>, job: &JobKey, entry: Index) -> Option<ProblemCause> {
+    let mut older = KeptVersion::all(job, exam.state, exam.stored);
+    let later = older.split_off(older.partition_point(|version| version.job.job_modify_index <= entry));
+    // Tagged versions outlive their neighbours.
+    if later.first().is_some_and(|next| next.previous(&older).is_none()) {
+        return None;
+    }
+    let version = older.pop()?;
+    Some(cause(exam, &version, &older))
+}
+
+/// The act that made the version that a deployment rolls out. Only a version's first deployment follows from it.
+pub fn deployed(exam: &Exam<'_>, deployment: &Deployment) -> Option<ProblemCause> {
+    let is_earlier = |other: &Deployment| {
+        other.job_spec_modify_index == deployment.job_spec_modify_index
+            && other.indexes.create < deployment.indexes.create
+    };
+    let is_first = !exam.state.deployments_of(&deployment.job).any(|other| is_earlier(other));
+    current_at(exam, &deployment.job, Index(deployment.job_spec_modify_index)).filter(|_| is_first)
+}
+
+fn cause(exam: &Exam<'_>, version: &KeptVersion, older: &[KeptVersion]) -> ProblemCause {
+    let (job, index) = (&version.job, version.job.job_modify_index);
+    let (at, by) = match exam.charts.acts.at(&ActTarget::Job(job.key.clone()), index) {
+        Some(act) => (act.at, act.by.clone()),
+        None => {
+            let by = version.submitter(older).and_then(|accessor| exam.authors.of_accessor(accessor));
+            (Mark::at(index, version.time(older).unwrap_or(0)), by)
+        }
+    };
+    let changes = version.changes(older).filter(|changes| !changes.is_empty());
+    let changes = changes.map(|changes| format!(": {}", first_few(&changes))).unwrap_or_default();
+    let object = &job_name(&job.key);
+    let deed = match job.version {
+        0 => Deed { verb: "registered", object, rest: "" },
+        number => Deed { verb: "updated", object, rest: &format!(" to version {number}{changes}") },
+    };
+    exam.act(at, by.as_ref(), deed)
+}

@@ -1,0 +1,50 @@
+//! The deployment of the job's current version failed.
+
+use super::*;
+use crate::doctor::causes::Deed;
+use crate::fsm::row::Deployment;
+
+pub struct DeploymentFailed;
+
+impl Check for DeploymentFailed {
+    fn name(&self) -> &'static str {
+        "deployment_failed"
+    }
+
+    fn role(&self) -> CheckRole {
+        CheckRole::ExplainsShortfall
+    }
+
+    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+        let last =
+            job.deployments().pop().filter(|last| last.status == "failed" && last.job_version == job.row.version)?;
+        symptom(move || {
+            let mut diagnosis = diagnose(job, last, "has a failed deployment");
+            let counts = job.short_groups().next().map(|(_, counts)| counts);
+            diagnosis.text.extend(counts.map(|counts| format!("; {} of {} running", counts.running, counts.wanted)));
+            diagnosis
+        })
+    }
+}
+
+/// `lead` is followed by the version and the reason.
+pub fn diagnose<'e>(job: &'e JobExam<'e>, failed: &'e Deployment, lead: &str) -> Diagnosis<'e> {
+    let exam = job.exam;
+    let allocs = job.allocs.iter().filter(|alloc| alloc.row.deployment_id == failed.id);
+    let failing = allocs.flat_map(|alloc| alloc.failures()).find(|failing| failing.task.has_failed_here);
+    let is_marked = failed.description.starts_with("Deployment marked");
+    let reason = failed.description.split(" - ").next().unwrap_or_default();
+    let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ");
+    let failure = failing.map(|failing| format!(": {failing}")).unwrap_or_default();
+    let status = exam.status_change(failed);
+    Diagnosis::error(status.at, format!("{lead} of version {} ({reason}){failure}", failed.job_version))
+        .because(move || {
+            let deed =
+                Deed { verb: "marked", object: &format!("deployment {}", short(&failed.id)), rest: " as failed" };
+            let marked = is_marked.then(|| exam.act(status.at, status.by.as_ref(), deed));
+            let version = || causes::versions::deployed(exam, failed);
+            marked.or_else(|| causes::tasks::of_failure(job, failing?)).or_else(version)
+        })
+        .in_allocs(failing.map(|failing| failing.alloc.row))
+        .in_deployment(failed)
+}

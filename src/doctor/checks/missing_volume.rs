@@ -1,0 +1,44 @@
+//! A task group still claims a sticky host volume that was deleted.
+
+use super::*;
+use crate::doctor::causes::Deed;
+use crate::doctor::charts::acts::ActTarget;
+use crate::fsm::table::TableName;
+
+pub struct MissingVolume;
+
+impl Check for MissingVolume {
+    fn name(&self) -> &'static str {
+        "missing_volume"
+    }
+
+    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+        let claim = row.volume_claim()?;
+        let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
+        // The log does not show which claim a deletion removed, unless there was only one.
+        let may_be_deleted = exam.charts.claim_deleted > row.indexes.modify;
+        let older = || {
+            exam.state
+                .rows(TableName::TaskGroupHostVolumeClaims)
+                .filter(|(_, other)| other.indexes.create < exam.charts.claim_deleted)
+        };
+        let job = RowKey::new(key.namespace.clone(), claim.job_id.clone());
+        let mut allocs = exam.state.allocs_of(&job).filter(|alloc| alloc.task_group == claim.task_group);
+        let is_deleted = may_be_deleted
+            && (older().count() == 1 || allocs.any(|alloc| alloc.indexes.create > exam.charts.claim_deleted));
+        if is_deleted || exam.state.row(TableName::HostVolumes, &volume).is_some() {
+            return None;
+        }
+        symptom(move || {
+            let deed = Deed { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
+            let cause = exam.deletion(&ActTarget::Volume(volume), deed);
+            let claims = if may_be_deleted { "may still claim" } else { "still claims" };
+            let (id, group) = (short(&claim.volume_id), &claim.task_group);
+            let text = format!("({id}) is gone, but group {group} of {} {claims} it", claim.job_id);
+            Diagnosis::error(cause.as_ref().map_or(exam.by_now(), |cause| cause.at()), text)
+                .warning_if(may_be_deleted)
+                .because(|| cause)
+                .next_nomad("volume claim list", &key.namespace, "")
+        })
+    }
+}

@@ -1,0 +1,26 @@
+//! A node is up, but the scheduler may not use it.
+
+use super::*;
+use crate::doctor::charts::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
+
+pub struct NodeIneligible;
+
+impl Check for NodeIneligible {
+    fn name(&self) -> &'static str {
+        "node_ineligible"
+    }
+
+    fn node<'e>(&self, node: NodeExam<'e>) -> Option<Symptom<'e>> {
+        if node.row.eligibility != "ineligible" || node.row.drain.is_some() || node.is_down() {
+            return None;
+        }
+        symptom(move || {
+            let turn = node.chart.last(&[MadeIneligible, DrainFinished, DrainChanged]);
+            let since = turn.map_or_else(|| node.exam.onset(node.row.indexes.modify, 0), |turn| turn.at);
+            let after = if turn.is_some_and(|turn| turn.kind != MadeIneligible) { " after its drain" } else { "" };
+            Diagnosis::warning(since, format!("is ineligible{after}, and gets no new allocations"))
+                .because(move || causes::nodes::ineligibility(node))
+                .next_nomad("node eligibility -enable", "", &short(&node.row.id))
+        })
+    }
+}

@@ -1,0 +1,20 @@
+//! The servers refuse to register, scale and dispatch jobs.
+
+use super::*;
+
+pub struct RegistrationRejected;
+
+impl Check for RegistrationRejected {
+    fn name(&self) -> &'static str {
+        "registration_rejected"
+    }
+
+    fn scheduler<'e>(&self, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+        let switch = exam.charts.scheduler.rejecting.as_ref()?;
+        symptom(move || {
+            Diagnosis::warning(switch.at, "rejects job registration, except with a management token")
+                .because(|| Some(exam.switch(switch, "RejectJobRegistration")))
+                .next("nomad operator scheduler set-config -reject-job-registration=false")
+        })
+    }
+}

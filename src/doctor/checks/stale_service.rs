@@ -1,0 +1,44 @@
+//! A service is still registered for an allocation that has ended or no longer exists.
+
+use super::*;
+use crate::doctor::causes::Deed;
+use crate::doctor::charts::acts::ActTarget;
+use crate::entry::body::details::ServiceDetails;
+use crate::history::{job_key, job_name};
+
+/// How long a client may take to deregister a service.
+const GRACE: i64 = 10 * SECOND;
+
+pub struct StaleService;
+
+impl Check for StaleService {
+    fn name(&self) -> &'static str {
+        "stale_service"
+    }
+
+    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+        let id = &row.service()?.alloc_id;
+        let ended = exam.charts.alloc(id).changed;
+        let alloc = exam.state.alloc(id);
+        if alloc.is_some_and(|alloc| !alloc.is_client_terminal() || !exam.has_passed(GRACE, ended)) {
+            return None;
+        }
+        symptom(move || {
+            let value = exam.stored.value(row.origin);
+            let ServiceDetails { name, job_id, address, port, .. } = value.read();
+            let job = job_key(&key.namespace, &job_id);
+            let acts = exam.charts.acts.on(&ActTarget::Job(job.clone()));
+            let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
+            let since = if alloc.is_some() { ended } else { purge.map_or(exam.by_now(), |act| act.at) };
+            let fate = alloc.map_or("gone", |alloc| alloc.client_status.as_str());
+            let text = format!("still points to {address}:{port}, but its allocation {} is {fate}", short(id));
+            let mut diagnosis =
+                Diagnosis::error(since, text).next_nomad("service info -verbose", &key.namespace, &name);
+            diagnosis.evidence.allocations.push(id.to_string());
+            diagnosis.warning_if(purge.is_some() && !exam.has_passed(GRACE, since)).because(move || {
+                let deed = Deed { verb: "purged", object: &job_name(&job), rest: "" };
+                purge.map(|act| exam.act(act.at, act.by.as_ref(), deed))
+            })
+        })
+    }
+}

@@ -1,0 +1,206 @@
+//! Opens a problem when a check finds its symptom, and closes it when the symptom is gone.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use foldhash::{HashMap, HashSet};
+
+use super::checks::CheckRole;
+use super::exam::{Exam, Occasion, counted};
+use super::job_exam::JobExam;
+use super::patient::Patient;
+use super::sighting::{CheckId, Sighting, run_checks};
+use super::{Mark, Problem, ProblemCause, ProblemSeverity};
+use crate::fsm::table::RowKey;
+use crate::types::Index;
+
+#[derive(Default)]
+pub(super) struct Episodes {
+    open: BTreeMap<EpisodeKey, Episode>,
+    /// The open episodes of each patient that has any.
+    of_patient: HashMap<Patient, Vec<EpisodeKey>>,
+    /// Dead nodes that garbage collection removed.
+    collected_nodes: BTreeSet<Patient>,
+    resolved: Vec<Problem>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct EpisodeKey {
+    check: CheckId,
+    object: RowKey,
+}
+
+struct Episode {
+    problem: Problem,
+    /// How it read at its worst, if it has eased since.
+    at_worst: Option<Problem>,
+    /// The children of a job share an episode, and so do the instances of a service.
+    patients: HashSet<Patient>,
+    /// The one that the problem describes.
+    example: Option<Patient>,
+    /// The garbage collection that removed its symptom.
+    collected: Option<Index>,
+}
+
+/// The newer description, with the start and the cause of the older.
+fn updated(old: &Problem, new: Problem) -> Problem {
+    Problem { since: old.since, cause: old.cause.clone(), ..new }
+}
+
+impl Episodes {
+    pub fn has_problem(&self, patient: &Patient) -> bool {
+        self.of_patient.contains_key(patient)
+    }
+
+    pub fn patients(&self) -> BTreeSet<Patient> {
+        self.of_patient.keys().cloned().collect()
+    }
+
+    pub fn examine(&mut self, patient: &Patient, exam: &Exam<'_>) {
+        let mut before = self.of_patient.remove(patient).unwrap_or_default();
+        let mut now = Vec::new();
+        run_checks(patient, exam, &mut |sighting| {
+            let is_held =
+                |key: &EpisodeKey| key.check.role() == CheckRole::ExplainsShortfall && self.is_held(key, patient, exam);
+            if sighting.check.role() == CheckRole::LastResort && before.iter().any(is_held) {
+                return;
+            }
+            let key = EpisodeKey { check: sighting.check, object: sighting.object() };
+            before.retain(|known| *known != key);
+            self.note(&key, patient, sighting, exam);
+            now.push(key);
+        });
+        for key in before {
+            if !self.is_held(&key, patient, exam) {
+                self.discharge(&key, patient, exam.by_now());
+            } else if let Some(episode) = self.open.get_mut(&key) {
+                episode.collected.get_or_insert(exam.now.index);
+                self.collected_nodes.extend(matches!(patient, Patient::Node(_)).then(|| patient.clone()));
+                now.push(key);
+            }
+        }
+        if !now.is_empty() {
+            now.shrink_to_fit();
+            self.of_patient.insert(patient.clone(), now);
+        }
+    }
+
+    fn note(&mut self, key: &EpisodeKey, patient: &Patient, sighting: Sighting<'_>, exam: &Exam<'_>) {
+        let Some(episode) = self.open.get_mut(key) else {
+            let mut problem = sighting.problem(true);
+            if exam.occasion == Occasion::Restore {
+                problem.since = exam.now;
+                problem.cause = Some(ProblemCause::event(exam.now, "a backup was restored"));
+            }
+            let (patients, example) = (HashSet::from_iter([patient.clone()]), Some(patient.clone()));
+            let mut episode = Episode { problem, at_worst: None, patients, example, collected: None };
+            self.resume(&mut episode.problem);
+            self.open.insert(key.clone(), episode);
+            return;
+        };
+        episode.patients.insert(patient.clone());
+        episode.collected = None;
+        if episode.example.get_or_insert_with(|| patient.clone()) == patient {
+            let new = updated(&episode.problem, sighting.problem(false));
+            let old = std::mem::replace(&mut episode.problem, new);
+            if episode.problem.severity == ProblemSeverity::Error {
+                episode.at_worst = None;
+            } else if old.severity == ProblemSeverity::Error {
+                episode.at_worst = Some(old);
+            }
+        }
+    }
+
+    /// A problem that comes back with the same start had not ended after all.
+    fn resume(&mut self, problem: &mut Problem) {
+        let mut recent = self.resolved.iter().enumerate().rev();
+        let is_same = |old: &Problem| {
+            (old.since, &old.check, &old.namespace, &old.object)
+                == (problem.since, &problem.check, &problem.namespace, &problem.object)
+        };
+        let ended_before = |old: &Problem| old.until.is_some_and(|until| until.index < problem.since.index);
+        if let Some((at, _)) = recent.find(|(_, old)| is_same(old) || ended_before(old)).filter(|(_, old)| is_same(old))
+        {
+            problem.cause = self.resolved.remove(at).cause;
+        }
+    }
+
+    /// Whether an error stays open although its symptom is gone: only garbage collection removed it.
+    fn is_held(&self, key: &EpisodeKey, patient: &Patient, exam: &Exam<'_>) -> bool {
+        let Some(episode) = self.open.get(key).filter(|episode| episode.problem.is_open_error()) else { return false };
+        let collected = episode.collected.or((exam.occasion == Occasion::Collection).then_some(exam.now.index));
+        let Some(collected) = collected.filter(|_| exam.occasion != Occasion::Restore) else { return false };
+        match patient {
+            Patient::Node(id) => exam.state.node(id).is_none(),
+            Patient::Job(job) if key.check.role() == CheckRole::ExplainsShortfall => {
+                let row = exam.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
+                row.is_some_and(|row| {
+                    let job = JobExam::new(exam, row);
+                    let is_short = job.short_groups().next().is_some();
+                    let is_down = !job.is_service() && job.allocs.iter().all(|alloc| alloc.row.is_terminal());
+                    let is_about_version = !episode.problem.evidence.deployments.is_empty();
+                    job.allocs.iter().all(|alloc| alloc.row.indexes.create < collected)
+                        && row.job_modify_index < collected
+                        && (is_short || is_down || is_about_version)
+                })
+            }
+            _ => false,
+        }
+    }
+
+    /// A dead node that was collected stays a problem only while a job suffers from it.
+    pub fn release_nodes(&mut self, now: Mark) {
+        for node in std::mem::take(&mut self.collected_nodes) {
+            let keys = self.of_patient.get(&node).into_iter().flatten();
+            let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
+            let shares_cause = |own: &&Episode| {
+                let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(Patient::Job(_))));
+                own.problem.cause.is_some() && jobs.any(|other| other.problem.cause == own.problem.cause)
+            };
+            if held.iter().any(shares_cause) {
+                self.collected_nodes.insert(node);
+            } else if !held.is_empty() {
+                self.of_patient.remove(&node).iter().flatten().for_each(|key| self.discharge(key, &node, now));
+            }
+        }
+    }
+
+    fn discharge(&mut self, key: &EpisodeKey, patient: &Patient, now: Mark) {
+        let Some(episode) = self.open.get_mut(key) else { return };
+        episode.patients.remove(patient);
+        episode.example.take_if(|example| example == patient);
+        if episode.patients.is_empty()
+            && let Some(episode) = self.open.remove(key)
+        {
+            self.resolved.push(Problem {
+                open: false,
+                until: Some(now),
+                ..episode.at_worst.unwrap_or(episode.problem)
+            });
+        }
+    }
+
+    pub fn problems(&self, exam: &Exam<'_>) -> Vec<Problem> {
+        let open = self.open.iter().map(|(key, episode)| {
+            let mut problem = episode.problem.clone();
+            if let Some(example) = episode.example.as_ref().or_else(|| episode.patients.iter().min()) {
+                run_checks(example, exam, &mut |sighting| {
+                    if sighting.check == key.check {
+                        problem = updated(&problem, sighting.problem(false));
+                    }
+                });
+                if let others @ 1.. = episode.patients.len().saturating_sub(1) {
+                    let noun = if matches!(example, Patient::Job(_)) { "other run" } else { "other" };
+                    problem.text += &format!("; the same goes for {}", counted(others, noun));
+                }
+            }
+            problem
+        });
+        let mut problems: Vec<Problem> = self.resolved.iter().cloned().chain(open).collect();
+        problems.iter_mut().for_each(|problem| problem.measure(exam.now));
+        problems
+    }
+
+    pub fn forget_resolved(&mut self) {
+        self.resolved.clear();
+    }
+}

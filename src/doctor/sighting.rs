@@ -1,0 +1,111 @@
+//! Runs the checks on a patient, and turns a symptom into a problem.
+
+use super::checks::{CHECKS, Check, CheckRole};
+use super::exam::{Diagnosis, Exam, Symptom};
+use super::job_exam::JobExam;
+use super::patient::Patient;
+use super::{Problem, ProblemObject};
+use crate::entry::body::details::ServiceDetails;
+use crate::fsm::table::{Detail, RowKey, global};
+use crate::history::{job_name, short};
+use crate::shell;
+
+/// A position in [`CHECKS`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct CheckId(usize);
+
+impl CheckId {
+    pub fn role(self) -> CheckRole {
+        CHECKS[self.0].role()
+    }
+}
+
+/// One check's symptom in one patient.
+pub(super) struct Sighting<'e> {
+    pub check: CheckId,
+    patient: &'e Patient,
+    exam: &'e Exam<'e>,
+    job: Option<&'e JobExam<'e>>,
+    symptom: Symptom<'e>,
+}
+
+pub(super) fn run_checks(patient: &Patient, exam: &Exam<'_>, take: &mut dyn FnMut(Sighting<'_>)) {
+    let job = match patient {
+        Patient::Job(key) => exam.state.job(key).map(|row| JobExam::new(exam, row)),
+        _ => None,
+    };
+    let ask = |check: &dyn Check| match patient {
+        Patient::Job(_) => check.job(job.as_ref()?),
+        Patient::Node(id) => check.node(exam.node(id)?),
+        Patient::Scheduler => check.scheduler(exam),
+        Patient::Row(table, key) => check.row(key, exam.state.row(*table, key)?, exam),
+    };
+    let mut is_explained = false;
+    for (position, check) in CHECKS.iter().enumerate() {
+        if !(is_explained && check.role() == CheckRole::LastResort)
+            && let Some(symptom) = ask(*check)
+        {
+            is_explained |= check.role() == CheckRole::ExplainsShortfall;
+            take(Sighting { check: CheckId(position), patient, exam, job: job.as_ref(), symptom });
+        }
+    }
+}
+
+impl Sighting<'_> {
+    /// The namespace and the name under which the problem is listed.
+    pub fn object(&self) -> RowKey {
+        match self.patient {
+            Patient::Scheduler => global("scheduler"),
+            Patient::Node(id) => global(self.exam.charts.nodes.get(id).map_or("", |node| &node.name)),
+            Patient::Job(key) => self.job.and_then(|job| job.row.parent()).unwrap_or_else(|| key.clone()),
+            Patient::Row(table, key) => {
+                let Some(row) = self.exam.state.row(*table, key) else { return key.clone() };
+                let name = match &row.detail {
+                    Detail::Service(_) => self.exam.stored.value(row.origin).read::<ServiceDetails<'_>>().name.into(),
+                    Detail::VolumeClaim(claim) => claim.volume_name.clone(),
+                    _ => key.id.clone(),
+                };
+                RowKey::new(key.namespace.clone(), name)
+            }
+        }
+    }
+
+    /// Finding the cause takes time, so only a problem that opens gets one.
+    pub fn problem(self, is_new: bool) -> Problem {
+        let (object, object_kind) = (self.object(), self.patient.kind());
+        let Diagnosis { severity, since, text, cause, next, mut evidence } = (self.symptom)();
+        let (subject, history_of) = match (self.patient, object_kind) {
+            (Patient::Job(key), _) => (job_name(key), object.to_string()),
+            (Patient::Node(id), _) => {
+                evidence.nodes.push(id.to_string());
+                (format!("node {}", object.id), short(id))
+            }
+            (_, ProblemObject::Service) => (format!("service {}", job_name(&object)), format!("service:{object}")),
+            (_, ProblemObject::Variable) => (format!("variable {}", job_name(&object)), format!("variable:{object}")),
+            (_, ProblemObject::Volume) => (format!("volume {}", job_name(&object)), format!("host-volume:{object}")),
+            _ => ("the scheduler".to_owned(), "--all".to_owned()),
+        };
+        evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
+        for ids in [&mut evidence.allocations, &mut evidence.nodes] {
+            ids.sort_unstable();
+            ids.dedup();
+        }
+        let job = self.job.filter(|_| self.check.role() != CheckRole::Other);
+        Problem {
+            check: CHECKS[self.check.0].name().to_owned(),
+            severity,
+            open: true,
+            namespace: Some(object.namespace.to_string()).filter(|namespace| !namespace.is_empty()),
+            object: object.id.to_string(),
+            object_kind,
+            since,
+            until: None,
+            seconds: None,
+            outage: job.is_some_and(|job| job.short_groups().any(|(_, counts)| counts.running == 0)),
+            text: format!("{subject} {text}"),
+            cause: is_new.then(cause).flatten(),
+            next: if next.is_empty() { format!("raftscope history {}", shell::quote(&history_of)) } else { next },
+            evidence,
+        }
+    }
+}
