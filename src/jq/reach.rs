@@ -40,7 +40,8 @@ fn start<'a, 't>(term: &'a Term<&'t str>) -> Option<&'a [PathStep<'t>]> {
         Term::BinOp(left, BinaryOp::Pipe(None), _) => start(left),
         Term::BinOp(left, op, right) if is_plain(op) => match (is_constant(left), is_constant(right)) {
             (false, true) => start(left),
-            (true, false) => start(right),
+            // `true or …` yields one value without looking at the rows.
+            (true, false) if !matches!(op, BinaryOp::And | BinaryOp::Or) => start(right),
             _ => None,
         },
         Term::Neg(inner) => start(inner),
