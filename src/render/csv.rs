@@ -5,8 +5,9 @@
 use std::borrow::Cow;
 use std::io::Write;
 
-use super::text::is_tricky;
-use super::{io, member};
+use super::text::{is_printable_ascii, is_tricky};
+use super::{io, member_of};
+use crate::entry::json_text::members;
 use crate::error::Error;
 
 /// Writes a column for each key of the rows' JSON objects.
@@ -28,7 +29,14 @@ impl<'w> CsvRows<'w> {
 
     pub fn row(&mut self, json: &[u8]) -> Result<(), Error> {
         self.begin()?;
-        written(self.out.write_record(self.keys.iter().map(|key| cell(member(json, key)))))
+        let members = members(json);
+        written(self.out.write_record(self.keys.iter().map(|key| cell(member_of(&members, key)))))
+    }
+
+    /// Writes a row from the JSON value of each column.
+    pub fn values(&mut self, values: &[Vec<u8>]) -> Result<(), Error> {
+        self.begin()?;
+        written(self.out.write_record(values.iter().map(|value| cell(value))))
     }
 
     pub fn finish(&mut self) -> Result<(), Error> {
@@ -44,10 +52,14 @@ fn written(result: csv::Result<()>) -> Result<(), Error> {
     })
 }
 
-fn cell(value: &[u8]) -> String {
+fn cell(value: &[u8]) -> Cow<'_, [u8]> {
     let plain = plain(value);
-    let text = String::from_utf8_lossy(&plain);
-    if value.starts_with(b"\"") { text_cell(&text) } else { json_cell(&text) }
+    let escape = match value.first() {
+        Some(b'"') => text_cell,
+        _ if is_printable_ascii(&plain) => return plain,
+        _ => json_cell,
+    };
+    escape(&String::from_utf8_lossy(&plain)).into_bytes().into()
 }
 
 /// Keeps line feeds and tabs inside the text, since templates and job files have them.

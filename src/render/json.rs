@@ -45,7 +45,7 @@ impl<'w> JsonRows<'w> {
             Some(program) if program.streams_rows => {}
             Some(_) => self.out.run(Value::array(std::mem::take(&mut self.held)))?,
         }
-        io(self.out.out.flush())
+        self.out.flush()
     }
 }
 
@@ -53,16 +53,25 @@ impl<'w> JsonRows<'w> {
 pub fn document<'w>(style: &'w Style, json: &[u8], out: Box<dyn Write + 'w>) -> Result<(), Error> {
     let mut out = JsonWriter { out, style };
     out.document(json)?;
-    io(out.out.flush())
+    out.flush()
 }
 
-struct JsonWriter<'w> {
+/// Writes any number of documents as [`document`] does.
+pub struct JsonWriter<'w> {
     out: Box<dyn Write + 'w>,
     style: &'w Style,
 }
 
-impl JsonWriter<'_> {
-    fn document(&mut self, json: &[u8]) -> Result<(), Error> {
+impl<'w> JsonWriter<'w> {
+    pub fn new(style: &'w Style, out: Box<dyn Write + 'w>) -> Self {
+        JsonWriter { out, style }
+    }
+
+    pub fn flush(&mut self) -> Result<(), Error> {
+        io(self.out.flush())
+    }
+
+    pub fn document(&mut self, json: &[u8]) -> Result<(), Error> {
         match &self.style.jq {
             Some(_) => self.run(Value::parse(json)?),
             None => self.write(b"", json, 0, b"\n"),

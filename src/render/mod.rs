@@ -3,11 +3,15 @@
 //! A command declares each field of its rows once, as a [`Field`]: heading, key and cell. This room knows nothing of
 //! what rows mean.
 
+use std::cell::LazyCell;
+use std::collections::HashMap;
 use std::io::{self, Write};
 
 use jiff::Timestamp;
 use serde::Serialize;
+use serde_json::value::RawValue;
 
+use crate::entry::json_text::members;
 use crate::error::Error;
 use crate::jq::Program;
 
@@ -17,7 +21,7 @@ pub mod table;
 pub mod text;
 
 pub use crate::moved::render::*;
-pub use json::document;
+pub use json::{JsonWriter, document};
 use table::Heading;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -188,9 +192,10 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
             Target::Json(json) => json.row(&self.json),
             Target::Csv(csv) => csv.row(&self.json),
             Target::Table(table) => {
+                let members = LazyCell::new(|| members(&self.json));
                 let cell = |field: &Field<R>| match field.cell {
                     Some(cell) => cell(row),
-                    None => String::from_utf8_lossy(&csv::plain(member(&self.json, field.key))).into(),
+                    None => String::from_utf8_lossy(&csv::plain(member_of(&members, field.key))).into(),
                 };
                 table.row(self.fields.iter().filter(|field| !field.heading.text.is_empty()).map(cell).collect())
             }
@@ -209,7 +214,11 @@ impl<'w, R: JsonRow + ?Sized> RowWriter<'w, R> {
 
 /// The value under a key of a compact JSON object; empty if there is none.
 pub fn member<'j>(json: &'j [u8], key: &str) -> &'j [u8] {
-    crate::entry::json_text::members(json).get(key).map_or(b"", |value| value.get().as_bytes())
+    member_of(&members(json), key)
+}
+
+fn member_of<'j>(members: &HashMap<String, &'j RawValue>, key: &str) -> &'j [u8] {
+    members.get(key).map_or(b"", |value| value.get().as_bytes())
 }
 
 fn io(result: io::Result<()>) -> Result<(), Error> {

@@ -18,10 +18,20 @@ pub(super) fn is_tricky(c: char) -> bool {
         | '\u{e0000}'..='\u{e007f}') // tags
 }
 
+/// Without an early exit, so that the compiler checks many bytes at once.
+pub(super) fn is_printable_ascii(text: &[u8]) -> bool {
+    text.iter().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'))
+}
+
+/// The columns that a text takes on a terminal.
+pub(super) fn columns_of(text: &str) -> usize {
+    if is_printable_ascii(text.as_bytes()) { text.len() } else { text.width() }
+}
+
 /// `text` with control, invisible and bidirectional characters written as escapes, so that it can
 /// neither steer a terminal nor look like another text. Backslashes of the text stay as they are.
 pub fn visible(text: &str) -> Cow<'_, str> {
-    if !text.contains(is_tricky) {
+    if is_printable_ascii(text.as_bytes()) || !text.contains(is_tricky) {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len() + 16);
@@ -103,7 +113,16 @@ pub fn hanging(text: &str, width: Option<usize>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{brief, visible, wrapped};
+    use super::*;
+
+    #[test]
+    fn the_shortcut_for_ascii_changes_no_answer() {
+        for c in '\0'..'\u{400}' {
+            let text = format!("a{c}b");
+            assert_eq!(columns_of(&text), text.width(), "{c:?}");
+            assert_eq!(visible(&text) != text, is_tricky(c), "{c:?}");
+        }
+    }
 
     #[test]
     fn ids_and_times_are_brief_and_all_else_stays() {

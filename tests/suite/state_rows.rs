@@ -3,6 +3,8 @@
 //! Every `oracle-V[.SERVER].INDEX.json` among the fixtures is compared one way: what Nomad printed must be in ours, row
 //! by row and field by field, once null, zero and empty values are dropped. Ours may have more.
 
+mod fast_paths;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};

@@ -51,6 +51,10 @@ pub fn is_plain(raw: &[u8]) -> bool {
     special(raw) & ESCAPED == 0
 }
 
+pub(crate) fn is_word(raw: &[u8]) -> bool {
+    special(raw) == 0
+}
+
 /// Appends plain text as a JSON string.
 pub fn quoted(out: &mut Vec<u8>, plain: &[u8]) {
     out.push(b'"');
@@ -60,7 +64,7 @@ pub fn quoted(out: &mut Vec<u8>, plain: &[u8]) {
 
 /// Appends `raw` as a JSON string if it is one plain word, as most text is.
 pub fn word(raw: &[u8], out: &mut Vec<u8>) -> bool {
-    let is_word = special(raw) == 0;
+    let is_word = is_word(raw);
     if is_word {
         quoted(out, raw);
     }
@@ -147,26 +151,35 @@ pub fn members(json: &[u8]) -> HashMap<String, &RawValue> {
 /// depth at which the value stands.
 pub fn indent(json: &[u8], out: &mut Vec<u8>, level: usize) {
     let (mut depth, mut before) = (level, b' ');
-    let (mut in_string, mut escaped) = (false, false);
-    for &b in json {
-        if !in_string {
-            let (opened, closes) = (matches!(before, b'{' | b'['), matches!(b, b'}' | b']'));
-            depth = (depth + usize::from(opened)).saturating_sub(usize::from(closes));
-            // Empty containers stay on one line.
-            if before == b',' || opened != closes {
-                out.push(b'\n');
-                out.extend(std::iter::repeat_n(b' ', 2 * depth));
-            }
+    let mut rest = json;
+    while let Some(&b) = rest.first() {
+        let (opened, closes) = (matches!(before, b'{' | b'['), matches!(b, b'}' | b']'));
+        depth = (depth + usize::from(opened)).saturating_sub(usize::from(closes));
+        // Empty containers stay on one line.
+        if before == b',' || opened != closes {
+            out.push(b'\n');
+            out.resize(out.len() + 2 * depth, b' ');
         }
-        out.push(b);
+        let (token, after) = rest.split_at(if b == b'"' { string_length(rest) } else { 1 });
         match b {
-            _ if escaped => escaped = false,
-            b'\\' => escaped = true,
-            b'"' => in_string = !in_string,
-            b':' if !in_string => out.push(b' '),
-            _ => {}
+            b'"' => out.extend_from_slice(token),
+            b':' => out.extend_from_slice(b": "),
+            _ => out.push(b),
         }
-        before = if in_string { b'"' } else { b };
+        (before, rest) = (b, after);
+    }
+}
+
+/// The length of the string that `json` begins with, quotes included.
+fn string_length(json: &[u8]) -> usize {
+    let mut at = 1;
+    loop {
+        match json.get(at) {
+            Some(b'"') => return at + 1,
+            Some(b'\\') => at += 2,
+            Some(_) => at += 1,
+            None => return json.len(),
+        }
     }
 }
 

@@ -29,6 +29,10 @@ impl Id {
     }
 }
 
+/// Where each byte of a UUID is in its text.
+const HEX_PAIRS: [usize; 16] = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
+
 fn nibble(c: u8) -> Option<u8> {
     match c {
         b'0'..=b'9' => Some(c - b'0'),
@@ -42,8 +46,7 @@ fn parse_uuid(text: &[u8]) -> Option<[u8; 16]> {
         return None;
     }
     let mut out = [0; 16];
-    let pairs = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
-    for (byte, at) in out.iter_mut().zip(pairs) {
+    for (byte, at) in out.iter_mut().zip(HEX_PAIRS) {
         *byte = nibble(text[at])? << 4 | nibble(text[at + 1])?;
     }
     Some(out)
@@ -55,11 +58,12 @@ impl fmt::Display for Id {
             Id::Empty => Ok(()),
             Id::Text(text) => f.write_str(text),
             Id::Uuid(bytes) => {
-                for (i, byte) in bytes.iter().enumerate() {
-                    let dash = if matches!(i, 4 | 6 | 8 | 10) { "-" } else { "" };
-                    write!(f, "{dash}{byte:02x}")?;
+                let mut text = [b'-'; 36];
+                for (byte, at) in bytes.iter().zip(HEX_PAIRS) {
+                    text[at] = HEX_DIGITS[usize::from(byte >> 4)];
+                    text[at + 1] = HEX_DIGITS[usize::from(byte & 0xf)];
                 }
-                Ok(())
+                f.write_str(std::str::from_utf8(&text).map_err(|_| fmt::Error)?)
             }
         }
     }

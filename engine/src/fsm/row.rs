@@ -69,7 +69,7 @@ pub struct Job {
 }
 
 /// The defaults of a job that not all versions fill in (docs/nomad/state-rows.md 7.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct JobDefaults {
     /// Each task gets the identity `default`.
     pub identity: bool,

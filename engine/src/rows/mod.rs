@@ -15,18 +15,23 @@ mod eval;
 mod job;
 mod node;
 mod other;
+mod outline;
+mod parallel;
+mod print;
 mod row;
 mod scaling;
 pub(crate) mod shape;
 
 use std::borrow::Cow;
 use std::collections::HashSet;
+use std::fmt;
 use std::sync::Arc;
-use std::{fmt, panic, thread};
 
+use rayon::slice::ParallelSliceMut;
 use serde::{Serialize, Serializer};
 
 pub use bodies::{Bodies, LogBodies, RowError};
+pub use print::TablePrinter;
 pub use row::Row;
 pub(crate) use row::json;
 
@@ -169,7 +174,7 @@ pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
         other => state.rows(other).flat_map(|(key, row)| others(other, key, row)).collect(),
     };
     let mut rows: Vec<KeyedRow> = rows.into_iter().map(StateRow::keyed).collect();
-    rows.sort_by(|a, b| a.0.cmp(&b.0));
+    rows.par_sort_by(|a, b| a.0.cmp(&b.0));
     rows
 }
 
@@ -177,27 +182,19 @@ pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
 pub fn build_all<E>(
     rows: &[KeyedRow],
     evidence: &Evidence,
-    mut take: impl FnMut(Result<Row, RowError>) -> Result<(), E>,
+    take: impl FnMut(Result<Row, RowError>) -> Result<(), E>,
 ) -> Result<(), E> {
-    // A built one can take a megabyte.
-    const AT_ONCE: usize = 256;
-    let cores = thread::available_parallelism().map_or(1, usize::from);
-    let build = |part: &[KeyedRow]| -> Vec<_> {
-        let bodies = LogBodies::of(evidence);
-        part.iter().map(|(_, row)| row.build(&bodies)).collect()
-    };
-    let mut built = Vec::new();
-    for some in rows.chunks(AT_ONCE).chain([&[][..]]) {
-        built = thread::scope(|scope| {
-            let parts = some.chunks(some.len().div_ceil(cores).max(1));
-            let threads: Vec<_> = parts.map(|part| scope.spawn(move || build(part))).collect();
-            // Meanwhile those of the round before are taken.
-            std::mem::take(&mut built).into_iter().flatten().try_for_each(&mut take)?;
-            let parts = threads.into_iter().map(|part| part.join().unwrap_or_else(|cause| panic::resume_unwind(cause)));
-            Ok::<Vec<Vec<_>>, E>(parts.collect())
-        })?;
-    }
-    Ok(())
+    parallel::in_order(rows, evidence, StateRow::build, take)
+}
+
+/// Like [`build_all`], but a row may have only the fields that filters choose by: its indexes, its status, and the IDs of
+/// itself and what it belongs to. Most rows then need no evidence.
+pub fn outline_all<E>(
+    rows: &[KeyedRow],
+    evidence: &Evidence,
+    take: impl FnMut(Result<Row, RowError>) -> Result<(), E>,
+) -> Result<(), E> {
+    parallel::in_order(rows, evidence, StateRow::outline, take)
 }
 
 /// A row before and after an entry, or a run of entries. At least one of the two is there.

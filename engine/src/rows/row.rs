@@ -128,10 +128,7 @@ impl Row {
                 Some(x) => redactor.write_number(secrecy, x, out, json_text::float),
                 None => redactor.write_number(secrecy, n, out, json_text::integer),
             },
-            Row::Text(text) => match redactor.hide(secrecy, text.as_bytes()) {
-                Some(marker) => marker.write(out),
-                None => redactor.write(secrecy, text.as_bytes(), out),
-            },
+            Row::Text(text) => redactor.write_text(secrecy, text.as_bytes(), out),
             Row::List(items) => {
                 out.push(b'[');
                 for (i, item) in items.iter().enumerate() {

@@ -10,6 +10,7 @@ use std::sync::{LazyLock, OnceLock};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use foldhash::fast::FixedState;
 use serde_json::Value;
 
 use super::row::Row;
@@ -49,11 +50,16 @@ impl Field {
     fn zero(&self) -> &Row {
         self.zero.get_or_init(|| zero(&self.kind))
     }
+
+    fn omits(&self, value: &Row) -> bool {
+        self.omit_zero && (value == self.zero() || value.as_text() == Some(""))
+    }
 }
 
 #[derive(Debug)]
 struct Struct {
     fields: Vec<Field>,
+    positions: HashMap<&'static [u8], usize, FixedState>,
     /// Fields that are on the wire but that Nomad never prints (docs/nomad/state-rows.md 1.6).
     dropped: Vec<&'static str>,
 }
@@ -99,7 +105,8 @@ fn parse_fields(words: &[&'static str], by_name: &HashMap<&str, usize>) -> Struc
         let bare = kind.trim_end_matches('~');
         fields.push(Field { name, kind: parse_kind(bare, by_name), omit_zero: bare != kind, zero: OnceLock::new() });
     }
-    Struct { fields, dropped }
+    let positions = fields.iter().enumerate().map(|(i, field)| (field.name.as_bytes(), i)).collect();
+    Struct { fields, positions, dropped }
 }
 
 fn parse_kind(text: &str, by_name: &HashMap<&str, usize>) -> Kind {
@@ -179,7 +186,7 @@ pub fn any(r: &mut Reader<'_>) -> Result<Row> {
 
 fn zero(kind: &Kind) -> Row {
     match kind {
-        Kind::Text | Kind::Duration => "".into(),
+        Kind::Text | Kind::Duration => Row::Text("".into()),
         Kind::Int => 0.into(),
         Kind::Float => 0.0.into(),
         Kind::Bool => false.into(),
@@ -199,9 +206,11 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
     if r.take_nil() {
         return Ok(zero(kind));
     }
+    if let Kind::Nullable(inner) = kind {
+        return read(inner, r, depth);
+    }
     let mut ahead = r.clone();
     let value = match (kind, ahead.token()?) {
-        (Kind::Nullable(inner), _) => return read(inner, r, depth),
         (Kind::Struct(i), Token::Map(_)) => match TABLE.structs.get(*i) {
             Some(found) => return read_struct(found, r, depth),
             None => return any(r),
@@ -217,18 +226,18 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
             })?;
             return Ok(Row::object(pairs));
         }
-        (Kind::Text, Token::Raw(raw)) => text(raw).into(),
+        (Kind::Text, Token::Raw(raw)) => Row::Text(text(raw).into()),
         (Kind::Bytes, Token::Raw(raw)) => STANDARD.encode(raw).into(),
         (Kind::Time, Token::Raw(raw) | Token::Time(raw)) => match GoTime::from_raw(raw).and_then(GoTime::printable) {
             Some(time) => time.to_string().into(),
             None => return any(r),
         },
-        (Kind::Int, Token::Int(n)) => n.into(),
-        (Kind::Int, Token::Uint(n)) => n.into(),
+        (Kind::Int, Token::Int(n)) => Row::Number(n.into()),
+        (Kind::Int, Token::Uint(n)) => Row::Number(n.into()),
         (Kind::Float, Token::Float(x)) => x.into(),
         (Kind::Float, Token::Int(n)) => (n as f64).into(),
         (Kind::Float, Token::Uint(n)) => (n as f64).into(),
-        (Kind::Bool, token @ (Token::True | Token::False)) => (token == Token::True).into(),
+        (Kind::Bool, token @ (Token::True | Token::False)) => Row::Bool(token == Token::True),
         (Kind::Bool, Token::Int(n @ 0..=1)) => (n == 1).into(),
         (Kind::Duration, Token::Int(n)) => duration(n).into(),
         _ => return any(r),
@@ -238,37 +247,25 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
 }
 
 fn read_struct(shape: &Struct, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
-    let mut carried: Vec<Option<Row>> = vec![None; shape.fields.len()];
+    let mut object: Vec<_> = shape.fields.iter().map(|field| (field.name.into(), field.zero().clone())).collect();
     let mut others = BTreeMap::new();
-    // Most entries carry them in the order of the table.
-    let mut ahead = shape.fields.iter().enumerate();
     r.fields(|key, r| {
-        let is_it = |(_, field): &(usize, &Field)| field.name.as_bytes() == key;
-        let found = ahead.find(is_it).or_else(|| {
-            ahead = shape.fields.iter().enumerate();
-            ahead.find(is_it)
-        });
-        match found.and_then(|(i, field)| Some((field, carried.get_mut(i)?))) {
-            Some((field, value)) => *value = Some(read(&field.kind, r, depth + 1)?),
+        match shape.positions.get(key).and_then(|&i| shape.fields.get(i).zip(object.get_mut(i))) {
+            Some((field, (_, value))) => *value = read(&field.kind, r, depth + 1)?,
             None if shape.dropped.iter().any(|old| old.as_bytes() == key) => r.skip()?,
             None => _ = others.insert(text(key).into(), any(r)?),
         }
         Ok(())
     })?;
-    let mut object = Vec::with_capacity(shape.fields.len() + others.len());
-    for (field, value) in shape.fields.iter().zip(carried) {
-        let value = value.unwrap_or_else(|| field.zero().clone());
-        if !(field.omit_zero && (value == *field.zero() || value.as_text() == Some(""))) {
-            object.push((field.name.into(), value));
-        }
-    }
+    let mut fields = shape.fields.iter();
+    object.retain(|(_, value)| !fields.next().is_some_and(|field| field.omits(value)));
     object.extend(others);
     Ok(Row::Object(object))
 }
 
 /// Bytes as text; invalid UTF-8 is replaced.
 fn text(raw: &[u8]) -> String {
-    String::from_utf8_lossy(raw).into_owned()
+    std::str::from_utf8(raw).map_or_else(|_| String::from_utf8_lossy(raw).into_owned(), str::to_owned)
 }
 
 /// A duration in nanoseconds as Go's `String` prints it, `""` for none (docs/nomad/state-rows.md 1.3).

@@ -1,5 +1,6 @@
 //! `--format table`: fitted to the terminal; plain and whole where the output is none.
 
+use std::borrow::Cow;
 use std::io::Write;
 
 use jiff::civil::Date;
@@ -72,7 +73,9 @@ impl<'w> Table<'w> {
 
     pub fn row(&mut self, mut cells: Vec<Cell>) -> Result<(), Error> {
         for cell in &mut cells {
-            cell.text = visible(&cell.text).into_owned();
+            if let Cow::Owned(escaped) = visible(&cell.text) {
+                cell.text = escaped;
+            }
             if self.style.width.is_some() {
                 cell.text = match cell.time {
                     Some(time) => time.strftime("%T").to_string(),

@@ -1,19 +1,25 @@
 //! A table for pipes and files: one line a row, with every column and nothing shortened.
 
 use std::io::{self, Write};
-
-use unicode_width::UnicodeWidthStr;
+use std::iter::repeat_n;
 
 use super::{Column, GAP, painted};
 use crate::render::Cell;
+use crate::render::text::columns_of;
 
 /// A cell that is wider than its column pushes the rest of the row to the right.
 pub(super) fn write_row(out: &mut dyn Write, columns: &[Column], cells: &[Cell], color: bool) -> io::Result<()> {
-    let mut line = String::new();
+    let mut line = String::with_capacity(columns.iter().map(|column| column.widest_cell + GAP.len()).sum());
     for (cell, column) in cells.iter().zip(columns).filter(|(_, column)| column.widest_cell > 0) {
-        let pad = " ".repeat(column.widest_cell.saturating_sub(cell.text.width()));
-        let text = painted(&cell.text, cell.tone, color);
-        line += &if column.heading.is_number { pad + &text } else { text + &pad };
+        let padding = column.widest_cell.saturating_sub(columns_of(&cell.text));
+        let (before, after) = if column.heading.is_number { (padding, 0) } else { (0, padding) };
+        line.extend(repeat_n(' ', before));
+        if color {
+            line += &painted(&cell.text, cell.tone, color);
+        } else {
+            line += &cell.text;
+        }
+        line.extend(repeat_n(' ', after));
         line += GAP;
     }
     writeln!(out, "{}", line.trim_end_matches(' '))

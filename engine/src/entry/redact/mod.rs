@@ -65,6 +65,10 @@ impl Redactor {
         Redactor { show: true, ..Self::hiding() }
     }
 
+    pub(crate) fn is_hiding(&self) -> bool {
+        !self.show
+    }
+
     /// The marker for a secret that is about to be printed; the first one for it gives its name.
     pub fn marker(&mut self, name: &'static str, secret: &[u8]) -> Marker {
         let digest;
@@ -116,6 +120,14 @@ impl Redactor {
         match self.hide_number(secrecy, number) {
             Some(marker) => marker.write(out),
             None => write(out, number),
+        }
+    }
+
+    /// Appends text as a JSON string, or its marker.
+    pub(crate) fn write_text(&mut self, secrecy: Secrecy, text: &[u8], out: &mut Vec<u8>) {
+        match self.hide(secrecy, text) {
+            Some(marker) => marker.write(out),
+            None => self.write(secrecy, text, out),
         }
     }
 
@@ -189,6 +201,16 @@ impl Redactor {
             lengths >> length & 1 == 1 && text.get(..*length).is_some_and(|t| self.seen.contains_key(t))
         };
         (HEAD..=SHORT).rev().find(is_hidden).unwrap_or(0)
+    }
+}
+
+/// False if [`Redactor::write_text`] prints the text as it is, whatever secrets came before it.
+pub(crate) fn may_hide(secrecy: Secrecy, text: &[u8]) -> bool {
+    match secrecy {
+        _ if text.is_empty() => false,
+        Secrecy::Open => false,
+        Secrecy::Partly(_) => true,
+        _ => secrecy.hides_text().is_some() || !json_text::is_word(text) || is_token(text),
     }
 }
 

@@ -45,7 +45,7 @@ const SECOND: i64 = 1_000_000_000;
 const HOUR: i64 = 3600 * SECOND;
 const DAY: i64 = 24 * HOUR;
 
-/// The job fields that its groups, tasks and services refer to.
+/// The job fields that its groups, tasks and services refer to. The cache in `print/groups.rs` has to know each.
 struct Job {
     id: String,
     name: String,
@@ -71,7 +71,7 @@ pub fn job(job: &mut Row, defaults: JobDefaults) {
     if let Some(parameterized) = job.get_mut("ParameterizedJob") {
         default(parameterized, "Payload", "optional");
     }
-    if let Some(multiregion) = job.get_mut("Multiregion") {
+    if let Some(multiregion) = job.get_mut("Multiregion").filter(|block| block.is_object()) {
         default(multiregion, "Strategy", zeros("MultiregionStrategy"));
         default(multiregion, "Regions", json!([]));
     }
@@ -80,6 +80,14 @@ pub fn job(job: &mut Row, defaults: JobDefaults) {
     for one in job.list_mut("TaskGroups") {
         group(&facts, one);
     }
+}
+
+/// Whether [`job`] can write the job's ID or name into its task groups.
+pub(super) fn groups_may_name_job(job: &Row) -> bool {
+    let interpolates = |owner: &Row| owner.list("Services").iter().any(|service| service.text("Name").contains("${"));
+    job.list("TaskGroups").iter().any(|group| {
+        group["Scaling"].is_object() || interpolates(group) || group.list("Tasks").iter().any(interpolates)
+    })
 }
 
 fn group(job: &Job, group: &mut Row) {
@@ -94,7 +102,7 @@ fn group(job: &Job, group: &mut Row) {
         default(disconnect, "Reconcile", "best_score");
     }
     let name = group.text("Name").to_owned();
-    if let Some(scaling) = group.get_mut("Scaling") {
+    if let Some(scaling) = group.get_mut("Scaling").filter(|block| block.is_object()) {
         default(scaling, "Type", "horizontal");
         scaling.set("Target", json!({"Group": name, "Job": job.id, "Namespace": job.namespace}));
     }

@@ -1,0 +1,28 @@
+//! Works on rows with all cores and hands out the results in order.
+
+use rayon::prelude::*;
+
+use super::{Bodies, KeyedRow, LogBodies, StateRow};
+use crate::evidence::Evidence;
+
+/// Two batches are in memory at a time, and one row can take a megabyte.
+const BATCH: usize = 256;
+
+/// Calls `take` on this thread with what `make` returns for each row. The pool makes the next batch in the meantime.
+pub(super) fn in_order<T: Send, E>(
+    rows: &[KeyedRow],
+    evidence: &Evidence,
+    make: impl Fn(&StateRow, &dyn Bodies) -> T + Sync,
+    mut take: impl FnMut(T) -> Result<(), E>,
+) -> Result<(), E> {
+    let mut ready = Vec::new();
+    for batch in rows.chunks(BATCH) {
+        let previous = std::mem::take(&mut ready);
+        let made = batch.par_iter().map_init(|| LogBodies::of(evidence), |bodies, (_, row)| make(row, bodies));
+        rayon::in_place_scope(|scope| {
+            scope.spawn(|_| made.collect_into_vec(&mut ready));
+            previous.into_iter().try_for_each(&mut take)
+        })?;
+    }
+    ready.into_iter().try_for_each(take)
+}

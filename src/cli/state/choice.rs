@@ -1,0 +1,102 @@
+//! Applies `--filter`, `--since` and `--limit` to the rows of a state.
+
+use std::borrow::Cow;
+
+use raftscope::error::Error;
+use raftscope::filter::{EntryType, Facts, JobFact};
+use raftscope::fsm::table::TableName;
+use raftscope::history::senders::token;
+use raftscope::questions::diff::TableRows;
+use raftscope::replay::Replay;
+use raftscope::rows::{self, KeyedRow, Row};
+use raftscope::types::{Index, JobKey, Term};
+
+use crate::cli::flags::Selection;
+
+/// Which rows of a state are printed. `index`, `term` and `type` of a row are those of the entry that changed it last;
+/// `parent` and `status` of a row that names a job are that job's.
+pub struct RowChoice<'c> {
+    pub rows: &'c Selection,
+    pub replay: &'c Replay,
+    /// Only rows that were changed at or after this entry.
+    pub since: Option<Index>,
+}
+
+impl RowChoice<'_> {
+    /// The wanted rows of these tables, of the state that the replay has reached.
+    pub fn choose(&self, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
+        self.first(usize::MAX, tables)
+    }
+
+    /// The same, up to a number of rows in all tables together.
+    pub fn first(&self, mut limit: usize, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
+        let mut found = Vec::new();
+        for &table in tables {
+            let mut wanted = if limit > 0 { self.wanted_rows(table)? } else { Vec::new() };
+            wanted.truncate(limit);
+            limit -= wanted.len();
+            found.push((table, wanted));
+        }
+        Ok(found)
+    }
+
+    fn wanted_rows(&self, table: TableName) -> Result<Vec<KeyedRow>, Error> {
+        let mut rows = rows::all(table, self.replay.state());
+        if self.since.is_some() || !self.rows.filter.is_empty() {
+            let mut is_wanted = Vec::with_capacity(rows.len());
+            rows::outline_all(&rows, &self.replay.evidence, |row| {
+                row.map(|row| is_wanted.push(self.wants(table, &row)))
+            })?;
+            let mut is_wanted = is_wanted.into_iter();
+            rows.retain(|_| is_wanted.next() == Some(true));
+        }
+        Ok(rows)
+    }
+
+    /// Reads only fields that [`rows::outline_all`] provides.
+    pub fn wants(&self, table: TableName, row: &Row) -> bool {
+        // The first of these that a row has tells which entry changed it last.
+        let indexes = ["ModifyIndex", "JobModifyIndex", "CreateIndex", "Value"].map(|key| row.int(key));
+        let index = indexes.into_iter().find(|n| *n > 0).and_then(|n| u64::try_from(n).ok()).map_or(Index(0), Index);
+        self.since.is_none_or(|since| index >= since)
+            && (self.rows.filter.is_empty()
+                || self.rows.filter.matches(&self.facts(table, row, index), self.replay.last()))
+    }
+
+    fn facts<'r>(&self, table: TableName, row: &'r Row, index: Index) -> Facts<'r> {
+        let (filter, evidence) = (&self.rows.filter, &self.replay.evidence);
+        let mut terms = evidence.window.terms.iter();
+        let term = terms.find(|s| (s.first_index..=s.last_index).contains(&index)).map_or(Term(0), |s| s.term);
+        let needs_entry = filter.needs_type() || filter.needs_sender();
+        let data = if needs_entry { evidence.log.data(index).ok().flatten() } else { None };
+        // An entry that is not in the log belongs to the snapshot.
+        let command = data.as_ref().and_then(|data| data.first()).map(|byte| EntryType::Command(byte & 0x7f));
+        let mut facts = Facts::of(index, term, command.unwrap_or(EntryType::Snapshot));
+        facts.sender = data.and_then(|data| token(&data)).map(Cow::Owned);
+        let text = |row: &'r Row, field: &str| row[field].as_text().map(Cow::Borrowed);
+        let named = |field: &str| text(row, if field == table.id_elsewhere() { "ID" } else { field });
+        let ids = |field: &str| named(field).filter(|id| !id.is_empty()).into_iter().collect();
+        facts.evals = ids("EvalID");
+        facts.allocs = ids("AllocID");
+        facts.deployments = ids("DeploymentID");
+        facts.nodes = ids("NodeID");
+        let (namespace, job) = match (table, row.get("Target").filter(|target| target.is_object())) {
+            (TableName::Namespaces, _) => (named("Name"), None),
+            (TableName::ScalingPolicies, Some(target)) => (text(target, "Namespace"), text(target, "Job")),
+            _ => (named("Namespace"), named("JobID")),
+        };
+        let (parent, status) = match (table, &job) {
+            (TableName::Jobs | TableName::JobVersions, _) => (named("ParentID"), named("Status")),
+            (_, Some(id)) => {
+                let job = self.replay.state().job(&JobKey::new(namespace.as_deref().unwrap_or_default(), &**id));
+                let parent = job.map(|job| job.parent_id.to_string()).unwrap_or_default();
+                (Some(parent.into()), job.map(|job| job.status.as_str().to_owned().into()))
+            }
+            (_, None) => (None, None),
+        };
+        if namespace.is_some() {
+            facts.jobs.push(JobFact { namespace, job, parent, status });
+        }
+        facts
+    }
+}

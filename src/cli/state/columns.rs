@@ -1,0 +1,94 @@
+//! A state as tables for people, or one of its tables as CSV.
+
+use raftscope::error::Error;
+use raftscope::questions::diff::TableRows;
+use raftscope::render::csv::CsvRows;
+use raftscope::render::table::{Heading, Table};
+use raftscope::render::{Cell, Tone};
+use raftscope::rows::TablePrinter;
+use serde_json::Value;
+
+use crate::cli::flags::Output;
+
+/// The columns that a narrow terminal does not show.
+const SPARE: [&str; 7] = ["CreateIndex", "DesiredStatus", "NodeID", "TriggeredBy", "StatusDescription", "Stop", "Type"];
+
+/// Rows leave out what does not apply, so any of them can have a further column.
+pub fn print_csv(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
+    for (table, rows) in tables {
+        let names = printer.field_names(*table, rows)?;
+        let columns: Vec<&str> = names.iter().map(String::as_str).collect();
+        let mut out = CsvRows::new(names.clone(), output.stdout());
+        printer.cells(*table, rows, &columns, |values| out.values(values))?;
+        out.finish()?;
+    }
+    Ok(())
+}
+
+/// A heading and columns for each table that has rows.
+pub fn print_tables(output: &Output, tables: &[TableRows], printer: &mut TablePrinter<'_>) -> Result<(), Error> {
+    for (i, (table, rows)) in tables.iter().filter(|(_, rows)| !rows.is_empty()).enumerate() {
+        let break_before = if i > 0 { "\n" } else { "" };
+        output.ready_text(&format!("{break_before}{} ({})\n\n", table.name(), rows.len()))?;
+        let heading = |column: &'static str| {
+            let text = column.trim_start_matches('#');
+            Heading { text, is_number: text != column, is_spare: SPARE.contains(&text) }
+        };
+        let headings: Vec<Heading> = table.columns().split(' ').map(heading).collect();
+        let names: Vec<&str> = headings.iter().map(|heading| heading.text).collect();
+        let mut columns = vec![LastCell::default(); names.len()];
+        let mut out = Table::new(&output.style, headings, output.stdout());
+        printer.cells(*table, rows, &names, |values| {
+            out.row(columns.iter_mut().zip(values).map(|(last, value)| last.update(value)).collect())
+        })?;
+        out.finish()?;
+    }
+    Ok(())
+}
+
+/// Most cells repeat the one above them, and need not be parsed again.
+#[derive(Clone, Default)]
+struct LastCell {
+    json: Vec<u8>,
+    cell: Cell,
+}
+
+impl LastCell {
+    fn update(&mut self, json: &[u8]) -> Cell {
+        if self.json != json {
+            json.clone_into(&mut self.json);
+            self.cell = for_people(json);
+        }
+        self.cell.clone()
+    }
+}
+
+/// Text as it is, null as a dash, counts as `Pending 1 Running -1`.
+fn for_people(value: &[u8]) -> Cell {
+    match serde_json::from_slice::<Value>(value) {
+        _ if value.is_empty() => Cell::default(),
+        Ok(Value::String(text)) => text.into(),
+        Ok(Value::Null) => "-".into(),
+        Ok(value @ Value::Object(_)) => {
+            let text = counts(&value);
+            let tone = if text.contains(" -") { Tone::Bad } else { Tone::Plain };
+            Cell::toned(text, tone)
+        }
+        _ => String::from_utf8_lossy(value).into(),
+    }
+}
+
+/// The numbers of an object that are not zero, and those of its inner objects after their names.
+fn counts(value: &Value) -> String {
+    let Value::Object(object) = value else { return value.to_string() };
+    let mut parts = Vec::new();
+    for (key, value) in object {
+        match value {
+            Value::Number(n) if n.as_i64() == Some(0) => {}
+            Value::Null => parts.push(format!("{key} ?")),
+            Value::Object(_) => parts.push(format!("{key}: {}", counts(value))),
+            other => parts.push(format!("{key} {other}")),
+        }
+    }
+    if parts.is_empty() { "0".into() } else { parts.join(" ") }
+}
