@@ -15,13 +15,13 @@ use crate::support::cases;
 
 /// Between them: allocations in entries and in snapshots, old and new writers, every secret, and several batches of rows.
 const LOGS: [&str; 9] = [
-    "acts",
+    "acts/1.11.3.tar.xz",
     "compacted_with_overlap",
     "horizontal_hey",
     "production/run-4.tar.xz",
     "production/stopped-by-bob.snap",
-    "real-1.0.4",
-    "real-2.0.5",
+    "real-1.0.4/s2",
+    "real-2.0.5/s1",
     "secrets",
     "switch_preserve_counts",
 ];
@@ -166,6 +166,21 @@ fn an_outline_has_the_fields_that_filters_read() {
         for ((id, row), outline) in rows.iter().zip(&outlines) {
             assert_eq!(read(outline), read(&row.build(&bodies).unwrap()), "{log} {id}");
         }
+    }
+}
+
+#[test]
+fn a_look_up_finds_what_a_scan_does() {
+    let open = || raftscope::replay::open(&cases::fixture("horizontal_hey")).unwrap().log;
+    // One has read each page before the look-up, and the other has not.
+    let (scanned, fresh) = (open(), open());
+    let (first, last) = scanned.bounds().unwrap();
+    let mut entries = Vec::new();
+    scanned.entries(first..=last, &mut |record| entries.push((record.index, record.data.to_vec()))).unwrap();
+    assert_eq!(entries.len(), 3045);
+    for log in [scanned, fresh] {
+        assert!(entries.iter().all(|(index, data)| log.data(*index).unwrap().as_ref() == Some(data)));
+        assert_eq!([first.prev(), last.next()].map(|index| log.data(index).unwrap()), [None, None]);
     }
 }
 

@@ -101,8 +101,10 @@ pub struct BoltPage {
     /// Bytes of the page with its overflow, as its header claims.
     span: u64,
     /// The first part of the span, at least the elements.
-    body: Vec<u8>,
+    body: Arc<Vec<u8>>,
     order: ByteOrder,
+    /// A branch whose keys are in order.
+    is_sorted: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -137,6 +139,16 @@ impl BoltPage {
             self.body.get(key_at..key_at.checked_add(len as usize)?)
         })();
         (key.filter(|key| !key.is_empty()), child)
+    }
+
+    /// How many elements of a branch to search for a key at or below `key`. The later ones have none.
+    pub(super) fn candidates_for(&self, key: &[u8]) -> usize {
+        let (mut low, mut high) = (0, self.count);
+        while self.is_sorted && low < high {
+            let middle = low.midpoint(high);
+            if self.branch(middle).0 <= Some(key) { low = middle + 1 } else { high = middle }
+        }
+        high
     }
 
     /// The place of a leaf element; `None` where it points outside of the page.
@@ -182,6 +194,14 @@ pub struct KnownPages {
     overflow: PageSet,
 }
 
+impl KnownPages {
+    /// The number of pages that a known leaf takes.
+    fn leaf_pages(&self, id: u64) -> Option<u64> {
+        let further = || (id + 1..).take_while(|page| self.overflow.contains(*page)).count() as u64;
+        self.leaves.contains(id).then(|| 1 + further())
+    }
+}
+
 /// Some megabytes, and all branches of a log of a gigabyte.
 const MOST_BRANCHES: usize = 1024;
 
@@ -199,7 +219,7 @@ impl Pager {
     pub fn root(&self, root: Root) -> Result<BoltPage, PageError> {
         match root {
             Root::Page(id) => self.page(id),
-            Root::Inline { offset, len } => self.load(0, offset, Some(len)),
+            Root::Inline { offset, len } => self.load(0, offset, Some(len), 1),
         }
     }
 
@@ -212,14 +232,22 @@ impl Pager {
         if id < 2 || id >= self.high_water {
             return Err(PageError(format!("page {id} is outside of the file's pages 2..{}", self.high_water)));
         }
-        if let Some(page) = self.known().branches.get(&id) {
+        let known = self.known();
+        if let Some(page) = known.branches.get(&id) {
             return Ok(page.clone());
         }
+        let leaf_pages = known.leaf_pages(id);
+        drop(known);
         let len = self.file.len();
         let page = match id.checked_mul(self.page_size) {
-            Some(offset) if offset.saturating_add(HEADER_SIZE) <= len => self.load(id, offset, None)?,
+            Some(offset) if offset.saturating_add(HEADER_SIZE) <= len => {
+                self.load(id, offset, None, leaf_pages.unwrap_or(1))?
+            }
             _ => return Err(PageError(format!("page {id} lies beyond the end of the file ({len} bytes)"))),
         };
+        if leaf_pages.is_some() {
+            return Ok(page);
+        }
         let mut known = self.known();
         if page.leaf && page.span <= MOST_HELD {
             known.leaves.insert(id);
@@ -234,12 +262,14 @@ impl Pager {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn load(&self, id: u64, offset: u64, inline: Option<u64>) -> Result<BoltPage, PageError> {
+    /// Takes one read if the page with its overflow has `expected_pages`, else two.
+    fn load(&self, id: u64, offset: u64, inline: Option<u64>, expected_pages: u64) -> Result<BoltPage, PageError> {
         let read = |len: u64| {
             let bytes = self.file.read_up_to(offset, len.min(MOST_HELD) as usize);
             bytes.map_err(|error| PageError(format!("page {id} cannot be read: {error}")))
         };
-        let mut body = read(inline.unwrap_or(self.page_size))?;
+        let expected_span = inline.unwrap_or(expected_pages.saturating_mul(self.page_size));
+        let mut body = read(expected_span)?;
         let (found, flags, count, overflow) = self.header(&body);
         if found != id {
             return Err(PageError(format!("page {id} has the header of page {found}")));
@@ -253,7 +283,7 @@ impl Pager {
             Some(len) => len,
             None => self.span(id, overflow)?,
         };
-        if overflow > 0 {
+        if span != expected_span {
             body = read(span)?;
         }
         // A file that was cut inside the page still has the page's first elements.
@@ -261,7 +291,10 @@ impl Pager {
         if HEADER_SIZE + ELEMENT_SIZE * count as u64 > body.len() as u64 || (count == 0 && !leaf) {
             return Err(PageError(format!("page {id} claims {count} elements")));
         }
-        Ok(BoltPage { id, offset, leaf, count, span, body, order: self.order })
+        let page =
+            BoltPage { id, offset, leaf, count, span, body: Arc::new(body), order: self.order, is_sorted: false };
+        let is_sorted = !leaf && (0..count).map(|i| page.branch(i).0).is_sorted();
+        Ok(BoltPage { is_sorted, ..page })
     }
 
     /// Id, flags, number of elements, and overflow, of the header that bytes begin with.
@@ -304,12 +337,9 @@ impl Pager {
 
     /// What a page takes, and the pages that it leads to.
     pub fn outline(&self, id: u64) -> Result<(u64, Vec<u64>), PageError> {
-        let known = self.known();
-        if known.leaves.contains(id) {
-            let further = (id + 1..).take_while(|page| known.overflow.contains(*page)).count();
-            return Ok((1 + further as u64, Vec::new()));
+        if let Some(pages) = self.known().leaf_pages(id) {
+            return Ok((pages, Vec::new()));
         }
-        drop(known);
         if let Some((_, LEAF, _, overflow)) = self.header_of(id) {
             return Ok((self.span(id, overflow)? / self.page_size, Vec::new()));
         }

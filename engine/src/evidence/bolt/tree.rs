@@ -178,7 +178,7 @@ impl Walk<'_> {
             // The last child that begins at or below the start holds it, if any does. A key out of order tells nothing.
             let begins =
                 |&i: &usize| frame.page.branch(i).0.is_some_and(|key| key <= from) && frame.separator(i).is_some();
-            frame.done = (0..frame.page.count()).rev().find(begins).unwrap_or(0);
+            frame.done = (0..frame.page.candidates_for(from)).rev().find(begins).unwrap_or(0);
         }
         self.stack.push(frame);
     }

@@ -10,6 +10,9 @@ use crate::evidence::msgpack::{DecodeError, Reader};
 /// A record that seems to be larger than this has a damaged length.
 const LARGEST_RECORD: usize = 32 << 20;
 
+/// Most records fit into this many bytes, so a look-up reads no more at first.
+const USUAL_RECORD: usize = 6 << 10;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateRecord<'a> {
     pub kind: u8,
@@ -67,6 +70,12 @@ fn problem(what: &str, offset: u64, error: DecodeError) -> Problem {
 
 /// The value that begins at `offset`, as [`StateRecord::offset`] told; `None` where none can be read.
 pub fn value_at(file: &File, offset: u64) -> io::Result<Option<Vec<u8>>> {
+    let mut bytes = file.read_up_to(offset, USUAL_RECORD)?;
+    let mut reader = Reader::new(&bytes);
+    if reader.skip().is_ok() {
+        bytes.truncate(reader.position());
+        return Ok(Some(bytes));
+    }
     Ok(value(&mut Pieces::new(file.clone()), offset)?.ok().map(<[u8]>::to_vec))
 }
 
