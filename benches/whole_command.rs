@@ -5,14 +5,18 @@
 //! `RAFTSCOPE_BENCH_ENTRIES` (120,000) made-up entries is used, kept below `target/` for the next run. Each command runs
 //! `RAFTSCOPE_BENCH_RUNS` (5) times and the fastest counts. CPU and memory come from `/proc`, where there is one.
 
+#[path = "support/measure.rs"]
+mod measure;
 #[path = "support/mod.rs"]
 mod support;
 
 use std::fs;
 use std::io::Read;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
+
+use measure::{Measure, measure};
 
 /// What is measured: the command line without its path, and the ledger it works with.
 const COMMANDS: [(&[&str], Ledger); 10] = [
@@ -38,20 +42,6 @@ enum Ledger {
     Kept,
 }
 
-/// How often a running command is looked at.
-const GLANCE: Duration = Duration::from_millis(2);
-
-/// The kernel's clock ticks a second, which `/proc` counts CPU time in; 100 on every Linux in use.
-const TICKS: f64 = 100.0;
-
-#[derive(Clone, Copy, Default)]
-struct Measure {
-    wall: Duration,
-    cpu_seconds: Option<f64>,
-    peak_bytes: Option<u64>,
-    exit: i32,
-}
-
 fn main() {
     // `cargo bench` passes flags of the standard harness, which mean nothing here.
     let log = support::log(120_000);
@@ -72,8 +62,7 @@ fn main() {
         });
         let best = measured.min_by_key(|measure| measure.wall).unwrap();
         let ratio = best.wall.as_secs_f64() / reading.as_secs_f64();
-        let cpu = best.cpu_seconds.map_or("-".into(), |cpu| format!("{cpu:.2}"));
-        let peak = best.peak_bytes.map_or("-".into(), |peak| format!("{:.0}", peak as f64 / 1e6));
+        let (cpu, peak) = (best.cpu(), best.peak_megabytes());
         let exit = if best.exit == 0 { String::new() } else { format!("  ended with {}", best.exit) };
         let kept = match ledger {
             Ledger::None => "",
@@ -94,43 +83,6 @@ fn read_whole(path: &Path) -> Duration {
 }
 
 fn run(arguments: &[&str], db: Option<&Path>, log: &Path) -> Measure {
-    let start = Instant::now();
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-        .args(arguments)
-        .args(db.iter().flat_map(|db| ["--db".as_ref(), db.as_os_str()]))
-        .arg(log)
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()
-        .unwrap();
-    let mut measure = Measure::default();
-    loop {
-        let (cpu, peak) = look(child.id());
-        measure.cpu_seconds = cpu.or(measure.cpu_seconds);
-        measure.peak_bytes = peak.or(measure.peak_bytes);
-        if let Some(status) = child.try_wait().unwrap() {
-            measure.exit = status.code().unwrap_or(-1);
-            break;
-        }
-        std::thread::sleep(GLANCE);
-    }
-    measure.wall = start.elapsed();
-    measure
-}
-
-/// CPU seconds and peak memory of a running process so far.
-fn look(process: u32) -> (Option<f64>, Option<u64>) {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok();
-    // After the name in parentheses, the 12th and 13th fields are ticks in user and kernel mode.
-    let ticks = stat.and_then(|stat| {
-        let fields: Vec<_> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-        Some(fields.get(11)?.parse::<f64>().ok()? + fields.get(12)?.parse::<f64>().ok()?)
-    });
-    let status = fs::read_to_string(format!("/proc/{process}/status")).ok();
-    let peak = status.and_then(|status| {
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-        line.trim().strip_suffix(" kB")?.trim().parse::<u64>().ok().map(|kilobytes| kilobytes * 1024)
-    });
-    (ticks.map(|ticks| ticks / TICKS), peak)
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    measure(command.args(arguments).args(db.iter().flat_map(|db| ["--db".as_ref(), db.as_os_str()])).arg(log))
 }
