@@ -27,7 +27,7 @@ use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 
-use rayon::slice::ParallelSliceMut;
+use rayon::prelude::*;
 use serde::{Serialize, Serializer};
 
 pub use bodies::{Bodies, LogBodies, RowError};
@@ -156,6 +156,7 @@ fn others(table: TableName, key: &RowKey, row: &Arc<TableRow>) -> Vec<StateRow> 
 
 /// Every row of a table, in Nomad's order.
 pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
+    const WORTH_A_THREAD: usize = 2000;
     let rows: Vec<StateRow> = match table {
         TableName::Allocs => state.allocs().cloned().map(StateRow::Alloc).collect(),
         TableName::Deployments => state.deployments().cloned().map(StateRow::Deployment).collect(),
@@ -173,7 +174,7 @@ pub fn all(table: TableName, state: &State) -> Vec<KeyedRow> {
         TableName::Nodes => state.nodes().cloned().map(StateRow::Node).collect(),
         other => state.rows(other).flat_map(|(key, row)| others(other, key, row)).collect(),
     };
-    let mut rows: Vec<KeyedRow> = rows.into_iter().map(StateRow::keyed).collect();
+    let mut rows: Vec<KeyedRow> = rows.into_par_iter().with_min_len(WORTH_A_THREAD).map(StateRow::keyed).collect();
     rows.par_sort_by(|a, b| a.0.cmp(&b.0));
     rows
 }

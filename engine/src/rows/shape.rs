@@ -226,6 +226,7 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
             })?;
             return Ok(Row::object(pairs));
         }
+        (Kind::Text, Token::Raw([])) => zero(kind),
         (Kind::Text, Token::Raw(raw)) => Row::Text(text(raw).into()),
         (Kind::Bytes, Token::Raw(raw)) => STANDARD.encode(raw).into(),
         (Kind::Time, Token::Raw(raw) | Token::Time(raw)) => match GoTime::from_raw(raw).and_then(GoTime::printable) {

@@ -71,13 +71,7 @@ impl Redactor {
 
     /// The marker for a secret that is about to be printed; the first one for it gives its name.
     pub fn marker(&mut self, name: &'static str, secret: &[u8]) -> Marker {
-        let digest;
-        let key = if secret.len() <= SHORT {
-            secret
-        } else {
-            digest = Sha256::digest(secret);
-            digest.as_slice()
-        };
+        let key = &*fingerprint(secret);
         if let Some(&marker) = self.seen.get(key) {
             return marker;
         }
@@ -202,6 +196,11 @@ impl Redactor {
         };
         (HEAD..=SHORT).rev().find(is_hidden).unwrap_or(0)
     }
+}
+
+/// What a secret is remembered by. It gets the same marker as the secret itself.
+pub(crate) fn fingerprint(secret: &[u8]) -> Cow<'_, [u8]> {
+    if secret.len() <= SHORT { secret.into() } else { Sha256::digest(secret).to_vec().into() }
 }
 
 /// False if [`Redactor::write_text`] prints the text as it is, whatever secrets came before it.

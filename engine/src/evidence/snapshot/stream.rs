@@ -11,7 +11,7 @@ use crate::evidence::msgpack::{DecodeError, Reader};
 const LARGEST_RECORD: usize = 32 << 20;
 
 /// Most records fit into this many bytes, so a look-up reads no more at first.
-const USUAL_RECORD: usize = 6 << 10;
+const USUAL_RECORD: usize = 4 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StateRecord<'a> {

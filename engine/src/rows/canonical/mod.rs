@@ -29,7 +29,7 @@ fn default(object: &mut Row, key: &'static str, value: impl Into<Row>) {
 
 /// The same for a struct, which is made only where it is needed.
 fn default_with<V: Into<Row>>(object: &mut Row, key: &'static str, value: impl FnOnce() -> V) {
-    if object[key].is_null() || object[key].as_text() == Some("") {
+    if matches!(&object[key], blank @ (Row::Null | Row::Text(_)) if blank.is_empty()) {
         object.set(key, value());
     }
 }

@@ -1,11 +1,12 @@
 //! JSON that is complete except for the texts that the redactor has to see.
 
+use std::borrow::Cow;
 use std::ops::Range;
 
 use serde_json::Number;
 
 use crate::entry::json_text;
-use crate::entry::redact::{Redactor, Secrecy, may_hide};
+use crate::entry::redact::{Redactor, Secrecy, fingerprint, may_hide};
 use crate::rows::Row;
 
 /// Room for a common row without its task groups, in bytes.
@@ -16,7 +17,7 @@ pub(super) struct Draft {
     gaps: Vec<DraftGap>,
 }
 
-/// Bytes of a draft that are bare text and may be secret.
+/// Bytes of a draft that are not JSON yet: text that may hold a secret, or the fingerprint of a secret.
 struct DraftGap {
     text: Range<usize>,
     secrecy: Secrecy,
@@ -70,7 +71,10 @@ impl Draft {
 
     fn push_gap(&mut self, text: &[u8], secrecy: Secrecy) {
         let start = self.bytes.len();
-        self.bytes.extend_from_slice(text);
+        match secrecy.hides_text() {
+            Some(_) => self.bytes.extend_from_slice(&fingerprint(text)),
+            None => self.bytes.extend_from_slice(text),
+        }
         self.gaps.push(DraftGap { text: start..self.bytes.len(), secrecy });
     }
 
@@ -136,7 +140,11 @@ impl<'r> DraftWriter<'r> {
             Row::Text(text) => json_text::string_or_base64(out, text.as_bytes()),
             Row::List(items) => self.write_between(*b"[]", items, |writer, item| writer.write(item, secrecy.item())),
             Row::Object(fields) => self.write_between(*b"{}", fields, |writer, (key, value)| {
-                json_text::string_or_base64(&mut writer.draft.bytes, key.as_bytes());
+                match key {
+                    // The field names in our own code need no escapes.
+                    Cow::Borrowed(name) => json_text::quoted(&mut writer.draft.bytes, name.as_bytes()),
+                    Cow::Owned(name) => json_text::string_or_base64(&mut writer.draft.bytes, name.as_bytes()),
+                }
                 writer.draft.bytes.push(b':');
                 writer.write(value, field_secrecy(secrecy, key, value));
             }),
@@ -192,7 +200,7 @@ fn float(number: &Number) -> Option<f64> {
 }
 
 /// Most fields are empty and so have nothing to hide, which saves looking up their rule.
-fn field_secrecy(object: Secrecy, key: &str, value: &Row) -> Secrecy {
+pub(super) fn field_secrecy(object: Secrecy, key: &str, value: &Row) -> Secrecy {
     let is_blank = value.is_empty() || value.as_int() == Some(0) || matches!(value, Row::Bool(_));
     if is_blank { Secrecy::Open } else { object.value(key.as_bytes()).0 }
 }

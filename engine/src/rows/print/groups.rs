@@ -25,6 +25,7 @@ const LARGEST: usize = CAPACITY / 16;
 /// Everything that printed task groups depend on, except for [`GroupsDraft::only_for`].
 #[derive(PartialEq, Eq, Hash)]
 struct GroupsKey {
+    /// In the cache, with sorted maps.
     msgpack: Vec<u8>,
     namespace: String,
     job_type: String,
@@ -100,15 +101,19 @@ impl GroupCache {
         defaults: Option<JobDefaults>,
         known: &[TaskGroup],
     ) -> Option<Arc<GroupsDraft>> {
-        let key = GroupsKey {
-            msgpack: with_sorted_maps(cut.value().filter(|value| value.len() <= LARGEST)?)?,
+        let mut key = GroupsKey {
+            msgpack: cut.value().filter(|value| value.len() <= LARGEST)?.to_vec(),
             namespace: head.text("Namespace").to_owned(),
             job_type: head.text("Type").to_owned(),
             defaults,
             counts: known.iter().map(|group| group.count).collect(),
         };
         let names = [head.text("ID"), head.text("Name")];
-        let cached = self.cached.read().unwrap_or_else(PoisonError::into_inner).drafts.get(&key).cloned();
+        let mut cached = self.get(&key);
+        if cached.is_none() {
+            key.msgpack = with_sorted_maps(&key.msgpack)?;
+            cached = self.get(&key);
+        }
         if let Some(groups) = cached.filter(|groups| groups.only_for.as_ref().is_none_or(|own| *own == names)) {
             return Some(groups);
         }
@@ -125,6 +130,10 @@ impl GroupCache {
         let groups = Arc::new(GroupsDraft { draft: writer.finish(), only_for });
         self.insert(key, groups.clone());
         Some(groups)
+    }
+
+    fn get(&self, key: &GroupsKey) -> Option<Arc<GroupsDraft>> {
+        self.cached.read().unwrap_or_else(PoisonError::into_inner).drafts.get(key).cloned()
     }
 
     fn insert(&self, key: GroupsKey, groups: Arc<GroupsDraft>) {

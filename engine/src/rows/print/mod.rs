@@ -1,4 +1,4 @@
-//! Prints whole tables. The JSON is that of [`StateRow::build`] and [`Row::write`], but comes several times as fast.
+//! Prints whole tables. The JSON is that of [`StateRow::build`] and [`Row::write`].
 //!
 //! Markers are numbered in order of appearance, so only one thread can hide secrets. The other threads do the rest: they
 //! read a row, write it as a [`Draft`] with gaps for possible secrets, and free it.
@@ -8,7 +8,7 @@ mod groups;
 mod sorted;
 
 use std::borrow::Cow;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use foldhash::fast::RandomState;
 
@@ -16,7 +16,7 @@ use super::{Bodies, KeyedRow, Row, RowError, StateRow, parallel};
 use crate::entry::redact::Redactor;
 use crate::evidence::Evidence;
 use crate::fsm::table::TableName;
-use draft::{Draft, DraftSpan, DraftWriter};
+use draft::{Draft, DraftSpan, DraftWriter, field_secrecy};
 use groups::GroupCache;
 
 /// Prints the tables of one output. Secrets in fields that are left out count too, so a secret has the same marker in
@@ -62,11 +62,12 @@ impl<'e> TablePrinter<'e> {
         columns: &[&str],
         mut take: impl FnMut(&[Vec<u8>]) -> Result<(), E>,
     ) -> Result<(), E> {
+        let positions: HashMap<&str, usize, RandomState> = columns.iter().copied().zip(0..).collect();
         let write = |row: &Row, writer: &mut DraftWriter<'_>| {
-            let mut fields = Vec::with_capacity(columns.len());
+            let mut fields = Vec::with_capacity(2 * columns.len());
             for (name, value) in row.fields() {
-                let secrecy = table.secrecy().value(name.as_bytes()).0;
-                let column = columns.iter().position(|column| column == name);
+                let secrecy = field_secrecy(table.secrecy(), name, value);
+                let column = positions.get(&**name).copied();
                 let span = if column.is_some() { writer.value(value, secrecy) } else { writer.secrets(value, secrecy) };
                 if !span.is_empty() {
                     fields.push(FieldSpan { column, span });
