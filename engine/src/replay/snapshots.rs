@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use rayon::prelude::*;
+
 use super::base::Base;
 use super::notes::Notes;
 use crate::evidence::snapshot::Snapshot;
@@ -29,8 +31,13 @@ pub(super) struct DecodedSnapshot {
 }
 
 impl DecodedSnapshot {
-    fn read(snapshot: &Snapshot, rules: &Rules) -> Result<Self, EvidenceError> {
-        let mut restore = Restore::new(rules, snapshot.info().index);
+    fn read(evidence: &Evidence, index: Index, rules: &Rules) -> Result<Self, EvidenceError> {
+        let is_wanted = |snapshot: &&Snapshot| snapshot.info().index == index && snapshot.is_usable();
+        let Some(snapshot) = evidence.snapshots.iter().find(is_wanted) else {
+            let detail = format!("there is no usable snapshot at index {index}");
+            return Err(EvidenceError::Unreadable { path: evidence.window.path.clone(), detail });
+        };
+        let mut restore = Restore::new(rules, index);
         let mut community = RecordCounts::new();
         let broken = snapshot.records(&mut |record| {
             *community.entry(record.kind).or_default() += 1;
@@ -103,6 +110,16 @@ impl SnapshotCache {
         self.damage.values()
     }
 
+    /// Decodes these snapshots side by side. One that fails is left for [`SnapshotCache::get`] to report.
+    pub(super) fn preload(&mut self, evidence: &Evidence, indexes: &[Index], rules: &Rules) {
+        let missing = indexes.par_iter().filter(|index| !self.kept.contains_key(index));
+        let read = |&index: &Index| Some((index, DecodedSnapshot::read(evidence, index, rules).ok()?));
+        for (index, decoded) in missing.filter_map(read).collect::<Vec<_>>() {
+            self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
+            self.kept.insert(index, decoded);
+        }
+    }
+
     pub(super) fn get(
         &mut self,
         evidence: &Evidence,
@@ -123,12 +140,7 @@ impl SnapshotCache {
         if let Some(kept) = self.kept.remove(&index).filter(|kept| kept.rules.restores_like(rules)) {
             return Ok(kept);
         }
-        let is_wanted = |snapshot: &&Snapshot| snapshot.info().index == index && snapshot.is_usable();
-        let Some(snapshot) = evidence.snapshots.iter().find(is_wanted) else {
-            let detail = format!("there is no usable snapshot at index {index}");
-            return Err(EvidenceError::Unreadable { path: evidence.window.path.clone(), detail });
-        };
-        let decoded = DecodedSnapshot::read(snapshot, rules)?;
+        let decoded = DecodedSnapshot::read(evidence, index, rules)?;
         self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
         Ok(decoded)
     }

@@ -19,6 +19,8 @@ const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 const BODY_SIZE: usize = 64;
 
+const USUAL_PAGE_SIZE: usize = 4096;
+
 const MAGIC_AT: usize = 0;
 const VERSION_AT: usize = MAGIC_AT + 4;
 const PAGE_SIZE_AT: usize = VERSION_AT + 4;
@@ -53,6 +55,10 @@ pub struct Metas {
 impl Metas {
     /// Reads both; where neither is valid, says what is wrong with the first.
     pub fn read(file: &File) -> Result<Metas, String> {
+        // Every look-up of an entry comes here. With pages of the usual size, one read has both.
+        let mut front = [0; USUAL_PAGE_SIZE + HEADER_SIZE as usize + BODY_SIZE];
+        let front = if file.read_at(0, &mut front).is_ok() { &front[..] } else { &[] };
+        let file = &MetaReader { file, front };
         let orders = [ByteOrder::Little, ByteOrder::Big];
         let mut head = [0; HEADER_SIZE as usize + 4];
         let _ = file.read_at(0, &mut head);
@@ -94,7 +100,22 @@ fn begins_in(order: ByteOrder, head: &[u8]) -> bool {
     order.u32(head, HEADER_SIZE as usize) == Some(MAGIC)
 }
 
-fn parse_at(file: &File, page_offset: u64, order: ByteOrder) -> Result<Meta, String> {
+/// A file whose first bytes have been read already.
+struct MetaReader<'f> {
+    file: &'f File,
+    front: &'f [u8],
+}
+
+impl MetaReader<'_> {
+    fn read_at(&self, offset: u64, buf: &mut [u8]) -> std::io::Result<()> {
+        let held = usize::try_from(offset).ok().and_then(|at| self.front.get(at..)?.get(..buf.len()));
+        let Some(held) = held else { return self.file.read_at(offset, buf) };
+        buf.copy_from_slice(held);
+        Ok(())
+    }
+}
+
+fn parse_at(file: &MetaReader<'_>, page_offset: u64, order: ByteOrder) -> Result<Meta, String> {
     let mut body = [0; BODY_SIZE];
     file.read_at(page_offset + HEADER_SIZE, &mut body).map_err(|_| "it cannot be read")?;
     let u32_at = |at| order.u32(&body, at).unwrap_or_default();

@@ -144,7 +144,11 @@ impl Inference<'_> {
         rules: &Rules,
     ) -> Result<(), EvidenceError> {
         let is_own = |index: &&Index| (first..=last).contains(index) && !self.survey.foreign_snapshots.contains(index);
-        for index in self.holdings.snapshots.iter().filter(is_own) {
+        let own: Vec<Index> = self.holdings.snapshots.iter().filter(is_own).copied().collect();
+        if own.len() > 1 {
+            self.snapshots.preload(self.evidence, &own, rules);
+        }
+        for index in &own {
             let snapshot = self.snapshots.get(self.evidence, *index, rules)?;
             let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
             if versions.iter().any(can_read) {
