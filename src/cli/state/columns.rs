@@ -36,37 +36,47 @@ pub fn print_tables(output: &Output, tables: &[TableRows], printer: &mut TablePr
         };
         let headings: Vec<Heading> = table.columns().split(' ').map(heading).collect();
         let names: Vec<&str> = headings.iter().map(|heading| heading.text).collect();
-        let mut columns = vec![LastCell::default(); names.len()];
+        let mut last = LastRow::new(names.len());
         let mut out = Table::new(&output.style, headings, output.stdout());
-        printer.cells(*table, rows, &names, |values| {
-            out.row(columns.iter_mut().zip(values).map(|(last, value)| last.update(value)).collect())
-        })?;
+        printer.cells(*table, rows, &names, |values| out.borrowed_row(last.update(values)))?;
         out.finish()?;
     }
     Ok(())
 }
 
 /// Most cells repeat the one above them, and need not be parsed again.
-#[derive(Clone, Default)]
-struct LastCell {
-    json: Vec<u8>,
-    cell: Cell,
+struct LastRow {
+    values: Vec<Vec<u8>>,
+    cells: Vec<Cell>,
 }
 
-impl LastCell {
-    fn update(&mut self, json: &[u8]) -> Cell {
-        if self.json != json {
-            json.clone_into(&mut self.json);
-            self.cell = for_people(json);
+impl LastRow {
+    fn new(columns: usize) -> Self {
+        LastRow { values: vec![Vec::new(); columns], cells: vec![Cell::default(); columns] }
+    }
+
+    fn update(&mut self, values: &[Vec<u8>]) -> &[Cell] {
+        for ((value, last), cell) in values.iter().zip(&mut self.values).zip(&mut self.cells) {
+            if value != last {
+                last.clone_from(value);
+                *cell = for_people(value);
+            }
         }
-        self.cell.clone()
+        &self.cells
     }
 }
 
 /// Text as it is, null as a dash, counts as `Pending 1 Running -1`.
 fn for_people(value: &[u8]) -> Cell {
+    let needs_no_parsing = match value {
+        [b'"', text @ .., b'"'] if !text.contains(&b'\\') => Some(text),
+        [] | [b'0'..=b'9', ..] => Some(value),
+        _ => None,
+    };
+    if let Some(Ok(text)) = needs_no_parsing.map(std::str::from_utf8) {
+        return text.into();
+    }
     match serde_json::from_slice::<Value>(value) {
-        _ if value.is_empty() => Cell::default(),
         Ok(Value::String(text)) => text.into(),
         Ok(Value::Null) => "-".into(),
         Ok(value @ Value::Object(_)) => {

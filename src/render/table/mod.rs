@@ -7,7 +7,7 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use unicode_width::UnicodeWidthStr;
 
-use super::text::{brief, visible};
+use super::text::{brief, is_printable_ascii, visible};
 use super::{Cell, Style, Tone, io};
 use crate::error::Error;
 
@@ -92,6 +92,13 @@ impl<'w> Table<'w> {
             self.widen_numbers(&cells)?;
         }
         self.write_row(&cells)
+    }
+
+    /// Like [`Table::row`], but copies the cells only if it has to change or hold them.
+    pub fn borrowed_row(&mut self, cells: &[Cell]) -> Result<(), Error> {
+        let is_ready = self.layout == Some(TableLayout::Piped)
+            && cells.iter().all(|cell| is_printable_ascii(cell.text.as_bytes()));
+        if is_ready { self.write_row(cells) } else { self.row(cells.to_vec()) }
     }
 
     pub fn finish(&mut self) -> Result<(), Error> {

@@ -22,5 +22,7 @@ pub(super) fn write_row(out: &mut dyn Write, columns: &[Column], cells: &[Cell],
         line.extend(repeat_n(' ', after));
         line += GAP;
     }
-    writeln!(out, "{}", line.trim_end_matches(' '))
+    line.truncate(line.trim_end_matches(' ').len());
+    line.push('\n');
+    out.write_all(line.as_bytes())
 }

@@ -226,3 +226,15 @@ fn table_and_csv_have_the_values_of_the_json() {
     let values: Vec<Vec<String>> = evals.iter().map(|eval| eval.values().map(plain).collect()).collect();
     assert_eq!(reader.records().map(Result::unwrap).collect::<Vec<_>>(), values);
 }
+
+#[test]
+fn a_table_prints_late_rows_as_it_prints_early_ones() {
+    let names = ["plain", "say \"<hi>\"", "名前", "red\u{1b}[31m"];
+    let eval = |n: usize| json!({"ID": format!("{n:04}"), "Namespace": "default", "JobID": names[n % 4]});
+    let dir = TempDir::new().unwrap();
+    let log = log_of(&dir, [("EvalUpdateRequestType", json!({"Evals": (0..1100).map(eval).collect::<Value>()}))]);
+    let table = run_to(0, &["state", "--tables", "Evals", "--format", "table", log.to_str().unwrap()]).stdout;
+    let without_ids: Vec<&str> = table.lines().skip(3).map(|line| &line[4..]).collect();
+    assert_eq!(without_ids[..4], without_ids[1096..]);
+    assert!(without_ids[1].contains(names[1]) && without_ids[3].contains("red\\u{1b}[31m"), "{:?}", &without_ids[..4]);
+}

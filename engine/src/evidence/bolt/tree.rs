@@ -242,7 +242,7 @@ impl Walk<'_> {
         let mut page = self.pager.page(frame.page.branch(frame.done).1?).ok()?;
         for _ in 0..MAX_DEPTH {
             if page.is_leaf() {
-                return key_at(self.pager, &page, 0);
+                return key_at(self.pager, &page, 0).map(Cow::into_owned);
             }
             page = self.pager.page(page.branch(0).1?).ok()?;
         }
@@ -288,10 +288,10 @@ fn outside(page: &BoltPage, element: usize) -> PageError {
     PageError(format!("page {}: element {element} points outside of the page", page.id))
 }
 
-fn key_at(pager: &Pager, page: &BoltPage, i: usize) -> Bound {
+fn key_at<'p>(pager: &Pager, page: &'p BoltPage, i: usize) -> Option<Cow<'p, [u8]>> {
     if !page.is_leaf() {
-        return page.branch(i).0.map(<[u8]>::to_vec);
+        return page.branch(i).0.map(Cow::Borrowed);
     }
     let element = page.leaf(i)?;
-    pager.content(page, &element).map(|(key, _)| key.into_owned())
+    pager.content(page, &element).map(|(key, _)| key)
 }
