@@ -113,7 +113,10 @@ impl<'t> Search<'t> {
             Some(kind) => self.object(ClusterObject::new(kind, &RowKey::new(&*event.namespace, &*event.object), None)),
             None if event.kind == super::kind::REFUSED => {}
             None if event.object.contains('/') => self.job(&event.namespace, &event.object),
-            None => self.id(&event.object, Subject::Alloc),
+            None => match event.text.strip_prefix("node ").and_then(|rest| rest.split(' ').next()) {
+                Some(name) if event.job.is_empty() => self.node(&event.object, name),
+                _ => self.id(&event.object, Subject::Alloc),
+            },
         }
         if !event.accessor.is_empty() || !(event.by.is_empty() || senders::RESERVED.contains(&&*event.by)) {
             self.token(&event.accessor, &event.by);
@@ -224,7 +227,8 @@ impl<'t> Search<'t> {
 /// Whether two subjects are one thing under two names.
 fn is_renamed(a: &Subject, b: &Subject) -> bool {
     match (a, b) {
-        (Subject::Node(a, _), Subject::Node(b, _)) => a == b,
+        // In a ledger, any ID passes for an allocation's.
+        (Subject::Node(a, _), Subject::Node(b, _) | Subject::Alloc(b)) => a == b,
         (Subject::Token(a, _), Subject::Token(b, _)) => a == b,
         (Subject::Object(a), Subject::Object(b)) => a.kind == b.kind && a.key == b.key,
         _ => false,

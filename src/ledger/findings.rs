@@ -177,7 +177,7 @@ impl Lasting {
 /// Marks what the ledger knew before this run. Its last entry was `last` then.
 pub(super) fn mark_known(conn: &Connection, audited: &mut Audited, last: i64) -> Result<()> {
     type Subject = (String, Option<String>, Option<String>);
-    let sql = "SELECT 'fault', namespace, job FROM fault WHERE lasts
+    let sql = "SELECT 'fault', namespace, job FROM fault WHERE lasts = 1
                UNION SELECT kind, namespace, coalesce(parent, job) FROM finding WHERE lasts OR until_idx IS NULL";
     let mut known = conn.prepare(sql)?;
     let known = known.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
@@ -212,8 +212,8 @@ pub(super) fn recall(conn: &Connection, faults: &mut [Fault]) -> Result<()> {
     let sql = "SELECT json_object('since', json_object('index', idx, 'term', term, 'entry', entry, 'time', time,
                                                        'time_from', time_from),
                                   'causes', json(causes), 'leader_change', json(leader_change))
-                 FROM fault WHERE namespace = ? AND job = ? AND (idx < ?3 OR (idx = ?3 AND entry != 'snapshot'))
-                  AND (lasts OR until_idx > ?3)";
+                 FROM fault WHERE namespace = ? AND job = ? AND (+idx < ?3 OR (+idx = ?3 AND entry != 'snapshot'))
+                  AND (lasts = 1 OR (lasts = 0 AND until_idx > ?3))";
     let mut known = conn.prepare(sql)?;
     for fault in faults.iter_mut().filter(|fault| *fault.since.at.entry == *"snapshot") {
         let subject = params![fault.namespace, fault.parent, int(fault.since.at.index.0)];

@@ -39,11 +39,11 @@ CREATE TABLE problem (
     until_idx INTEGER,         -- the first entry or snapshot without it; NULL while it lasts
     until_time TIMESTAMP,
     lasts BOOLEAN NOT NULL,    -- 1 while it lasts
-    text TEXT NOT NULL,        -- what is wrong, for people, as of seen_idx
+    text TEXT NOT NULL,        -- what is wrong, for people, in its latest wording
     cause_idx INTEGER,         -- the act that led to it
     cause_by TEXT,
     cause_text TEXT,
-    seen_idx INTEGER NOT NULL, -- it lasted at least until this entry
+    found_idx INTEGER NOT NULL, -- later than idx if a run found it already under way
     json TEXT NOT NULL         -- its item in `raftscope doctor --json`
 );
 

@@ -27,7 +27,7 @@ impl Unrecorded {
     }
 
     /// The last entry that lacks it.
-    fn through(self, conn: &Connection) -> Result<Option<Index>> {
+    pub(super) fn through(self, conn: &Connection) -> Result<Option<Index>> {
         let version = migrate::version(conn)?;
         let schema_lacks_it = match self {
             Unrecorded::Events | Unrecorded::Specs => version < migrate::WITH_EVENTS,

@@ -1,6 +1,9 @@
 //! Everything that fills a ledger during one replay.
 
+use std::path::Path;
+
 use crate::audit::Audited;
+use crate::doctor::{Doctor, DoctorReport, Problem};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;
@@ -22,6 +25,9 @@ pub struct LedgerOptions {
 pub struct Recorder<'b> {
     writer: LedgerWriter<'b>,
     history: History<'b>,
+    doctor: Doctor<'b>,
+    /// The audit's faults at the last commit.
+    wrong_counts: Vec<Problem>,
 }
 
 impl<'b> Recorder<'b> {
@@ -45,11 +51,11 @@ impl<'b> Recorder<'b> {
             writer.keep_specs(bodies);
         }
         let history = History::of_log(replay, bodies, Scope::Job).with_older_versions(replay.state());
-        Ok(Recorder { writer, history })
+        Ok(Recorder { writer, history, doctor: Doctor::new(replay, bodies), wrong_counts: Vec::new() })
     }
 
-    pub(super) fn subscribers(&mut self) -> [&mut dyn Subscriber; 2] {
-        [&mut self.writer, &mut self.history]
+    pub(super) fn subscribers(&mut self) -> [&mut dyn Subscriber; 3] {
+        [&mut self.writer, &mut self.history, &mut self.doctor]
     }
 
     /// Marks the findings that the ledger had before this replay.
@@ -73,7 +79,11 @@ impl<'b> Recorder<'b> {
         self.writer.write_stretches(&drained.settled, &drained.open);
         if let Some(audited) = audited {
             self.writer.write_findings(audited, audited_from);
+            self.wrong_counts =
+                DoctorReport::new(Vec::new(), &audited.faults, self.doctor.now(), true, Path::new("PATH")).problems;
         }
+        self.writer.write_problems([self.doctor.problems(state), self.wrong_counts.clone()].concat());
+        self.doctor.forget_resolved();
         Ok(self.writer.commit(state, notes)?)
     }
 

@@ -1,6 +1,7 @@
 //! Answers from a ledger alone, for what the log has lost.
 
 mod events;
+pub(super) mod problems;
 mod specs;
 
 use std::path::Path;
@@ -74,11 +75,6 @@ impl LedgerFile {
         self.read(|conn| {
             Ok(Unrecorded::ALL.iter().filter_map(|what| what.warning(conn).transpose()).collect::<Result<_, _>>()?)
         })
-    }
-
-    /// A warning if an older schema left problems out.
-    pub fn unrecorded_problems(&self) -> Result<Option<String>, LedgerError> {
-        self.read(|conn| Ok(Unrecorded::Problems.warning(conn)?))
     }
 
     pub fn span(&self, range: &Range, notes: impl Notes) -> Result<LedgerSpan, Error> {

@@ -214,7 +214,6 @@ impl LedgerWriter<'_> {
         for reopen in [
             "UPDATE event SET until_idx = ?1, lasts = 1 WHERE until_idx - 1 BETWEEN ?1 AND ?2",
             "UPDATE token SET until_idx = NULL WHERE until_idx BETWEEN ?1 AND ?2",
-            "UPDATE problem SET seen_idx = ?1 - 1 WHERE seen_idx BETWEEN ?1 AND ?2",
         ] {
             conn.execute(reopen, [first, last])?;
         }

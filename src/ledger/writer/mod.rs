@@ -7,6 +7,7 @@ mod cluster;
 mod commit;
 mod entries;
 mod events;
+mod problems;
 mod rules;
 mod sources;
 mod specs;
@@ -28,6 +29,7 @@ use crate::rows::Bodies;
 use crate::types::{Index, IndexSpan, Term};
 use cluster::ClusterProof;
 use entries::EntryRow;
+use problems::SavedProblems;
 use rules::RunRules;
 use sources::RunSources;
 use stretches::SavedStretches;
@@ -40,6 +42,7 @@ pub struct LedgerWriter<'b> {
     cluster: ClusterProof,
     sources: RunSources,
     stretches: SavedStretches,
+    problems: Option<SavedProblems>,
     /// Those of the log; without them, no tokens are saved.
     bodies: Option<&'b dyn Bodies>,
     keeps_specs: bool,
@@ -88,6 +91,7 @@ impl Ledger {
             cluster: ClusterProof::default(),
             sources: RunSources::default(),
             stretches: SavedStretches::default(),
+            problems: None,
             bodies: None,
             keeps_specs: false,
             pruner: None,

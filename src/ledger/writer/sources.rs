@@ -89,6 +89,10 @@ impl RunSources {
         covers(&self.won, idx)
     }
 
+    pub fn first_won_after(&self, idx: i64) -> Option<i64> {
+        self.won.iter().find(|won| *won.end() > idx).map(|won| (idx + 1).max(*won.start()))
+    }
+
     /// This copy's last entry up to `idx`.
     pub fn entry_up_to(&self, idx: i64) -> Option<i64> {
         self.runs.iter().rfind(|run| run.first <= idx).map(|run| run.last.min(idx))

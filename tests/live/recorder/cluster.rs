@@ -126,7 +126,6 @@ impl Cluster {
         stream.read_to_string(&mut response).ok()?;
         let (head, body) = response.split_once("\r\n\r\n")?;
         if !head.starts_with("HTTP/1.0 2") {
-            println!("{method} {path}: {body}");
             return None;
         }
         let index = head.lines().find_map(|line| line.strip_prefix("X-Nomad-Index: ")?.parse().ok());

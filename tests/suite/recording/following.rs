@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rusqlite::Connection;
 
-use super::{ACTS, CHILDREN, FAULTS, GAPS, TIMELINE, TestLedger};
+use super::{ACTS, CHILDREN, FAULTS, GAPS, PROBLEMS, TIMELINE, TestLedger};
 use crate::common::{refused, run};
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
@@ -92,7 +92,7 @@ impl Scene {
         let stretches = "SELECT idx, until_idx, job, text FROM event WHERE until_idx NOT NULL ORDER BY 1, 2, 3, 4";
         let tables =
             ["SELECT * FROM entry", "SELECT * FROM spec", "SELECT counters FROM fault", "PRAGMA integrity_check"];
-        self.ledger.assert_like(&at_once, &[ACTS, GAPS, TIMELINE, CHILDREN, FAULTS, findings, stretches]);
+        self.ledger.assert_like(&at_once, &[ACTS, GAPS, PROBLEMS, TIMELINE, CHILDREN, FAULTS, findings, stretches]);
         self.ledger.assert_like(&at_once, &tables);
     }
 }

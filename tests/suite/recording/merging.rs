@@ -99,6 +99,14 @@ fn a_token_that_only_another_copy_knows_is_named() {
 }
 
 #[test]
+fn a_deleted_token_and_a_purged_node_are_found_by_name() {
+    let (ledger, log) = (TestLedger::new(), fixture("acts/1.11.3.tar.xz"));
+    ledger.add(&[&log]);
+    assert_eq!(history(&["short", &ledger.path]), history(&["short", &log]));
+    assert!(ledger.run(0, &["history", "n1"]).stdout.contains("node n1 purged"));
+}
+
+#[test]
 fn no_secret_is_in_a_ledger_without_specifications() {
     let ledger = TestLedger::new();
     run_to(0, &["audit", "--exit-zero", "--db", &ledger.path, &fixture("secrets")]);

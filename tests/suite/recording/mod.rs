@@ -4,6 +4,7 @@ mod any_order;
 mod following;
 mod gaps;
 mod merging;
+mod problems;
 mod retention;
 
 use rusqlite::Connection;
@@ -19,6 +20,8 @@ const GAPS: &str = "SELECT first_idx, last_idx FROM gap ORDER BY 1";
 const TIMELINE: &str = "SELECT * FROM v_timeline ORDER BY idx, namespace, job";
 const CHILDREN: &str = "SELECT * FROM v_children ORDER BY from_idx, namespace, parent";
 const FAULTS: &str = "SELECT namespace, job, idx, until_idx, lasts, cause_rule, cause_idx FROM fault ORDER BY 1, 2, 3";
+const PROBLEMS: &str =
+    "SELECT check_name, object, idx, until_idx, cause_idx, cause_by FROM problem ORDER BY 1, 2, 3, 4";
 
 fn copy(name: &str) -> String {
     fixture(&format!("production/{name}.tar.xz"))

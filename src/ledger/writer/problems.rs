@@ -1,0 +1,177 @@
+//! Saves doctor's problems for the entries that this run knows best, and joins them to the ledger's on either side.
+
+use std::collections::HashMap;
+
+use rusqlite::{Result as Sqlite, params};
+
+use super::LedgerWriter;
+use crate::doctor::{Mark, Problem};
+use crate::ledger::reader::problems::{mark, problem_at};
+use crate::ledger::sql::{CachedQueries, index, int, time_text};
+use crate::ledger::unrecorded::Unrecorded;
+
+/// What the last commit saved.
+pub(super) struct SavedProblems {
+    end: i64,
+    problems: Vec<Problem>,
+}
+
+#[derive(Clone, PartialEq)]
+struct ProblemRow {
+    id: Option<i64>,
+    found: i64,
+    problem: Problem,
+}
+
+/// Where this run's account meets the ledger's.
+#[derive(Clone, Copy)]
+struct Seam {
+    idx: i64,
+    /// The states just before it are unknown.
+    is_after_gap: bool,
+    /// The end of a problem that does not cross it.
+    end: Mark,
+}
+
+impl Seam {
+    /// In a gap, a problem can have ended and come back for another reason.
+    fn joins(self, earlier: &Problem, later: &Problem) -> bool {
+        let has_new_cause = later.cause.as_ref().is_some_and(|cause| cause.index > earlier.since.index);
+        !(self.is_after_gap && has_new_cause)
+    }
+
+    fn close(self, row: &mut ProblemRow) {
+        (row.problem.open, row.problem.until) = (false, Some(self.end));
+    }
+}
+
+impl ProblemRow {
+    fn holds_at(&self, idx: i64) -> bool {
+        self.found <= idx && outlasts(&self.problem, idx)
+    }
+
+    /// Keeps its start and cause, and takes all else from `later`.
+    fn continued(&self, later: &Problem) -> Self {
+        let Problem { since, cause, .. } = &self.problem;
+        let cause = cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= since.index));
+        ProblemRow { problem: Problem { since: *since, cause, ..later.clone() }, ..*self }
+    }
+}
+
+fn outlasts(problem: &Problem, idx: i64) -> bool {
+    problem.until.is_none_or(|until| int(until.index.0) > idx)
+}
+
+/// The problems of one check and object.
+#[derive(Default)]
+struct Accounts {
+    kept: Vec<ProblemRow>,
+    /// This run's, in order.
+    new: Vec<ProblemRow>,
+}
+
+impl Accounts {
+    fn merge(&mut self, start: Seam, end: Option<Seam>) {
+        let Accounts { kept, new } = self;
+        let kept_at = |seam: Seam| kept.iter().find(|row| row.holds_at(seam.idx));
+        if let Some(earlier) = kept_at(start) {
+            match new.first_mut().filter(|row| row.holds_at(start.idx) && start.joins(&earlier.problem, &row.problem)) {
+                Some(row) => *row = earlier.continued(&row.problem),
+                None => {
+                    let mut row = earlier.clone();
+                    start.close(&mut row);
+                    new.insert(0, row);
+                }
+            }
+        }
+        let Some(end) = end else { return };
+        match (new.last_mut().filter(|row| row.holds_at(end.idx)), kept_at(end)) {
+            (Some(row), Some(later)) if end.joins(&row.problem, &later.problem) => *row = row.continued(&later.problem),
+            (row, later) => {
+                row.into_iter().for_each(|row| end.close(row));
+                let Some(mut later) = later.cloned() else { return };
+                if later.found <= start.idx {
+                    // The ledger took two problems on either side of a gap for one.
+                    (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
+                }
+                new.push(later);
+            }
+        }
+    }
+}
+
+impl LedgerWriter<'_> {
+    /// `problems` are the open ones, and at least those that ended since the last call.
+    pub(crate) fn write_problems(&mut self, mut problems: Vec<Problem>) {
+        let first = self.sources.first_won_after(self.base).map(|first| first - 1);
+        let from_state = (self.first_written == Some(self.base) || self.ledger.is_migrating).then_some(self.base);
+        let saved = self.problems.take();
+        let Some(from) =
+            saved.as_ref().map(|saved| saved.end).or(from_state).or(first.filter(|first| *first < self.end))
+        else {
+            return;
+        };
+        problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
+        problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
+        // A duration grows with every entry, so readers work it out.
+        problems.iter_mut().for_each(|problem| problem.seconds = None);
+        if from <= self.last || saved.is_none_or(|saved| saved.problems != problems) {
+            self.attempt(|writer| Ok(writer.merge_problems(&problems, from)?));
+        }
+        self.problems = Some(SavedProblems { end: self.end, problems });
+    }
+
+    fn merge_problems(&self, problems: &[Problem], from: i64) -> Sqlite<()> {
+        let conn = &self.ledger.conn;
+        let (start, end) = (self.seam(from)?, self.ledger_resumes()?.map(|idx| self.seam(idx)).transpose()?);
+        let sql =
+            "SELECT id, found_idx, json FROM problem WHERE (until_idx IS NULL OR until_idx > ?) AND found_idx <= ?";
+        let kept = conn.rows(sql, [from, end.map_or(i64::MAX, |end| end.idx)], |row| {
+            Ok(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem: problem_at(row, 2)? })
+        })?;
+        let key = |problem: &Problem| (problem.check.clone(), problem.namespace.clone(), problem.object.clone());
+        let mut accounts: HashMap<_, Accounts> = HashMap::new();
+        kept.into_iter().for_each(|row| accounts.entry(key(&row.problem)).or_default().kept.push(row));
+        for problem in problems {
+            let row = ProblemRow { id: None, found: int(problem.since.index.0).max(from), problem: problem.clone() };
+            accounts.entry(key(problem)).or_default().new.push(row);
+        }
+        let mut changed = Vec::new();
+        for account in accounts.values_mut() {
+            account.merge(start, end);
+            for row in account.kept.iter().filter(|row| !account.new.contains(row)) {
+                conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+            }
+            changed.extend(account.new.iter().filter(|row| !account.kept.contains(row)));
+        }
+        // A new row must not take the ID of one that is yet to be written back.
+        changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, key(&row.problem)));
+        changed.into_iter().try_for_each(|row| self.insert_problem(row))?;
+        Unrecorded::Problems.filled(conn, index(from), index(self.end))
+    }
+
+    fn seam(&self, idx: i64) -> Sqlite<Seam> {
+        let conn = &self.ledger.conn;
+        let is_after_gap = !conn.has("SELECT 1 FROM entry WHERE idx = ? AND outcome != 'unknown'", [idx])?;
+        let end = if is_after_gap || !conn.knows_state(idx.saturating_add(1))? { idx } else { idx.saturating_add(1) };
+        Ok(Seam { idx, is_after_gap, end: Mark { or_earlier: true, ..mark(conn, index(end))? } })
+    }
+
+    fn insert_problem(&self, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {
+        let (conn, Problem { check, namespace, object, since, until, .. }) = (&self.ledger.conn, problem);
+        // A problem that comes back with the same start had not ended after all.
+        let resumed =
+            "DELETE FROM problem WHERE object = ? AND check_name = ? AND namespace IS ? AND idx = ?4 AND time IS ?5
+                          AND until_idx BETWEEN ?4 AND ?6";
+        let time = since.time.map(time_text);
+        conn.run(resumed, params![object, check, namespace, int(since.index.0), time, found])?;
+        let sql = "INSERT INTO problem
+                   SELECT ?1, p ->> 'check', p ->> 'severity', p ->> 'namespace', p ->> 'object', p ->> '$.since.index', ?2,
+                          p ->> '$.until.index', ?3, p ->> 'open', p ->> 'text', p ->> '$.cause.index', p ->> '$.cause.by',
+                          p ->> '$.cause.text', ?4, p
+                     FROM (SELECT ?5 AS p)";
+        // Texts and numbers always become JSON.
+        let json = serde_json::to_string(problem).unwrap_or_default();
+        conn.run(sql, params![id, time, until.and_then(|until| until.time).map(time_text), found, json]).map(drop)
+    }
+}
