@@ -1,5 +1,7 @@
 //! `spec`: a job's specification, ready to be submitted again.
 
+mod all;
+
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
@@ -21,13 +23,14 @@ use super::terminal::Reporter;
 /// A job's specification as it was submitted, ready for `nomad job run`.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope spec [OPTIONS] JOB [PATH]",
+    override_usage = "raftscope spec [OPTIONS] JOB [PATH]\n       raftscope spec [OPTIONS] --all -o DIR [PATH]",
     disable_version_flag = true,
     before_help = "Examples:
   raftscope spec web server/raft > web.nomad.hcl   the job as it is now, or as it was when it was purged
   raftscope spec web --json server/raft > web.json
   raftscope spec web --version 1 server/raft
   raftscope spec web --until 200 server/raft
+  raftscope spec --all -o jobs backup.snap         every job, in a folder for each namespace
   raftscope spec web --until '2026-11-30 15:30' ledger.db   from what `audit --keep-specs --db` has kept",
     after_help = "Prints the submitted file if running it gives this job again, otherwise JSON for `nomad job run -json`.
 Secrets in the job are printed as they are, because a job without them does not run. Tokens of the submitter are left out."
@@ -36,6 +39,12 @@ pub struct SpecCommand {
     /// The job, then the log or ledger, `.` by default.
     #[arg(value_name = "JOB PATH")]
     operands: Vec<PathBuf>,
+    /// Write every job that people submitted, and print the commands that run them on an empty cluster.
+    #[arg(long, requires = "output", conflicts_with = "version")]
+    all: bool,
+    /// The folder for --all. No file in it is overwritten.
+    #[arg(short = 'o', long, value_name = "DIR", requires = "all")]
+    output: Option<PathBuf>,
     /// The namespace of the job.
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
@@ -66,6 +75,9 @@ enum SpecFormat {
 
 impl SpecCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+        if let Some(folder) = self.output.as_ref().filter(|_| self.all) {
+            return self.write_all(folder, reporter);
+        }
         let ([name], path) = operands::split("spec", &self.operands, ["JOB"])?;
         let range = Range { since: None, until: self.until };
         if let Some(ledger) = LedgerReader::open(&path)? {

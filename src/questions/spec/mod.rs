@@ -1,12 +1,16 @@
 //! A job's specification: the file that somebody submitted, or JSON that can be submitted again.
 
+mod current;
 mod fidelity;
+mod folder;
 mod life;
 mod past;
 mod settings;
 mod submittable;
 
+pub use current::{RunnableJob, runnable_jobs};
 pub use fidelity::FileFlaw;
+pub use folder::write_jobs;
 pub(crate) use past::JobPasts;
 
 use crate::error::Error;

@@ -1,0 +1,84 @@
+//! `spec --all`: writes every job into a folder, and prints the commands that run them.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::error::Error;
+use raftscope::fsm::table::{TableName, global};
+use raftscope::ledger::LedgerReader;
+use raftscope::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
+use raftscope::replay::Purpose;
+use raftscope::replay::range::Range;
+use raftscope::rows::LogBodies;
+use raftscope::shell::quote;
+use serde_json::json;
+
+use super::{SpecCommand, SpecFormat};
+use crate::cli::exit::Exit;
+use crate::cli::terminal::Reporter;
+
+impl SpecCommand {
+    pub(super) fn write_all(&self, folder: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        let usage = |text: &str| Err(Error::Usage(format!("spec --all {text}")));
+        let path = match &self.operands[..] {
+            [] => Path::new("."),
+            [path] => path,
+            _ => return usage("takes one PATH and no JOB"),
+        };
+        if self.hcl || self.format == Some(SpecFormat::Hcl) {
+            return usage("writes HCL only where it gives the same job again; leave the format out");
+        }
+        if LedgerReader::open(path)?.is_some() {
+            return usage("needs a log or a backup; a ledger gives one job at a time");
+        }
+        let range = Range { since: None, until: self.until };
+        let replay = self.replay.open(path, range, Purpose::State, &MessageTypes::new(), reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        reporter.run(&mut replay, &mut [])?;
+        let always_json = self.json || self.format == Some(SpecFormat::Json);
+        let mut jobs = runnable_jobs(replay.state(), &LogBodies::of(&replay.evidence), always_json)?;
+        if let Some(namespace) = self.namespace.as_deref().filter(|namespace| *namespace != "*") {
+            jobs.retain(|runnable| *runnable.job.key.namespace == *namespace);
+            if jobs.is_empty() && replay.state().row(TableName::Namespaces, &global(namespace)).is_none() {
+                return Err(Error::Usage(format!("there is no namespace {namespace:?} here")));
+            }
+        }
+        let paths = write_jobs(&jobs, folder)?;
+        crate::cli::print(commands(&jobs, &paths).as_bytes())?;
+        let noun = if jobs.len() == 1 { "job" } else { "jobs" };
+        reporter.note(format!(
+            "wrote {} {noun} as of entry {} to {}",
+            jobs.len(),
+            replay.reached.index,
+            folder.display()
+        ));
+        if jobs.iter().any(|job| job.has_secrets) {
+            reporter.note("the files hold arguments, environment variables and the like, with any secrets in them");
+        }
+        Ok(self.replay.judge(replay, reporter))
+    }
+}
+
+/// A shell script for an empty cluster, which refuses a job until its namespace and node pool exist.
+fn commands(jobs: &[RunnableJob], paths: &[PathBuf]) -> String {
+    let mut prerequisites = BTreeSet::new();
+    let mut runs = Vec::new();
+    for (RunnableJob { job, is_json, .. }, path) in jobs.iter().zip(paths) {
+        if &*job.key.namespace != "default" {
+            prerequisites.insert(format!("nomad namespace apply {}\n", quote(&job.key.namespace)));
+        }
+        if !["", "default", "all"].contains(&&*job.node_pool) {
+            let pool = json!({"Name": job.node_pool}).to_string();
+            prerequisites.insert(format!("echo {} | nomad node pool apply -json -\n", quote(&pool)));
+        }
+        let flag = if *is_json { " -json" } else { "" };
+        let remark = match job.kind.as_str() {
+            _ if job.stop => "  # stays stopped",
+            "batch" | "sysbatch" if job.status == "dead" => "  # had finished, and will run again",
+            _ => "",
+        };
+        runs.push(format!("nomad job run -detach{flag} {}{remark}\n", quote(&path.to_string_lossy())));
+    }
+    prerequisites.into_iter().chain(runs).collect()
+}
