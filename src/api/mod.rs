@@ -1,1 +1,107 @@
-//! Nomad's read API over one state.
+//! Nomad's read API, answered from a replayed state and served on a Unix socket (docs/at.md).
+//!
+//! Rows are built when a request needs them, so the API is ready as soon as the replay ends.
+
+mod allocs;
+mod callers;
+mod deployments;
+mod evals;
+mod job_diff;
+mod jobs;
+mod namespaces;
+mod nodes;
+mod paging;
+mod policies;
+mod reply;
+mod request;
+mod routes;
+mod search;
+mod server;
+mod services;
+mod variables;
+
+use std::cell::RefCell;
+
+pub use server::ApiSocket;
+
+use crate::entry::redact::Redactor;
+use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableName};
+use crate::replay::Replay;
+use crate::rows::{LogBodies, Row, StateRow};
+use crate::types::Version;
+use callers::Callers;
+use reply::{ApiError, ApiResult};
+use request::ApiRequest;
+
+/// Answers requests from the state that a replay has reached.
+pub struct ReadApi {
+    replay: Replay,
+    /// Shared by all requests, so that markers can be compared between answers.
+    redactor: RefCell<Redactor>,
+    callers: Callers,
+}
+
+impl ReadApi {
+    pub fn new(replay: Replay, redactor: Redactor) -> Self {
+        ReadApi { replay, redactor: redactor.into(), callers: Callers::default() }
+    }
+
+    fn answer(&self, request: &ApiRequest) -> ApiResult {
+        let bodies = LogBodies::of(&self.replay.evidence);
+        let reply = routes::answer(&ApiCall { api: self, state: self.replay.state(), bodies, request });
+        self.callers.remember(request);
+        reply
+    }
+}
+
+/// One request, and everything that its handler reads.
+struct ApiCall<'a> {
+    api: &'a ReadApi,
+    state: &'a State,
+    bodies: LogBodies<'a>,
+    request: &'a ApiRequest,
+}
+
+impl ApiCall<'_> {
+    fn build(&self, row: StateRow) -> ApiResult<Row> {
+        let mut row = row.build(&self.bodies)?;
+        if !self.is_old_server() {
+            unset_zero_bandwidth(&mut row);
+        }
+        Ok(row)
+    }
+
+    /// Where Nomad 1.7.7 and 1.11.3 answer differently, follow the former.
+    fn is_old_server(&self) -> bool {
+        self.api.replay.chosen.rules.version < Version::new(1, 8, 0)
+    }
+
+    /// A row of one of the small tables. `noun` names it if it is missing.
+    fn stored(&self, table: TableName, key: &RowKey, noun: &'static str) -> ApiResult<Row> {
+        let row = self.state.row(table, key).ok_or(ApiError::NotFound(noun))?;
+        self.build(StateRow::Other(table, key.clone(), row.clone()))
+    }
+
+    /// The keys of a small table that begin with the requested prefix, in order.
+    fn keys(&self, table: TableName) -> impl Iterator<Item = &RowKey> {
+        self.state.rows(table).map(|(key, _)| key).filter(|key| self.request.matches_name(&key.id))
+    }
+}
+
+/// Newer servers leave it out of a network, and `nomad` then prints null instead of 0.
+fn unset_zero_bandwidth(row: &mut Row) {
+    for network in row.list_mut("Networks").iter_mut().filter(|network| network["MBits"].as_int() == Some(0)) {
+        network.set("MBits", Row::Null);
+    }
+    match row {
+        Row::Object(fields) => fields.iter_mut().for_each(|(_, value)| unset_zero_bandwidth(value)),
+        Row::List(items) => items.iter_mut().for_each(unset_zero_bandwidth),
+        _ => {}
+    }
+}
+
+/// The part of a row that lists show. `keys` are separated by spaces.
+fn stub_of(row: &Row, keys: &'static str) -> Row {
+    Row::object(keys.split_whitespace().map(|key| (key, row[key].clone())))
+}

@@ -12,6 +12,7 @@ use raftscope::error::Error;
 use raftscope::filter::StatusOwner;
 use raftscope::replay;
 
+mod at;
 mod audit;
 mod changes;
 mod commitment;
@@ -100,6 +101,7 @@ commands! {
     Why(why::WhyCommand),
     Spec(spec::SpecCommand),
     State(state::StateCommand),
+    At(at::AtCommand),
     Logs(logs::LogsCommand),
     Timeline(timeline::TimelineCommand),
     Diff(diff::DiffCommand),
@@ -151,7 +153,9 @@ fn guarded(args: Vec<OsString>) -> Exit {
 
 fn parse_and_run(args: Vec<OsString>) -> Exit {
     let command = Cli::command();
-    let args: Vec<OsString> = args.into_iter().map(with_two_dashes).collect();
+    // The words after `--` can be another program's.
+    let (own, rest) = args.split_at(args.iter().take_while(|arg| *arg != "--").count());
+    let args: Vec<OsString> = own.iter().cloned().map(with_two_dashes).chain(rest.iter().cloned()).collect();
     let parsed = command.clone().try_get_matches_from(&args).and_then(|m| Cli::from_arg_matches(&m));
     let reporter = Reporter::without_options();
     match parsed {

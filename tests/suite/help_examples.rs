@@ -38,6 +38,12 @@ fn scene(of: &str) -> tempfile::TempDir {
     fs::write(path("bin/man"), "#!/bin/sh\ncat >/dev/null\n").unwrap();
     fs::set_permissions(path("bin/man"), fs::Permissions::from_mode(0o755)).unwrap();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_raftscope"), path("bin/raftscope")).unwrap();
+    // The live tests run the real one.
+    fs::write(path("bin/nomad"), "#!/bin/sh\ntest -S \"${NOMAD_ADDR#unix://}\"\n").unwrap();
+    fs::set_permissions(path("bin/nomad"), fs::Permissions::from_mode(0o755)).unwrap();
+    for (name, day) in [("monday.snap", "monday"), ("tuesday.snap", "tuesday"), ("backup.snap", "monday")] {
+        fs::copy(fixture(&format!("reports/two-backups/{day}.snap")), path(name)).unwrap();
+    }
     if of == "restarts" {
         fs::create_dir_all(path("server/raft")).unwrap();
         fs::copy(fixture("real-2.0.5/s1/raft.db"), path("server/raft/raft.db")).unwrap();

@@ -107,6 +107,8 @@ fn words(line: &str) -> Line {
 fn operands(command: &str, scene: &Scene) -> (Vec<Line>, bool) {
     let (lines, path): (Vec<Line>, bool) = match command {
         "info" | "logs" | "state" | "audit" | "timeline" | "restarts" | "watch" => (vec![vec![]], true),
+        // `at::answers` checks what it serves.
+        "at" => (vec![words("24")], true),
         "blame" => (vec![words("invoice_mailer")], true),
         "diff" => ((1..=29).map(|at| vec![(at - 1).to_string(), at.to_string()]).collect(), true),
         "why" => ((1..=29).map(|at: u64| vec![at.to_string()]).collect(), true),

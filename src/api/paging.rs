@@ -1,0 +1,73 @@
+//! The order of lists, and their pages. Tokens are Nomad's own, because its commands print them.
+
+use std::fmt;
+
+use super::ApiCall;
+use super::reply::{ApiReply, ApiResult};
+use super::request::invalid;
+use crate::fsm::id::Id;
+use crate::fsm::row::Indexes;
+use crate::fsm::table::RowKey;
+use crate::rows::Row;
+
+/// A row's position in a list. All rows of a list use the same variant.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum PageToken {
+    Id(Id),
+    Created(u64, Id),
+    Name(RowKey),
+}
+
+impl PageToken {
+    /// Parses a token of the same variant as this one.
+    fn parse_alike(&self, text: &str) -> Option<Self> {
+        match (self, text.split_once('.')) {
+            (PageToken::Id(_), _) => Some(PageToken::Id(Id::new(text))),
+            (PageToken::Created(..), Some((index, id))) => Some(PageToken::Created(index.parse().ok()?, Id::new(id))),
+            (PageToken::Name(_), Some((namespace, name))) => Some(PageToken::Name(RowKey::new(namespace, name))),
+            (_, None) => None,
+        }
+    }
+}
+
+impl fmt::Display for PageToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            PageToken::Id(id) => id.fmt(f),
+            PageToken::Created(index, id) => write!(f, "{index}.{id}"),
+            PageToken::Name(key) => write!(f, "{}.{}", key.namespace, key.id),
+        }
+    }
+}
+
+impl ApiCall<'_> {
+    /// Allocations, evaluations and deployments are listed by age, or by ID if there is a prefix.
+    pub(super) fn position(&self, id: &Id, indexes: Indexes) -> PageToken {
+        match self.request.text("prefix") {
+            Some(_) => PageToken::Id(id.clone()),
+            None => PageToken::Created(indexes.create.0, id.clone()),
+        }
+    }
+
+    /// Sorts the rows, and builds those of the requested page.
+    pub(super) fn reply_page<T: Copy>(
+        &self,
+        rows: impl Iterator<Item = T>,
+        position: impl Fn(T) -> PageToken,
+        build: impl Fn(T) -> ApiResult<Row>,
+    ) -> ApiResult {
+        let reverse = self.request.flag("reverse")?;
+        let order = |a: &PageToken, b: &PageToken| if reverse { b.cmp(a) } else { a.cmp(b) };
+        let mut rows: Vec<_> = rows.map(|row| (position(row), row)).collect();
+        if let (Some(text), Some((any, _))) = (self.request.text("next_token"), rows.first()) {
+            let first =
+                any.parse_alike(text).ok_or_else(|| invalid("next_token", text, "the previous page's token"))?;
+            rows.retain(|(token, _)| order(token, &first).is_ge());
+        }
+        rows.sort_unstable_by(|a, b| order(&a.0, &b.0));
+        let size = self.request.number("per_page")?.filter(|size| *size > 0);
+        let size = size.and_then(|size| size.try_into().ok()).unwrap_or(usize::MAX);
+        let page = self.reply_list(rows.iter().take(size).map(|(_, row)| build(*row)))?;
+        Ok(ApiReply { next_token: rows.get(size).map(|(token, _)| token.to_string()), ..page })
+    }
+}

@@ -1,0 +1,16 @@
+//! ACL policies.
+
+use super::reply::ApiResult;
+use super::{ApiCall, stub_of};
+use crate::fsm::table::{TableName, global};
+
+const STUB: &str = "Name Description JobACL Hash CreateIndex ModifyIndex";
+
+pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
+    let table = TableName::AclPolicies;
+    call.reply_list(call.keys(table).map(|key| Ok(stub_of(&call.stored(table, key, "ACL policy")?, STUB))))
+}
+
+pub(super) fn read(call: &ApiCall<'_>, name: &str) -> ApiResult {
+    call.reply(&call.stored(TableName::AclPolicies, &global(name), "ACL policy")?)
+}

@@ -1,0 +1,121 @@
+//! Answers as JSON with their secrets hidden, and the reasons for giving none.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use hyper::StatusCode;
+
+use super::ApiCall;
+use crate::entry::json_text;
+use crate::entry::redact::{Redactor, Secrecy};
+use crate::rows::{Row, RowError};
+use crate::types::Index;
+
+/// Clients send names and IDs back, so these stay whole even if they look like credentials.
+const VERBATIM: &[&str] =
+    &["ID", "JobID", "ParentID", "NodeID", "Name", "Namespace", "Path", "TaskGroup", "ServiceName"];
+
+pub(super) type ApiResult<T = ApiReply> = Result<T, ApiError>;
+
+#[derive(Default)]
+pub(super) struct ApiReply {
+    pub json: Vec<u8>,
+    pub next_token: Option<String>,
+    /// For `X-Nomad-Index`; by default, the index of the whole state.
+    pub index: Option<Index>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ApiError {
+    /// In Nomad's words, which clients look for.
+    #[error("{0} not found")]
+    NotFound(&'static str),
+    #[error("raftscope: {0}")]
+    BadRequest(String),
+    #[error("raftscope: this is a read-only view of the past; nothing can be changed or planned")]
+    ReadOnly,
+    #[error("raftscope: a raft log does not hold {0}")]
+    NotRecorded(&'static str),
+    #[error("raftscope: variables are encrypted; `nomad var list` shows their paths and times")]
+    Encrypted,
+    #[error("raftscope: {0} is not served; `raftscope state` prints every table")]
+    NotServed(String),
+    #[error("raftscope: the state is fixed at entry {0}, so there is nothing to wait for")]
+    Frozen(Index),
+    #[error("raftscope: {0}")]
+    Unreadable(#[from] RowError),
+}
+
+impl ApiError {
+    pub fn status(&self) -> StatusCode {
+        match self {
+            ApiError::NotFound(_) => StatusCode::NOT_FOUND,
+            ApiError::BadRequest(_) | ApiError::Frozen(_) => StatusCode::BAD_REQUEST,
+            ApiError::ReadOnly => StatusCode::METHOD_NOT_ALLOWED,
+            ApiError::NotRecorded(_) | ApiError::Encrypted | ApiError::NotServed(_) => StatusCode::NOT_IMPLEMENTED,
+            ApiError::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,
+        }
+    }
+}
+
+impl ApiCall<'_> {
+    pub(super) fn reply(&self, row: &Row) -> ApiResult {
+        self.reply_as(row, Secrecy::ROW)
+    }
+
+    pub(super) fn reply_as(&self, row: &Row, secrecy: Secrecy) -> ApiResult {
+        let mut reply = ApiReply::default();
+        write(row, secrecy, &mut self.api.redactor.borrow_mut(), &mut reply.json);
+        Ok(reply)
+    }
+
+    /// Keeps one built row at a time.
+    pub(super) fn reply_list(&self, rows: impl Iterator<Item = ApiResult<Row>>) -> ApiResult {
+        let mut json = vec![b'['];
+        for (i, row) in rows.enumerate() {
+            json.extend((i > 0).then_some(b','));
+            write(&row?, Secrecy::ROW, &mut self.api.redactor.borrow_mut(), &mut json);
+        }
+        json.push(b']');
+        Ok(ApiReply { json, ..ApiReply::default() })
+    }
+}
+
+fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>) {
+    match row {
+        Row::Object(fields) => {
+            out.push(b'{');
+            for (i, (key, value)) in fields.iter().enumerate() {
+                out.extend((i > 0).then_some(b','));
+                json_text::string_or_base64(out, key.as_bytes());
+                out.push(b':');
+                match &**key {
+                    "Job" | "JobSummary" | "Versions" => write(value, secrecy, redactor, out),
+                    "Payload" => write_payload(value, redactor, out),
+                    // Their secrets were hidden while they were made.
+                    "Diffs" => value.write(Secrecy::Open, redactor, out),
+                    key if VERBATIM.contains(&key) => value.write(Secrecy::Open, redactor, out),
+                    key => value.write(secrecy.value(key.as_bytes()).0, redactor, out),
+                }
+            }
+            out.push(b'}');
+        }
+        Row::List(items) => {
+            out.push(b'[');
+            for (i, item) in items.iter().enumerate() {
+                out.extend((i > 0).then_some(b','));
+                write(item, secrecy, redactor, out);
+            }
+            out.push(b']');
+        }
+        scalar => scalar.write(secrecy, redactor, out),
+    }
+}
+
+/// Clients reject a payload that is not base64, so its marker is encoded too.
+fn write_payload(payload: &Row, redactor: &mut Redactor, out: &mut Vec<u8>) {
+    let secrecy = Secrecy::Secret("Payload");
+    match payload.as_text().and_then(|text| redactor.hide(secrecy, text.as_bytes())) {
+        Some(marker) => json_text::string_or_base64(out, STANDARD.encode(marker.to_string()).as_bytes()),
+        None => payload.write(secrecy, redactor, out),
+    }
+}

@@ -1,0 +1,39 @@
+//! The paths, times and locks of variables.
+
+use serde_json::json;
+
+use super::paging::PageToken;
+use super::reply::{ApiReply, ApiResult};
+use super::{ApiCall, stub_of};
+use crate::fsm::table::{RowKey, TableName};
+use crate::rows::Row;
+
+const STUB: &str = "Namespace Path CreateIndex CreateTime ModifyIndex ModifyTime";
+
+pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
+    let keys = call.keys(TableName::Variables).filter(|key| call.request.matches_namespace(key));
+    let page = call.reply_page(keys, |key| PageToken::Name(key.clone()), |key| stub(call, key))?;
+    // `nomad var list` prints this index with a page of JSON.
+    Ok(ApiReply { index: call.state.table_indexes().get("variables").copied(), ..page })
+}
+
+fn stub(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
+    let row = call.stored(TableName::Variables, key, "variable")?;
+    let mut stub = stub_of(&row, STUB);
+    if let lock @ Row::Object(_) = &row["Lock"] {
+        let [ttl, delay] = ["TTL", "LockDelay"].map(|key| go_duration(lock.int(key)));
+        stub.set("Lock", json!({"ID": lock.text("ID"), "TTL": ttl, "LockDelay": delay}));
+    }
+    Ok(stub)
+}
+
+/// `1h0m0s`, `1m30s` or `15s`.
+fn go_duration(nanoseconds: i64) -> String {
+    const MINUTE: i64 = 60_000_000_000;
+    let (minutes, seconds) = (nanoseconds / MINUTE, (nanoseconds % MINUTE) as f64 / 1e9);
+    match minutes {
+        0 => format!("{seconds}s"),
+        ..60 => format!("{minutes}m{seconds}s"),
+        _ => format!("{}h{}m{seconds}s", minutes / 60, minutes % 60),
+    }
+}
