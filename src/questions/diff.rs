@@ -1,4 +1,4 @@
-//! What changed in the state between two moments, as JSON Patch (RFC 6902) on what `state --jq .` prints.
+//! What changed in the state between two moments or two backups, as JSON Patch (RFC 6902) on what `state --jq .` prints.
 
 use serde::Serialize;
 
@@ -6,7 +6,7 @@ use crate::entry::redact::Redactor;
 use crate::fsm::table::{Printed, TableName};
 use crate::questions::changes::{ChangeLine, RawJson};
 use crate::rows::delta::push_key;
-use crate::rows::{Bodies, KeyedRow, RowError, RowId};
+use crate::rows::{Bodies, KeyedRow, RowError, RowId, StateRow};
 
 /// The wanted rows of a table, in Nomad's order.
 pub type TableRows = (TableName, Vec<KeyedRow>);
@@ -60,18 +60,51 @@ pub fn changes(
     bodies: &dyn Bodies,
     redactor: &mut Redactor,
 ) -> Result<Vec<StateChange>, RowError> {
+    let [before, after] = [before, after].map(|tables| DiffSide { tables, bodies });
+    compare(before, after, |then, now| then != now, redactor)
+}
+
+/// The rows of one state, and the evidence that they point into.
+#[derive(Clone, Copy)]
+pub struct DiffSide<'s> {
+    pub tables: &'s [TableRows],
+    pub bodies: &'s dyn Bodies,
+}
+
+/// Like [`changes`], for the states of two pieces of evidence.
+pub fn between(
+    before: DiffSide<'_>,
+    after: DiffSide<'_>,
+    redactor: &mut Redactor,
+) -> Result<Vec<StateChange>, RowError> {
+    // Equal positions in different files say nothing about the content, so all other rows are built and compared.
+    compare(before, after, |then, now| !(is_built_in(then) && is_built_in(now)), redactor)
+}
+
+/// A namespace or node pool as every server creates it. A snapshot has its fields, and a log only its name.
+fn is_built_in((_, row): &KeyedRow) -> bool {
+    matches!(row, StateRow::Other(TableName::Namespaces | TableName::NodePools, _, row) if row.indexes.modify.0 == 1)
+}
+
+fn compare(
+    from: DiffSide<'_>,
+    to: DiffSide<'_>,
+    may_differ: fn(&KeyedRow, &KeyedRow) -> bool,
+    redactor: &mut Redactor,
+) -> Result<Vec<StateChange>, RowError> {
     let mut found = Vec::new();
     let mut row =
         |found: &mut Vec<_>, at, before: Option<&KeyedRow>, after: Option<&KeyedRow>| -> Result<(), RowError> {
             let Some((id, _)) = after.or(before) else { return Ok(()) };
-            let [before, after] = [before, after].map(|row| row.map(|(_, row)| row.build(bodies)).transpose());
+            let [before, after] =
+                [(before, from), (after, to)].map(|(row, side)| row.map(|(_, row)| row.build(side.bodies)).transpose());
             found.extend(
                 ChangeLine::of(id, before?, after?, redactor).into_iter().map(|line| StateChange::Row(at, line)),
             );
             Ok(())
         };
     let same = |rows: &[KeyedRow], (id, _): &KeyedRow| rows.binary_search_by(|(other, _)| other.cmp(id)).ok();
-    for ((table, old), (_, new)) in before.iter().zip(after) {
+    for ((table, old), (_, new)) in from.tables.iter().zip(to.tables) {
         // Our own tables are not in the document while they have no rows.
         let is_optional = table.printed() != Printed::Always;
         for (at, gone) in old.iter().enumerate().rev().filter(|(_, row)| same(new, row).is_none()) {
@@ -87,7 +120,7 @@ pub fn changes(
             found.push(StateChange::Table(*table, false));
         }
         for (at, now) in new.iter().enumerate() {
-            if let Some(then) = same(old, now).and_then(|at| old.get(at)).filter(|then| *then != now) {
+            if let Some(then) = same(old, now).and_then(|at| old.get(at)).filter(|then| may_differ(then, now)) {
                 row(&mut found, at, Some(then), Some(now))?;
             }
         }

@@ -1,4 +1,7 @@
-//! `diff`: what changed in the state between two moments, or where two Nomad versions part on one log.
+//! `diff`: what changed in the state between two moments or two backups, or where two Nomad versions part on one log.
+
+mod evidence;
+mod overview;
 
 use std::path::PathBuf;
 
@@ -10,12 +13,13 @@ use raftscope::questions::changes::ChangeLine;
 use raftscope::questions::diff::{self, PatchOperation, StateChange};
 use raftscope::questions::parting::{FieldApart, Parting};
 use raftscope::render::{Field, Format};
-use raftscope::replay::clock::{EntryRef, EntryTime};
+use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
 use serde::Serialize;
 
+use super::at::entry_words;
 use super::exit::Exit;
 use super::flags::{Output, Query, ReplayFlags, one_path};
 use super::legacy::diff::{JobApart, jobs_apart};
@@ -44,17 +48,18 @@ struct RulesDocument<'d> {
     jobs: &'d [JobApart],
 }
 
-/// What changed in the state between two moments; or how the states of two Nomad versions differ after the same log.
+/// What changed in the state between two moments or two backups; or how the states of two Nomad versions differ after the same log.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope diff [OPTIONS] A B [PATH]\n       raftscope diff [OPTIONS] --rules A --rules B [PATH]",
+    override_usage = "raftscope diff [OPTIONS] A B [PATH]\n       raftscope diff [OPTIONS] PATH PATH\n       raftscope diff [OPTIONS] --rules A --rules B [PATH]",
     before_help = "Examples:
   raftscope diff 1608 1609 server/raft
   raftscope diff -10 -1 --tables Jobs,JobSummaries --json server/raft
+  raftscope diff monday.snap tuesday.snap
   raftscope diff --rules 1.0.3 --rules 2.0.5 --tables JobSummaries server/raft"
 )]
 pub struct DiffCommand {
-    /// Two moments, each as in --until, then the log, `.` by default. With --rules twice, only the log.
+    /// Two moments, each as in --until, then the log, `.` by default. Or two backups or logs. With --rules twice, only the log.
     #[arg(value_name = "A B PATH", allow_negative_numbers = true)]
     operands: Vec<PathBuf>,
     /// Compare only these tables, as in Jobs,JobSummaries; all by default.
@@ -69,23 +74,30 @@ pub struct DiffCommand {
 impl DiffCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         match self.query.replay.rules.as_slice() {
-            [] | [_] => self.compare_indexes(reporter),
+            [] | [_] => match evidence::two_paths(&self.operands) {
+                Some(paths) => self.compare_evidence(paths, reporter),
+                None => self.compare_indexes(reporter),
+            },
             [_, _] => self.compare_rules(reporter),
             _ => Err(Error::Usage("diff: --rules is given more than twice; give it twice".into())),
         }
     }
 
-    fn compare_indexes(&self, reporter: &Reporter) -> Result<Exit, Error> {
-        if self.query.replay.rules.is_empty() && self.operands.len() < 2 {
-            let text =
-                "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or give --rules twice";
-            return Err(Error::Usage(text.into()));
-        }
-        let ([a, b], path) = operands::split("diff", &self.operands, ["A", "B"])?;
+    fn refuse_range(&self) -> Result<(), Error> {
         let range = self.query.range.get();
         if range.since.or(range.until).is_some() {
             return Err(Error::Usage("diff: A and B are the range; leave the range options out".into()));
         }
+        Ok(())
+    }
+
+    fn compare_indexes(&self, reporter: &Reporter) -> Result<Exit, Error> {
+        if self.query.replay.rules.is_empty() && self.operands.len() < 2 {
+            let text = "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or two backups, or give --rules twice";
+            return Err(Error::Usage(text.into()));
+        }
+        let ([a, b], path) = operands::split("diff", &self.operands, ["A", "B"])?;
+        self.refuse_range()?;
         let ends = [operands::moment("diff", "A", &a)?, operands::moment("diff", "B", &b)?];
         let tables = tables(&self.tables);
         let replay = self.query.open(&path, Purpose::History, reporter)?;
@@ -102,11 +114,7 @@ impl DiffCommand {
         let second = wanted(&replay)?;
         let (before, after) = if a <= b { (first, second) } else { (second, first) };
         if self.output.style.format == Format::Table {
-            let log = &*replay.evidence.log;
-            let words = |index| {
-                let time = EntryTime::at(log, index)?.map(|at| format!(" ({})", at.words())).unwrap_or_default();
-                Ok::<_, Error>(format!("entry {index}{time}"))
-            };
+            let words = |index| entry_words(&replay, index);
             self.output.text(&format!("from {} to {}\n\n", words(a)?, words(b)?))?;
         }
         let bodies = LogBodies::of(&replay.evidence);

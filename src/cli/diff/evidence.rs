@@ -1,0 +1,71 @@
+//! `diff A B` for two backups or logs: compares the last state of each.
+
+use std::path::{Path, PathBuf};
+
+use raftscope::error::Error;
+use raftscope::fsm::table::TableName;
+use raftscope::questions::diff::{self, DiffSide};
+use raftscope::render::Format;
+use raftscope::replay::range::{LogMoment, Range};
+use raftscope::replay::{Purpose, Replay};
+use raftscope::rows::LogBodies;
+
+use super::{DiffCommand, overview};
+use crate::cli::at::entry_words;
+use crate::cli::exit::Exit;
+use crate::cli::state::{RowChoice, tables};
+use crate::cli::terminal::Reporter;
+
+/// The operands, if they are two paths. Text that is a moment stays one, even if a file has that name.
+pub fn two_paths(operands: &[PathBuf]) -> Option<[&Path; 2]> {
+    let [a, b] = operands else { return None };
+    let is_moment = |path: &PathBuf| path.to_string_lossy().parse::<LogMoment>().is_ok();
+    let is_path = |path: &PathBuf| path.exists() || path.to_string_lossy().contains(['/', '.']);
+    (!operands.iter().any(is_moment) && operands.iter().any(is_path)).then_some([a, b])
+}
+
+impl DiffCommand {
+    pub(super) fn compare_evidence(&self, [a, b]: [&Path; 2], reporter: &Reporter) -> Result<Exit, Error> {
+        self.refuse_range()?;
+        let (old, new) = (self.last_state(a, reporter)?, self.last_state(b, reporter)?);
+        let rows = &self.query.rows;
+        // A job that came or went is in only one of them.
+        rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
+        if old.state().cluster_id().zip(new.state().cluster_id()).is_some_and(|(old, new)| old != new) {
+            reporter.note(format!("{} and {} are from different clusters", a.display(), b.display()));
+        }
+        let mut tables = tables(&self.tables);
+        // Snapshots do not hold the autopilot settings, so their absence is no change.
+        if [&old, &new].iter().any(|replay| replay.state().rows(TableName::AutopilotConfig).next().is_none()) {
+            tables.retain(|table| *table != TableName::AutopilotConfig);
+        }
+        let wanted = |replay| RowChoice { rows, replay, since: None }.choose(&tables);
+        let changes = diff::between(
+            DiffSide { tables: &wanted(&old)?, bodies: &LogBodies::of(&old.evidence) },
+            DiffSide { tables: &wanted(&new)?, bodies: &LogBodies::of(&new.evidence) },
+            &mut self.output.redactor(),
+        )?;
+        let are_equal = changes.is_empty();
+        if self.output.style.format == Format::Table {
+            let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
+            self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;
+            self.output.text(&overview::text(&changes, &new, rows.limit))?;
+        }
+        self.print_changes(changes, reporter)?;
+        let judged = [old, new].map(|replay| self.query.replay.judge(replay, reporter));
+        // Rows that are missing from damaged evidence look like changes.
+        Ok(match (judged, are_equal) {
+            ([Exit::Success, Exit::Success], true) => Exit::Success,
+            ([Exit::Success, Exit::Success], false) => Exit::Findings,
+            _ => Exit::Incomplete,
+        })
+    }
+
+    fn last_state(&self, path: &Path, reporter: &Reporter) -> Result<Replay, Error> {
+        let replay =
+            self.query.replay.open(path, Range::default(), Purpose::State, &self.query.rows.types, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence(format!("{}: the log is empty", path.display())))?;
+        reporter.run(&mut replay, &mut [])?;
+        Ok(replay)
+    }
+}
