@@ -74,7 +74,7 @@ impl ApiCall<'_> {
 
     /// Where Nomad 1.7.7 and 1.11.3 answer differently, follow the former.
     fn is_old_server(&self) -> bool {
-        self.api.replay.chosen.rules.version < Version::new(1, 8, 0)
+        self.api.replay.chosen.rules.version < Version::new(1, 9, 0)
     }
 
     /// A row of one of the small tables. `noun` names it if it is missing.
