@@ -24,6 +24,10 @@ struct Poll {
 }
 
 impl Callers {
+    pub fn has_refused_poll(&self) -> bool {
+        self.polls.borrow().values().any(|count| *count > POLLS)
+    }
+
     pub fn remember(&self, request: &ApiRequest) {
         let Some(pid) = request.pid else { return };
         if request.path == "/v1/nodes" && request.text("prefix").is_some() {

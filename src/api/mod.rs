@@ -47,6 +47,11 @@ impl ReadApi {
         ReadApi { replay, redactor: redactor.into(), callers: Callers::default() }
     }
 
+    /// Whether a client kept waiting for a change until it got an error.
+    pub fn has_refused_poll(&self) -> bool {
+        self.callers.has_refused_poll()
+    }
+
     fn answer(&self, request: &ApiRequest) -> ApiResult {
         let bodies = LogBodies::of(&self.replay.evidence);
         let reply = routes::answer(&ApiCall { api: self, state: self.replay.state(), bodies, request });

@@ -229,7 +229,7 @@ fn hides_secrets_and_explains_refusals(agent: &Agent, evidence: &str) {
         ("job stop -detach web", "read-only"),
         ("var get app/db", "encrypted"),
         ("eval list -filter Priority==50", "\"filter\" is not supported"),
-        ("eval status -monitor BLOCKED", "nothing to wait for"),
+        ("eval status -monitor BLOCKED", "exit 1"),
         ("deployment status -monitor CANARY", "nothing to wait for"),
     ];
     let lines = with_ids(agent, &cases.map(|(line, _)| line).join("\n"));

@@ -41,6 +41,10 @@ pub fn run_with_api(words: &[OsString], replay: Replay, redactor: Redactor, repo
     let terminate = if words.is_empty() { Signal::SIGHUP } else { Signal::SIGTERM };
     let api = Rc::new(ReadApi::new(replay, redactor));
     let ended = socket.serve_during(api.clone(), move || supervise(command.spawn()?, signals, terminate));
+    // `nomad eval status -monitor` reports any error as a missing evaluation.
+    if api.has_refused_poll() {
+        reporter.note(format!("a command waited for a change and got an error: the state is fixed at entry {index}"));
+    }
     // Freeing a large state takes longer than most commands.
     mem::forget(api);
     Ok(match ended.map_err(failed)? {

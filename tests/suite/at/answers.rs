@@ -1,5 +1,7 @@
 //! What the API answers, and what it refuses.
 
+use std::process::Stdio;
+
 use serde_json::json;
 
 use super::{MONDAY, Served, at};
@@ -74,9 +76,12 @@ fn a_refusal_says_why() {
 
 #[test]
 fn a_blocking_query_is_answered_at_once_and_a_loop_of_them_ends() {
-    let api = Served::start(&mut at("-1", MONDAY));
+    let mut api = Served::start(at("-1", MONDAY).stderr(Stdio::piped()));
     assert_eq!([(); 4].map(|()| api.request("GET", "jobs?index=24&wait=10m").status), [200, 200, 200, 400]);
     assert_eq!(api.ids("jobs?index=23"), ["billing", "web"]);
+    let notes = api.process.stderr.take().unwrap();
+    drop(api);
+    assert!(std::io::read_to_string(notes).unwrap().contains("the state is fixed at entry 24"));
 }
 
 #[test]

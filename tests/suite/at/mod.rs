@@ -16,7 +16,7 @@ const MONDAY: &str = "reports/two-backups/monday.snap";
 
 fn at(moment: &str, evidence: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-    command.args(["at", "-q", moment, &fixture(evidence)]);
+    command.args(["at", moment, &fixture(evidence)]).stderr(Stdio::null());
     command
 }
 
