@@ -1,16 +1,20 @@
 //! `raftscope PATH`: what this is, what is wrong now, what people changed last, and where to look next.
 
 use clap::Parser;
-use raftscope::audit::report::{AuditPlan, AuditVerdict, FailOn};
+use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
+use raftscope::doctor::{Doctor, Problem};
 use raftscope::error::Error;
 use raftscope::history::{History, Wanted};
+use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
+use serde::Serialize;
 
 use super::audit::{self, text};
+use super::doctor::text::ProblemText;
 use super::exit::Exit;
 use super::flags::{MessageFlags, Output, PathArg, Query};
 use super::history::print_last;
@@ -28,6 +32,13 @@ pub struct FrontPage {
     query: Query,
     #[command(flatten)]
     output: Output,
+}
+
+#[derive(Serialize)]
+struct FrontDocument<'d> {
+    #[serde(flatten)]
+    report: &'d AuditReport,
+    problems: &'d [Problem],
 }
 
 impl FrontPage {
@@ -49,10 +60,14 @@ impl FrontPage {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = History::answering(&Wanted::default(), &replay, &bodies);
-        let also = Some(&mut history as &mut dyn Subscriber);
-        let report = audit::audited(&plan, &mut replay, (false, None, None), also, &reporter.quieter())?;
+        let mut doctor = Doctor::new(&replay, &bodies);
+        let also: &mut [&mut dyn Subscriber] = &mut [&mut history, &mut doctor];
+        let report = audit::audit_replay(&plan, &mut replay, AuditOptions::default(), also, &reporter.quieter())?;
+        let mut found = super::doctor::report(&doctor, &report, &replay, &path);
+        found.problems.retain(|problem| problem.open);
+        found.filter(&rows.filter, Some(&replay))?;
         if self.output.style.format != Format::Table {
-            self.output.document(&report)?;
+            self.output.document(&FrontDocument { report: &report, problems: &found.problems })?;
         } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
             let end = replay.last();
             let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", at.words()));
@@ -61,14 +76,17 @@ impl FrontPage {
                 "{shown}: {what} of a Nomad server, up to entry {end}{}\n\n",
                 time.unwrap_or_default()
             ))?;
-            let audit = text::report(&report, fail_on, false, &self.output.style);
-            self.output.ready_text(&audit)?;
+            // The audit explains wrong counts in full.
+            found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
+            let mut words = ProblemText::new(&found, &self.output.style);
+            words.headlines(&found.incidents(true), "`raftscope doctor`");
+            self.output.ready_text(&(words.text + &text::overview(&report, &self.output.style)))?;
             print_last(history, &self.output)?;
             let shown = shell::quote(&shown.to_string()).into_owned();
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
             let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
             self.output.ready_text(&format!(
-                "\nNext:\n{why}  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
+                "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
             ))?;
         }
         Ok(self.query.replay.exit(report.verdict))

@@ -8,8 +8,8 @@ use super::checks::CheckRole;
 use super::exam::{Exam, Occasion, counted};
 use super::job_exam::JobExam;
 use super::patient::Patient;
-use super::sighting::{CheckId, Sighting, run_checks};
-use super::{Mark, Problem, ProblemCause, ProblemSeverity};
+use super::sighting::{CheckId, Description, Sighting, run_checks};
+use super::{Mark, Problem, ProblemCause};
 use crate::fsm::table::RowKey;
 use crate::types::Index;
 
@@ -30,9 +30,9 @@ struct EpisodeKey {
 }
 
 struct Episode {
+    /// At its worst.
     problem: Problem,
-    /// How it read at its worst, if it has eased since.
-    at_worst: Option<Problem>,
+    extent: usize,
     /// The children of a job share an episode, and so do the instances of a service.
     patients: HashSet<Patient>,
     /// The one that the problem describes.
@@ -86,13 +86,13 @@ impl Episodes {
 
     fn note(&mut self, key: &EpisodeKey, patient: &Patient, sighting: Sighting<'_>, exam: &Exam<'_>) {
         let Some(episode) = self.open.get_mut(key) else {
-            let mut problem = sighting.problem(true);
+            let Description { mut problem, extent } = sighting.describe(true);
             if exam.occasion == Occasion::Restore {
                 problem.since = exam.now;
                 problem.cause = Some(ProblemCause::event(exam.now, "a backup was restored"));
             }
             let (patients, example) = (HashSet::from_iter([patient.clone()]), Some(patient.clone()));
-            let mut episode = Episode { problem, at_worst: None, patients, example, collected: None };
+            let mut episode = Episode { problem, extent, patients, example, collected: None };
             self.resume(&mut episode.problem);
             self.open.insert(key.clone(), episode);
             return;
@@ -100,13 +100,12 @@ impl Episodes {
         episode.patients.insert(patient.clone());
         episode.collected = None;
         if episode.example.get_or_insert_with(|| patient.clone()) == patient {
-            let new = updated(&episode.problem, sighting.problem(false));
-            let old = std::mem::replace(&mut episode.problem, new);
-            if episode.problem.severity == ProblemSeverity::Error {
-                episode.at_worst = None;
-            } else if old.severity == ProblemSeverity::Error {
-                episode.at_worst = Some(old);
+            let Description { problem, extent } = sighting.describe(false);
+            let was_outage = episode.problem.outage || problem.outage;
+            if (problem.is_open_error(), extent) > (episode.problem.is_open_error(), episode.extent) {
+                (episode.problem, episode.extent) = (updated(&episode.problem, problem), extent);
             }
+            episode.problem.outage = was_outage;
         }
     }
 
@@ -171,11 +170,7 @@ impl Episodes {
         if episode.patients.is_empty()
             && let Some(episode) = self.open.remove(key)
         {
-            self.resolved.push(Problem {
-                open: false,
-                until: Some(now),
-                ..episode.at_worst.unwrap_or(episode.problem)
-            });
+            self.resolved.push(Problem { open: false, until: Some(now), ..episode.problem });
         }
     }
 
@@ -185,7 +180,7 @@ impl Episodes {
             if let Some(example) = episode.example.as_ref().or_else(|| episode.patients.iter().min()) {
                 run_checks(example, exam, &mut |sighting| {
                     if sighting.check == key.check {
-                        problem = updated(&problem, sighting.problem(false));
+                        problem = updated(&problem, sighting.describe(false).problem);
                     }
                 });
                 if let others @ 1.. = episode.patients.len().saturating_sub(1) {

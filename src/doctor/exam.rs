@@ -144,6 +144,8 @@ pub(super) struct Diagnosis<'e> {
     pub since: Mark,
     /// What follows the name of the object.
     pub text: String,
+    /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
+    pub extent: usize,
     pub cause: Box<dyn FnOnce() -> Option<ProblemCause> + 'e>,
     /// Empty for the history of the object.
     pub next: String,
@@ -157,6 +159,7 @@ impl<'e> Diagnosis<'e> {
             severity: ProblemSeverity::Error,
             since,
             text: text.into(),
+            extent: 0,
             cause: Box::new(|| None),
             next,
             evidence,
@@ -169,6 +172,10 @@ impl<'e> Diagnosis<'e> {
 
     pub fn warning_if(self, is_mild: bool) -> Self {
         Diagnosis { severity: if is_mild { ProblemSeverity::Warning } else { self.severity }, ..self }
+    }
+
+    pub fn extent(self, extent: usize) -> Self {
+        Diagnosis { extent, ..self }
     }
 
     pub fn because(self, cause: impl FnOnce() -> Option<ProblemCause> + 'e) -> Self {

@@ -132,6 +132,17 @@ impl<'e> JobExam<'e> {
         groups.map(|group| (group, self.counts(group))).filter(|(_, counts)| counts.running < counts.wanted)
     }
 
+    /// `; 5 of 7 running` for a service that still has running allocations.
+    pub fn partial_service(&self) -> String {
+        let sum = |count: fn(AllocCounts) -> i64| {
+            self.row.groups.iter().map(|group| count(self.counts(group))).fold(0, i64::saturating_add)
+        };
+        match sum(|counts| counts.running) {
+            running @ 1.. if self.is_service() => format!("; {running} of {} running", sum(|counts| counts.wanted)),
+            _ => String::new(),
+        }
+    }
+
     fn slot(&self, alloc: AllocExam<'e>) -> SlotUse {
         let slot_of = |alloc: AllocExam<'e>| Slot {
             name: &alloc.chart.name,
@@ -183,9 +194,10 @@ impl<'e> JobExam<'e> {
         let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
             _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
             _ if failing.alloc.row.client_status == "unknown" => false,
+            // A new version may be the repair.
+            _ if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
             None => failing.task.waiting.is_none(),
             Some(_) if failing.run.failure.is_at_start() => false,
-            Some(_) if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
             Some(since) => !self.exam.has_passed(failing.run.steady_after(), since),
         };
         let allocs = self.allocs.iter().filter(|_| !self.row.stop);

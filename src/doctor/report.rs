@@ -1,10 +1,11 @@
 //! The problems that somebody asked for, in the order in which to read them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 
 use serde::Serialize;
 
+use super::checks::is_vague;
 use super::checks::wrong_count;
 use super::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::audit::fault::Fault;
@@ -12,7 +13,7 @@ use crate::evidence::EvidenceError;
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
 use crate::shell;
-use crate::types::{JobKey, Term};
+use crate::types::{Index, JobKey, Term};
 
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
@@ -38,6 +39,7 @@ impl DoctorReport {
     /// `faults` are those of the audit. Suggested commands get `path`.
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
+        drop_preludes(&mut problems);
         let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);
@@ -75,12 +77,28 @@ impl DoctorReport {
             return Ok(());
         }
         for problem in std::mem::take(&mut self.problems) {
+            if let Some(ProblemCause { by: Some(name), accessor, .. }) = &problem.cause {
+                filter.learn_sender(name, accessor.as_deref());
+            }
             if filter.matches(&facts(&problem, replay)?, replay.map_or(self.at.index, Replay::last)) {
                 self.problems.push(problem);
             }
         }
         Ok(())
     }
+}
+
+/// A first failure that turned into a crash loop or a failed deployment has not ended, and is no problem of its own.
+fn drop_preludes(problems: &mut Vec<Problem>) {
+    let job = |problem: &Problem| JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
+    let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
+    for problem in problems.iter().filter(|problem| !is_vague(&problem.check)) {
+        starts.entry(job(problem)).or_default().insert(problem.since.index);
+    }
+    problems.retain(|problem| {
+        let next = || starts.get(&job(problem))?.range(problem.since.index..).next();
+        !is_vague(&problem.check) || problem.until.zip(next()).is_none_or(|(until, next)| *next > until.index)
+    });
 }
 
 fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'p>, EvidenceError> {
@@ -94,7 +112,8 @@ fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'
     let (ids, evidence) = (|ids: &'p [String]| ids.iter().map(Into::into).collect(), &problem.evidence);
     (facts.allocs, facts.evals) = (ids(&evidence.allocations), ids(&evidence.evaluations));
     (facts.nodes, facts.deployments) = (ids(&evidence.nodes), ids(&evidence.deployments));
-    facts.sender = problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref()).map(Into::into);
+    facts.sender =
+        problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref().or(cause.by.as_ref())).map(Into::into);
     let Some(namespace) = problem.namespace.as_deref() else { return Ok(facts) };
     let in_namespace = JobFact { namespace: Some(namespace.into()), ..JobFact::default() };
     if problem.object_kind != ProblemObject::Job {

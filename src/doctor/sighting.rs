@@ -29,6 +29,11 @@ pub(super) struct Sighting<'e> {
     symptom: Symptom<'e>,
 }
 
+pub(super) struct Description {
+    pub problem: Problem,
+    pub extent: usize,
+}
+
 pub(super) fn run_checks(patient: &Patient, exam: &Exam<'_>, take: &mut dyn FnMut(Sighting<'_>)) {
     let job = match patient {
         Patient::Job(key) => exam.state.job(key).map(|row| JobExam::new(exam, row)),
@@ -71,9 +76,9 @@ impl Sighting<'_> {
     }
 
     /// Finding the cause takes time, so only a problem that opens gets one.
-    pub fn problem(self, is_new: bool) -> Problem {
+    pub fn describe(self, is_new: bool) -> Description {
         let (object, object_kind) = (self.object(), self.patient.kind());
-        let Diagnosis { severity, since, text, cause, next, mut evidence } = (self.symptom)();
+        let Diagnosis { severity, since, text, extent, cause, next, mut evidence } = (self.symptom)();
         let (subject, history_of) = match (self.patient, object_kind) {
             (Patient::Job(key), _) => (job_name(key), object.to_string()),
             (Patient::Node(id), _) => {
@@ -91,7 +96,7 @@ impl Sighting<'_> {
             ids.dedup();
         }
         let job = self.job.filter(|_| self.check.role() != CheckRole::Other);
-        Problem {
+        let problem = Problem {
             check: CHECKS[self.check.0].name().to_owned(),
             severity,
             open: true,
@@ -106,6 +111,7 @@ impl Sighting<'_> {
             cause: is_new.then(cause).flatten(),
             next: if next.is_empty() { format!("raftscope history {}", shell::quote(&history_of)) } else { next },
             evidence,
-        }
+        };
+        Description { problem, extent }
     }
 }

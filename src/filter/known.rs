@@ -95,7 +95,7 @@ impl Filter {
         let is_meant = |value: &Value, [accessor, name, _]: &SenderToken| value.fits(name) || value.begins(accessor);
         for condition in self.0.iter().filter(|condition| condition.key == Key::By) {
             let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
-            condition.senders.replace(meant.flat_map(|[accessor, _, secret]| [accessor, secret]).cloned().collect());
+            condition.senders.replace(meant.map(|[.., secret]| secret.clone()).collect());
         }
         for Sought { others, .. } in sought.iter_mut().filter(|sought| sought.condition.key == Key::By) {
             others.extend(tokens.iter().flat_map(|[accessor, name, _]| [accessor, name]).cloned());
@@ -109,6 +109,14 @@ impl Filter {
         let typed = pieces.join("*");
         let hint = suggest::hint(&typed, others.iter().map(String::as_str));
         Err(Error::Usage(format!("--filter {key}={typed}: not found{hint}")))
+    }
+
+    /// Lets `by` match a row whose [`Facts::sender`] is the accessor, or without one the name, in place of a secret.
+    pub(crate) fn learn_sender(&self, name: &str, accessor: Option<&str>) {
+        let is_meant = |value: &Value| value.fits(name) || accessor.is_some_and(|accessor| value.begins(accessor));
+        for condition in self.0.iter().filter(|c| c.key == Key::By && c.values.iter().any(is_meant)) {
+            condition.senders.borrow_mut().insert(accessor.unwrap_or(name).to_owned());
+        }
     }
 
     /// Refuses a single index or term after the end of the evidence. A range may reach beyond it.

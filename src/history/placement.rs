@@ -55,6 +55,9 @@ impl fmt::Display for Obstacle {
             Obstacle::Exhausted { resource, nodes } => write!(f, "{resource} is exhausted on {}", count(nodes)),
             Obstacle::PortTaken { port, nodes } => write!(f, "port {port} is taken on {}", count(nodes)),
             Obstacle::Quota(limit) => write!(f, "the quota is reached ({limit})"),
+            Obstacle::Constraint { text, nodes } if text.starts_with("missing ") => {
+                write!(f, "{text} on {}", count(nodes))
+            }
             Obstacle::Constraint { text, nodes } => write!(f, "the constraint {text} excludes {}", count(nodes)),
             Obstacle::MissingDriver { nodes } => write!(f, "a driver is missing on {}", count(nodes)),
             Obstacle::UnnamedConstraint { nodes } => write!(f, "a constraint excludes {}", count(nodes)),

@@ -11,7 +11,7 @@ use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::{envelope, put};
 use tempfile::{TempDir, tempdir};
 
-const COMMANDS: [&str; 5] = ["info", "logs", "timeline", "state", "audit"];
+const COMMANDS: [&str; 6] = ["info", "logs", "timeline", "state", "audit", "doctor"];
 
 /// A directory with one file of this name and content.
 fn with_file(name: &str, content: &[u8]) -> (TempDir, PathBuf) {

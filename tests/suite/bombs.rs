@@ -31,7 +31,7 @@ fn defused(path: &Path, commands: &[&[&str]], ends: impl Fn(&Output)) {
 }
 
 /// Most of the ways to look at a log.
-const LOOKS: &[&[&str]] = &[&["info", "--types"], &["logs"], &["audit"], &["timeline"], &["state"]];
+const LOOKS: &[&[&str]] = &[&["info", "--types"], &["logs"], &["audit"], &["doctor"], &["timeline"], &["state"]];
 
 fn log(entries: &[Entry]) -> (TempDir, PathBuf) {
     let dir = tempdir().unwrap();

@@ -46,7 +46,15 @@ macro_rules! outputs {
 }
 
 outputs! {
-    front_page: ["horizontal_hey", "production/run-4.tar.xz", "reports/not-nomad/vault.snap"],
+    front_page: ["horizontal_hey", "night-1/server.tar.gz", "production/run-4.tar.xz", "reports/not-nomad/vault.snap"],
+    doctor: [
+        "doctor --all night-1/server.tar.gz",
+        "doctor night-1/backup.snap",
+        "doctor night-3/server.tar.gz",
+        "doctor horizontal_hey",
+        "doctor --pretty --filter job=payments night-1/server.tar.gz",
+        "doctor --format csv reports/stale-service/raft.tar.gz",
+    ],
     audit: [
         "audit hidden_behind_sibling",
         "audit --all --prove real-1.0.4/s2",
@@ -60,6 +68,8 @@ outputs! {
     ],
     history: [
         "history night-1/server.tar.gz",
+        "history checkout night-1/server.tar.gz",
+        "history db-backup night-1/server.tar.gz",
         "history cart night-1/backup.snap",
         "history --since 943 production/run-4.tar.xz",
         "history --all --since 1004 --until 1022 production/run-4.tar.xz",

@@ -106,7 +106,7 @@ fn words(line: &str) -> Line {
 /// What each command needs beside options, before the path; whether it takes a path.
 fn operands(command: &str, scene: &Scene) -> (Vec<Line>, bool) {
     let (lines, path): (Vec<Line>, bool) = match command {
-        "info" | "logs" | "state" | "audit" | "timeline" | "restarts" | "watch" => (vec![vec![]], true),
+        "info" | "logs" | "state" | "audit" | "doctor" | "timeline" | "restarts" | "watch" => (vec![vec![]], true),
         // `at::answers` checks what it serves.
         "at" => (vec![words("24")], true),
         "blame" => (vec![words("invoice_mailer")], true),

@@ -244,14 +244,3 @@ fn servers(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
     flags::all_different("audit", paths)?;
     Ok(paths.to_vec())
 }
-
-pub(super) fn audited(
-    plan: &AuditPlan<'_>,
-    replay: &mut Replay,
-    (prove, min_running, db): (bool, Option<Amount>, Option<&Path>),
-    mut also: Option<&mut dyn Subscriber>,
-    reporter: &Reporter,
-) -> Result<AuditReport, Error> {
-    let options = AuditOptions { prove, min_running, db, ..AuditOptions::default() };
-    audit_replay(plan, replay, options, also.as_mut_slice(), reporter)
-}

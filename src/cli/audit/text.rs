@@ -37,6 +37,13 @@ pub fn report(report: &AuditReport, fail_on: FailOn, all: bool, style: &Style) -
     }
 }
 
+/// The same without the faults that healed, which the totals count.
+pub fn overview(report: &AuditReport, style: &Style) -> String {
+    let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), style);
+    others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
+    text + &summary(report, style)
+}
+
 /// A paragraph or a few for each fault. Several with one cause share its explanation.
 pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, style: &Style) -> String {
     let mut text = String::new();

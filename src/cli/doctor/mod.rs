@@ -1,18 +1,21 @@
 //! `doctor`: what is wrong with jobs, nodes and the cluster, since when, and what led to it?
 
+mod follow;
 pub(super) mod text;
 
 use std::path::Path;
 
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::doctor::{Doctor, DoctorReport, Mark, Problem};
+use raftscope::doctor::{Doctor, DoctorReport, Mark, Problem, ProblemObject};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
+use raftscope::ledger::LedgerFile;
 use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
+use raftscope::shell;
 use raftscope::types::Index;
 
 use super::audit::audit_replay;
@@ -30,7 +33,7 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
     override_usage = "raftscope doctor [OPTIONS] [PATH]",
     before_help = "Examples:
   raftscope doctor server/raft
-  raftscope doctor --all --filter job=web server/raft
+  raftscope doctor --all --filter job=report server/raft
   raftscope doctor --until 120 --format json server/raft"
 )]
 pub struct DoctorCommand {
@@ -39,6 +42,9 @@ pub struct DoctorCommand {
     /// Also list the problems that ended, and every problem under a cause.
     #[arg(long)]
     all: bool,
+    /// Keep printing problems as they open and end on a running server.
+    #[arg(long, conflicts_with = "limit")]
+    follow: bool,
     #[command(flatten)]
     query: Query,
     #[command(flatten)]
@@ -48,6 +54,14 @@ pub struct DoctorCommand {
 impl DoctorCommand {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("doctor")?;
+        match LedgerFile::open(&path)? {
+            Some(_) if self.follow => {
+                return Err(Error::Usage("--follow needs a server's directory, not a ledger".into()));
+            }
+            Some(ledger) => return self.of_ledger(&ledger, &path, reporter),
+            None if self.follow => return self.follow_log(&path, reporter),
+            None => {}
+        }
         let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
             return self.print(DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path), None, None, reporter);
         };
@@ -64,6 +78,25 @@ impl DoctorCommand {
         // To free a large state takes a while, and the program ends now.
         std::mem::forget((replay, doctor));
         exit
+    }
+
+    fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        let span = ledger.span(&self.query.range.get(), reporter)?;
+        super::ledger::judge(&span.gaps, &self.query.replay, reporter);
+        let (first, last) = span.entries.unwrap_or_default();
+        // What is open depends on the last state alone.
+        let doubt = ledger.unexamined(if self.all { first } else { last }, last)?;
+        let complete = span.entries.is_some() && span.gaps.is_empty() && doubt.is_none();
+        doubt.into_iter().for_each(|doubt| reporter.warn(doubt));
+        let mut problems = ledger.problems(last)?;
+        // Of the commands that problems suggest, only `history` reads a ledger.
+        for problem in problems.iter_mut().filter(|problem| problem.next.starts_with("raftscope ")) {
+            problem.next = match problem.object_kind {
+                ProblemObject::Job => format!("raftscope history {}", shell::quote(&problem.object_name())),
+                _ => "raftscope history".to_owned(),
+            };
+        }
+        self.print(DoctorReport::new(problems, &[], ledger.mark(last)?, complete, path), None, Some(first), reporter)
     }
 
     fn print(

@@ -5,11 +5,15 @@ use raftscope::doctor::{DoctorReport, Incident, Mark, Problem, ProblemCause, Pro
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 
+use crate::cli::terminal;
+
 /// Longer lines are hard to read.
 const LONGEST: usize = 110;
-/// Without `--all`: the problems under one cause, and the incidents that get more than a line.
+/// Without `--all`, so many problems are listed under one cause.
 const PER_CAUSE: usize = 4;
-const IN_FULL: usize = 12;
+/// On a terminal that is too short, so many incidents stay in full, and so many more get a headline.
+const IN_FULL: usize = 3;
+const HEADLINES: usize = 12;
 
 pub struct ProblemText<'t> {
     report: &'t DoctorReport,
@@ -24,19 +28,37 @@ impl<'t> ProblemText<'t> {
 
     pub fn open(&mut self, all: bool) {
         let incidents = self.report.incidents(true);
-        let (first, rest) = incidents.split_at(if all { incidents.len() } else { incidents.len().min(IN_FULL) });
-        first.iter().for_each(|incident| self.incident(incident, if all { usize::MAX } else { PER_CAUSE }));
-        self.headlines(rest, "--all");
+        let height = terminal::height().filter(|_| !all && self.style.width.is_some());
+        let start = self.text.len();
+        for in_full in (0..=incidents.len().min(height.unwrap_or(usize::MAX))).rev() {
+            self.text.truncate(start);
+            let (first, rest) = incidents.split_at(in_full);
+            first.iter().for_each(|incident| self.incident(incident, if all { usize::MAX } else { PER_CAUSE }));
+            if !rest.is_empty() {
+                self.heading("Also open (--all has the causes):");
+            }
+            self.headlines(rest, "--all");
+            const TOTALS_AND_PROMPT: usize = 3;
+            if in_full <= IN_FULL || height.is_none_or(|height| self.text.lines().count() + TOTALS_AND_PROMPT <= height)
+            {
+                break;
+            }
+        }
+    }
+
+    fn heading(&mut self, words: &str) {
+        self.text += &table::painted(words, Tone::Heading, self.style.color);
+        self.text.push('\n');
     }
 
     /// One line for each incident; `more` is what to type for the rest.
     pub fn headlines(&mut self, incidents: &[Incident<'_>], more: &str) {
-        for incident in incidents.iter().take(IN_FULL) {
+        for incident in incidents.iter().take(HEADLINES) {
             let Some((first, others)) = incident.problems.split_first() else { continue };
             let others = if others.is_empty() { String::new() } else { format!("; also {}", summary(others)) };
             self.signed(0, worst(incident).unwrap_or(first), &format!("{}{others}", first.text));
         }
-        let rest: Vec<&Problem> = incidents.iter().skip(IN_FULL).flat_map(|i| i.problems.iter().copied()).collect();
+        let rest: Vec<&Problem> = incidents.iter().skip(HEADLINES).flat_map(|i| i.problems.iter().copied()).collect();
         if !rest.is_empty() {
             self.line(2, &format!("and {}; see {more}", summary(&rest)));
         }
@@ -48,8 +70,7 @@ impl<'t> ProblemText<'t> {
     pub fn resolved(&mut self) {
         let incidents = self.report.incidents(false);
         if !incidents.is_empty() {
-            self.text += &table::painted("Ended:", Tone::Heading, self.style.color);
-            self.text.push('\n');
+            self.heading("Ended:");
         }
         incidents.iter().for_each(|incident| self.incident(incident, usize::MAX));
     }
@@ -68,9 +89,10 @@ impl<'t> ProblemText<'t> {
         self.next(worst);
     }
 
-    pub fn problem(&mut self, problem: &Problem) {
+    fn problem(&mut self, problem: &Problem) {
         self.signed(0, problem, &problem.text);
         let cause = match &problem.cause {
+            Some(cause) if problem.check == Problem::WRONG_COUNT => format!(". The cause: {}.", cause.text),
             Some(cause) if cause.index == problem.since.index => format!(", when {}.", cause.text),
             Some(cause) => format!(". Before that, {}.", self.cause(cause)),
             None => ". The cause is unknown.".to_owned(),
@@ -98,6 +120,8 @@ impl<'t> ProblemText<'t> {
             0 if !complete => "Nothing was found".to_owned(),
             0 if unlisted > 0 => "No matching problem is open".to_owned(),
             0 => "No problem is open".to_owned(),
+            _ if errors == 0 => counted(open, "warning"),
+            _ if errors == open => counted(open, "error"),
             _ => format!("{} and {}", counted(errors, "error"), counted(open - errors, "warning")),
         };
         let time = at.time.map(|time| time.strftime("%F %T, ").to_string()).unwrap_or_default();
@@ -124,7 +148,7 @@ impl<'t> ProblemText<'t> {
         let lasted = problem.duration().filter(|_| !problem.since.or_earlier || problem.seconds > Some(0));
         let lasted = lasted.map(|lasted| format!("for {at_least}{lasted}, ")).unwrap_or_default();
         match problem.until {
-            Some(until) => format!("{lasted}from {} to {}", self.mark(problem.since), until.index),
+            Some(until) => format!("{lasted}from {}, until entry {}", self.mark(problem.since), until.index),
             None => format!("{lasted}since {}", self.mark(problem.since)),
         }
     }

@@ -7,7 +7,7 @@ use crate::doctor::constraints::Requirements;
 use crate::doctor::exam::Exam;
 use crate::doctor::job_exam::{AllocExam, JobExam};
 use crate::doctor::{Mark, ProblemCause};
-use crate::fsm::row::Alloc;
+use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::table::{RowKey, TableName};
 use crate::history::placement::UnplacedGroup;
 use crate::types::Index;
@@ -72,8 +72,13 @@ fn unplaced_version(job: &JobExam<'_>, group: &str, since: Mark) -> Option<Probl
     let version = versions::last_change(job.exam, &job.row.key, group, &PLACEMENT, since.index)?;
     let placed = job.allocs_of(group).filter(|alloc| alloc.version() >= version.number).count();
     let is_short = job.is_on_every_node() || (placed as i64) < job.group(group)?.count;
-    // Otherwise garbage collection can have removed its allocations.
-    let is_all_known = job.exam.state.evals_of(&job.row.key).any(|eval| eval.indexes.create == version.at.index)
-        || since.since(version.at).is_some_and(|time| time < tasks::RECENT);
-    (is_short && is_all_known && !version.was_stable).then_some(version.cause)
+    let is_its_own = |eval: &Eval| {
+        ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str())
+            && (version.at.index..=since.index).contains(&eval.indexes.create)
+            && (eval.status == "pending" || eval.indexes.modify >= since.index)
+    };
+    // Otherwise it may have had allocations that were collected. A scaling copies the flag `Stable`.
+    let is_all_known = job.exam.state.evals_of(&job.row.key).any(|eval| is_its_own(eval))
+        || (!version.was_stable && since.since(version.at).is_some_and(|time| time < tasks::RECENT));
+    (is_short && is_all_known).then_some(version.cause)
 }

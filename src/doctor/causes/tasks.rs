@@ -21,7 +21,9 @@ use crate::types::{Index, JobKey};
 /// Within this time, garbage collection and the clients' short lists of events hide little.
 pub const RECENT: i64 = 30 * MINUTE;
 
-pub const READ_BY_TEMPLATE: &str = ", which its template reads";
+pub fn template_variable(key: &RowKey) -> String {
+    format!("the template's variable {}", key.id)
+}
 
 pub fn of_failure<'e>(job: &JobExam<'e>, failing: FailingTask<'e>) -> Option<ProblemCause> {
     let FailingTask { alloc, task, run } = failing;
@@ -109,7 +111,7 @@ pub fn variable_key(text: &str, job: &JobKey) -> RowKey {
 /// The last suspect write or deletion of any of these variables.
 pub fn last_write(exam: &Exam<'_>, variables: Vec<RowKey>, is_suspect: impl Fn(Mark) -> bool) -> Option<ProblemCause> {
     let of_variable = |key: RowKey| {
-        let object = &format!("the variable {}", key.id);
+        let object = &template_variable(&key);
         let row = exam.state.row(TableName::Variables, &key);
         let stored = row.map(|row| {
             let time = exam.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
@@ -124,7 +126,7 @@ pub fn last_write(exam: &Exam<'_>, variables: Vec<RowKey>, is_suspect: impl Fn(M
             false if row.is_some_and(|row| row.indexes.create == act.at.index) => "created",
             false => "changed",
         };
-        Some(exam.act(act.at, act.by.as_ref(), Deed { verb, object, rest: READ_BY_TEMPLATE }))
+        Some(exam.act(act.at, act.by.as_ref(), Deed { verb, object, rest: "" }))
     };
     variables.into_iter().filter_map(of_variable).max_by_key(|cause| cause.index)
 }

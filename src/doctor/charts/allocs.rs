@@ -77,7 +77,7 @@ pub struct TaskRun {
 #[derive(Clone, Debug)]
 pub struct FailureRun {
     pub first: Mark,
-    pub count: u64,
+    pub count: usize,
     /// The last one, its words, and the version of the job that had it.
     pub failure: TaskFailure,
     pub words: String,

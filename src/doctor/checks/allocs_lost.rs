@@ -23,6 +23,7 @@ impl Check for AllocsLost {
             let verb = if first.row.client_status == "lost" { "lost" } else { "lost contact with" };
             let nodes = listed(lost.iter().map(|alloc| job.exam.host_of(alloc.row)));
             Diagnosis::error(first.chart.changed, format!("{verb} {} on {nodes}", counted(lost.len(), "allocation")))
+                .extent(lost.len())
                 .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
                 .because(move || causes::nodes::loss(job.exam, first.row, first.chart.changed.index))
                 .in_allocs(lost.iter().map(|alloc| alloc.row))

@@ -21,10 +21,11 @@ impl Check for CrashLoop {
         let first = *tasks.first()?;
         symptom(move || {
             let often = match first.task.restarts {
-                restarts if restarts.saturating_add(1) >= first.run.count => counted(restarts, "restart"),
+                restarts if restarts.saturating_add(1) >= first.run.count as u64 => counted(restarts, "restart"),
                 _ => format!("{} failures in a row", first.run.count),
             };
             job.diagnose_failure(first, format!("is crash-looping: {first}, {often}"))
+                .extent(first.run.count)
                 .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
         })
     }

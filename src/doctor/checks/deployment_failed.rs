@@ -20,8 +20,7 @@ impl Check for DeploymentFailed {
             job.deployments().pop().filter(|last| last.status == "failed" && last.job_version == job.row.version)?;
         symptom(move || {
             let mut diagnosis = diagnose(job, last, "has a failed deployment");
-            let counts = job.short_groups().next().map(|(_, counts)| counts);
-            diagnosis.text.extend(counts.map(|counts| format!("; {} of {} running", counts.running, counts.wanted)));
+            diagnosis.text += &job.partial_service();
             diagnosis
         })
     }

@@ -24,7 +24,7 @@ impl Check for EvalFlood {
             let within = time_span(newest.since(flood.since).unwrap_or(0));
             let text =
                 format!("has a flood of {} evaluations in {within}, the last for {}", flood.count, flood.trigger);
-            Diagnosis::warning(flood.since, text).next_nomad(
+            Diagnosis::warning(flood.since, text).extent(flood.count).next_nomad(
                 "job status -evals",
                 &job.row.key.namespace,
                 &job.row.key.id,
@@ -39,6 +39,7 @@ impl Check for EvalFlood {
         }
         symptom(move || {
             Diagnosis::error(exam.by_now(), format!("has a flood of {} pending evaluations", scheduler.pending_evals))
+                .extent(scheduler.pending_evals)
                 .because(|| Some(exam.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
                 .next("raftscope info --types")
         })

@@ -48,6 +48,7 @@ impl Check for LaunchesBlocked {
                 since,
                 format!("skipped {launches}: it prohibits overlap, and {name} is still {}", child.status),
             )
+            .extent(count)
             .warning_if(count <= TOLERATED)
             .because(move || untried_parent(exam, key, &job.row.groups.first()?.name, &SCHEDULE, since.index))
             .in_child(&child.key)

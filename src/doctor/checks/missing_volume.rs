@@ -15,7 +15,8 @@ impl Check for MissingVolume {
     fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
         let claim = row.volume_claim()?;
         let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
-        // The log does not show which claim a deletion removed, unless there was only one.
+        // The log does not show which claim a deletion removed, unless there was only one. If the group has
+        // moved on to another volume, the doubt is not worth a warning.
         let may_be_deleted = exam.charts.claim_deleted > row.indexes.modify;
         let older = || {
             exam.state
@@ -24,8 +25,8 @@ impl Check for MissingVolume {
         };
         let job = RowKey::new(key.namespace.clone(), claim.job_id.clone());
         let mut allocs = exam.state.allocs_of(&job).filter(|alloc| alloc.task_group == claim.task_group);
-        let is_deleted = may_be_deleted
-            && (older().count() == 1 || allocs.any(|alloc| alloc.indexes.create > exam.charts.claim_deleted));
+        let is_deleted =
+            may_be_deleted && (older().count() == 1 || allocs.any(|alloc| alloc.indexes.create > row.indexes.modify));
         if is_deleted || exam.state.row(TableName::HostVolumes, &volume).is_some() {
             return None;
         }

@@ -74,6 +74,11 @@ pub(super) enum CheckRole {
     Other,
 }
 
+/// Whether the problems of a check are mostly the first or last moments of a more telling one.
+pub(super) fn is_vague(name: &str) -> bool {
+    [task_failed::TaskFailed.name(), too_few_running::TooFewRunning.name()].contains(&name)
+}
+
 pub(super) const CHECKS: &[&dyn Check] = &[
     &unplaceable::Unplaceable,
     &allocs_lost::AllocsLost,

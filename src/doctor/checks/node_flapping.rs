@@ -24,6 +24,7 @@ impl Check for NodeFlapping {
         symptom(move || {
             let within = crate::history::time_span(last.since(first).unwrap_or(0));
             Diagnosis::error(first, format!("is flapping: it went down {times} times in {within}"))
+                .extent(times)
                 .because(move || causes::nodes::silence(node, first.index))
         })
     }

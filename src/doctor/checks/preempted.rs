@@ -25,6 +25,7 @@ impl Check for Preempted {
             }));
             let text = format!("had {} preempted by {by}", counted(evicted.len(), "allocation"));
             Diagnosis::error(first.chart.stopped.unwrap_or(job.exam.by_now()), text)
+                .extent(evicted.len())
                 .warning_if(evicted.iter().all(|alloc| job.is_replaced(*alloc)))
                 .because(move || causes::placement::preemption(job.exam, first.row))
                 .in_allocs(evicted.iter().map(|alloc| alloc.row))

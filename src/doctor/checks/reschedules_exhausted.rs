@@ -36,6 +36,9 @@ pub fn attempts<'e>(job: &JobExam<'e>, alloc: AllocExam<'e>) -> Option<i64> {
     if job.is_child() || job.is_on_every_node() || !job.is_left_failed(alloc) {
         return None;
     }
-    let is_worth_saying = |attempts: &i64| *attempts > 0 || (job.is_service() && !job.is_in_failed_deployment(alloc));
+    // Without attempts, a batch job has simply failed, and a deployment is about to.
+    let deployment = job.exam.state.deployment(&alloc.row.deployment_id);
+    let is_deploying = deployment.is_some_and(|deployment| deployment.is_active() || deployment.status == "failed");
+    let is_worth_saying = |attempts: &i64| *attempts > 0 || (job.is_service() && !is_deploying);
     job.spent_reschedules(alloc).filter(is_worth_saying)
 }

@@ -21,7 +21,8 @@ impl Check for RunsFailing {
                 1 => format!("failed in its last run{failure}"),
                 count => format!("failed in its last {count} runs{failure}"),
             };
-            let mut diagnosis = Diagnosis::error(runs.since, text).warning_if(runs.count == 1).in_child(&last.child);
+            let mut diagnosis =
+                Diagnosis::error(runs.since, text).extent(runs.count).warning_if(runs.count == 1).in_child(&last.child);
             diagnosis.evidence.allocations.push(last.alloc.to_string());
             diagnosis.because(move || {
                 let version = untried_parent(job.exam, key, &last.group, &EXECUTION, runs.first_launch);

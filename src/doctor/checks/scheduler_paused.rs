@@ -17,6 +17,7 @@ impl Check for SchedulerPaused {
         symptom(move || {
             let pending = counted(exam.charts.scheduler.pending_evals, "pending evaluation");
             Diagnosis::warning(pause.at, format!("is paused, with {pending}"))
+                .extent(exam.charts.scheduler.pending_evals)
                 .because(|| Some(exam.switch(pause, SETTING)))
                 .next(REMEDY)
         })

@@ -2,8 +2,11 @@
 
 use super::*;
 use crate::doctor::causes::Deed;
-use crate::doctor::causes::tasks::{READ_BY_TEMPLATE, untried_version, variable_key};
+use crate::doctor::causes::tasks::{template_variable, untried_version, variable_key};
 use crate::doctor::charts::acts::ActTarget;
+
+/// How a client begins to name a variable: `nomad.var.block(path@namespace.region)`.
+const VARIABLE: &str = "nomad.var.block(";
 
 pub struct TemplateWaiting;
 
@@ -24,15 +27,18 @@ impl Check for TemplateWaiting {
         symptom(move || {
             let message = job.spec_of(alloc).map(|spec| wait.message.without_secrets_of(&spec));
             let missing = message.as_deref().map_or("a value", |text| text.trim_start_matches("Missing: "));
+            let missing = listed(missing.split(", ").map(|value| match value.strip_prefix(VARIABLE) {
+                Some(variable) => format!("the variable {}", variable.split(['@', ')']).next().unwrap_or(variable)),
+                None => value.to_owned(),
+            }));
             let deletion = move |variable: &str| {
                 let key = variable_key(variable.split(')').next()?, &job.row.key);
-                let deed =
-                    Deed { verb: "deleted", object: &format!("the variable {}", key.id), rest: READ_BY_TEMPLATE };
+                let deed = Deed { verb: "deleted", object: &template_variable(&key), rest: "" };
                 job.exam.deletion(&ActTarget::Variable(key), deed).filter(|cause| cause.index < wait.since.index)
             };
             Diagnosis::error(wait.since, format!("is blocked: a template of task {} is missing {missing}", task.name))
                 .because(move || {
-                    let deleted = wait.message.unredacted().split("nomad.var.block(").skip(1).find_map(deletion);
+                    let deleted = wait.message.unredacted().split(VARIABLE).skip(1).find_map(deletion);
                     deleted.or_else(|| untried_version(job, alloc, task, wait.since))
                 })
                 .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))

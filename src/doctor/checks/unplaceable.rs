@@ -3,8 +3,10 @@
 use super::*;
 use crate::doctor::constraints::Requirements;
 use crate::doctor::stored::named;
+use crate::fsm::state::fold;
 use crate::history::job_name;
 use crate::history::placement::{self, Obstacle, UnplacedGroup};
+use crate::rows::Row;
 
 pub struct Unplaceable;
 
@@ -37,21 +39,34 @@ impl Check for Unplaceable {
         }
         symptom(move || {
             let groups = groups();
-            let reasons: Vec<String> = groups.iter().map(|group| reasons(job, group)).collect();
+            // The scheduler may not have seen the newest version yet.
+            let tried = exam
+                .state
+                .versions(&fold(&job.row.key))
+                .iter()
+                .rfind(|version| version.key == job.row.key && version.job_modify_index < unplaced.last);
+            let spec = tried.and_then(|version| exam.stored.job(version.origin)).unwrap_or_else(|| job.spec());
+            let reasons: Vec<String> = groups.iter().map(|group| reasons(job, &spec, group)).collect();
             let siblings = job.row.parent().and_then(|parent| exam.state.summary(&parent)?.children);
             let is_queued =
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
-            Diagnosis::error(unplaced.since, format!("cannot be placed: {}", reasons.join("; ")))
-                .warning_if(is_queued)
-                .because(move || causes::placement::of(job, groups.first().filter(|_| !is_queued)?, unplaced.since))
-                .in_eval(&eval.id)
+            Diagnosis::error(
+                unplaced.since,
+                format!("cannot be placed: {}{}", reasons.join("; "), job.partial_service()),
+            )
+            .warning_if(is_queued)
+            .because(move || causes::placement::of(job, groups.first().filter(|_| !is_queued)?, unplaced.since))
+            .in_eval(&eval.id)
         })
     }
 }
 
-fn reasons<'e>(job: &'e JobExam<'e>, group: &UnplacedGroup) -> String {
-    let needs = Requirements::of(&job.spec(), &group.name);
-    let nodes = || job.exam.nodes().filter(|node| node.takes_work() && needs.reaches(*node));
+fn reasons<'e>(job: &'e JobExam<'e>, spec: &Row, group: &UnplacedGroup) -> String {
+    let needs = Requirements::of(spec, &group.name);
+    let evaluated = job.chart.unplaced.as_ref().map(|unplaced| unplaced.last);
+    let was_considered =
+        |node: NodeExam<'_>| node.takes_work() || node.chart.turns.last().map(|turn| turn.at.index) > evaluated;
+    let nodes = || job.exam.nodes().filter(|node| needs.reaches(*node) && was_considered(*node));
     let words = group.obstacles.iter().map(|obstacle| {
         let detail = match obstacle {
             Obstacle::UnnamedConstraint { .. } => {
@@ -61,7 +76,7 @@ fn reasons<'e>(job: &'e JobExam<'e>, group: &UnplacedGroup) -> String {
             }
             Obstacle::MissingDriver { .. } => listed(nodes().flat_map(|node| needs.missing_drivers(node)).cloned()),
             Obstacle::PortTaken { port, .. } => holders(job.exam, *port, &needs),
-            Obstacle::Exhausted { resource, .. } => demand(job, &group.name, resource),
+            Obstacle::Exhausted { resource, .. } => demand(spec, &group.name, resource),
             Obstacle::NoNodes => {
                 let pool = Some(&needs.pool).filter(|pool| !["", "default"].contains(&pool.as_str()));
                 let pool = pool.map(|pool| format!("; node pool {pool}")).unwrap_or_default();
@@ -73,13 +88,13 @@ fn reasons<'e>(job: &'e JobExam<'e>, group: &UnplacedGroup) -> String {
     });
     let absent = job.exam.nodes().filter(|node| !node.takes_work() && needs.admits(*node) == Some(true));
     let absent = listed(absent.map(|node| format!("{} is {}", node.chart.name, node.standing())));
-    let words = words.chain(Some(absent).filter(|absent| !absent.is_empty())).collect::<Vec<_>>().join(", ");
+    let words =
+        Some(absent).filter(|absent| !absent.is_empty()).into_iter().chain(words).collect::<Vec<_>>().join(", ");
     if job.row.groups.len() > 1 { format!("for group {}, {words}", group.name) } else { words }
 }
 
-fn demand(job: &JobExam<'_>, group: &str, resource: &str) -> String {
-    let spec = job.spec();
-    let group = named(&spec, "TaskGroups", group);
+fn demand(spec: &Row, group: &str, resource: &str) -> String {
+    let group = named(spec, "TaskGroups", group);
     let sum = |key| group.list("Tasks").iter().map(|task| task["Resources"].int(key)).fold(0, i64::saturating_add);
     match resource {
         "memory" => format!("it needs {} MB", sum("MemoryMB")),

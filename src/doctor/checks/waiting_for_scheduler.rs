@@ -16,9 +16,10 @@ impl Check for WaitingForScheduler {
 
     fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
         let pause = job.exam.charts.scheduler.paused.as_ref()?;
-        let is_short = job.short_groups().next().is_some();
-        // Servers make these for healthy jobs too.
-        let routine = ["node-update", "deployment-watcher", "max-disconnect-timeout"];
+        let is_short = job.short_groups().next().is_some() || job.allocs.iter().any(|alloc| job.is_left_failed(*alloc));
+        // A healthy job can have these too.
+        let routine =
+            ["node-update", "deployment-watcher", "max-disconnect-timeout", "alloc-failure", "alloc-reschedule"];
         let matters = move |eval: &&Eval| is_short || !routine.contains(&eval.triggered_by.as_str());
         let any = job.pending_evals().find(matters)?;
         symptom(move || {

@@ -3,7 +3,7 @@
 mod commands;
 mod feed;
 pub mod program;
-mod recordings;
+pub mod recordings;
 mod replay;
 
 use tempfile::TempDir;

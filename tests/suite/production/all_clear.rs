@@ -20,6 +20,7 @@ fn every_command_names_vault_and_consul() {
     let lines = [
         "",
         "audit",
+        "doctor",
         "history",
         "why 5",
         "spec web",

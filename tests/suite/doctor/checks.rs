@@ -1,0 +1,97 @@
+//! Each check fires, ends, and leaves a healthy look-alike alone.
+
+use super::{NIGHT_1, NIGHT_2, names, problems};
+use crate::common::{fixture, run_to};
+
+const CLAIM: &str = "night-2/claim/server.tar.gz";
+const DUPLICATE: &str = "night-2/duplicate-name/server.tar.gz";
+const STALLED: &str = "night-2/stalled/server.tar.gz";
+
+/// An object right after an entry.
+struct At(&'static str, u64);
+
+fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
+    names(&problems(log, &["--until", &entry.to_string()])).contains(&format!("{check} {object}"))
+}
+
+macro_rules! checks {
+    ($($check:ident in $log:ident: $sick:literal at $fires:literal until $ends:literal, not $well:literal at $calm:literal,)*) => {
+        const COVERED: &[&str] = &[$(stringify!($check)),*];
+
+        $(
+            #[test]
+            fn $check() {
+                let check = stringify!($check);
+                assert!(is_open(check, $log, At($sick, $fires)), "it does not fire");
+                assert!(!is_open(check, $log, At($sick, $ends)), "it does not end");
+                assert!(!is_open(check, $log, At($well, $calm)), "it fires for the look-alike");
+            }
+        )*
+    };
+}
+
+// The `truth.json` of each recording says what its look-alikes are.
+checks! {
+    unplaceable in NIGHT_2: "status-page" at 199 until 1160, not "node-exporter" at 199,
+    allocs_lost in NIGHT_2: "redis" at 379 until 1217, not "kiosk" at 463,
+    preempted in NIGHT_1: "crawler" at 347 until 395, not "fraud-model" at 385,
+    crash_loop in NIGHT_2: "pricing" at 345 until 1272, not "sessions" at 345,
+    cannot_start in NIGHT_2: "pdf" at 284 until 1238, not "catalog" at 284,
+    template_waiting in NIGHT_2: "loyalty" at 308 until 1241, not "shipping" at 308,
+    reschedules_exhausted in NIGHT_2: "webhooks" at 355 until 1195, not "webhooks" at 330,
+    task_failed in NIGHT_2: "export-orders" at 284 until 1214, not "seed-data" at 284,
+    too_few_running in STALLED: "slow" at 0 until 0, not "slow" at 0,
+    deployment_failed in NIGHT_2: "search" at 435 until 1196, not "reviews" at 291,
+    deployment_reverted in NIGHT_1: "cart" at 224 until 234, not "checkout" at 224,
+    deployment_paused in STALLED: "slow" at 0 until 0, not "slow" at 0,
+    awaiting_promotion in NIGHT_2: "wishlist" at 310 until 1232, not "profile" at 310,
+    runs_failing in NIGHT_2: "settle" at 460 until 1271, not "sitemap" at 460,
+    launches_blocked in NIGHT_2: "compact" at 460 until 1216, not "compact" at 343,
+    node_down in NIGHT_2: "cedar" at 376 until 1157, not "fir" at 376,
+    node_flapping in NIGHT_1: "worker-b" at 279 until 418, not "worker-b" at 237,
+    node_ineligible in NIGHT_1: "worker-c" at 187 until 297, not "worker-b" at 383,
+    drain_unfinished in NIGHT_2: "birch" at 464 until 1109, not "fir" at 304,
+    scheduler_paused in NIGHT_1: "scheduler" at 334 until 339, not "scheduler" at 413,
+    waiting_for_scheduler in NIGHT_1: "hotfix" at 335 until 339, not "thumbnailer" at 335,
+    registration_rejected in NIGHT_2: "scheduler" at 1098 until 1099, not "scheduler" at 495,
+    eval_flood in NIGHT_2: "storefront" at 600 until 1284, not "proxy" at 600,
+    stale_service in NIGHT_2: "banner-http" at 67 until 1236, not "storefront-http" at 284,
+    missing_key in NIGHT_2: "config/smtp" at 21 until 1228, not "config/current" at 284,
+    missing_volume in CLAIM: "postgres-data" at 37 until 50, not "minio-data" at 37,
+    duplicate_name in DUPLICATE: "queue" at 61 until 79, not "queue" at 50,
+    wrong_count in NIGHT_2: "resize" at 307 until 1259, not "settle" at 460,
+}
+
+#[test]
+fn every_check_is_tested_and_documented() {
+    let manual = include_str!("../../../docs/doctor.md");
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/doctor/checks")).unwrap() {
+        let name = file.unwrap().file_name().into_string().unwrap().replace(".rs", "");
+        assert!(name == "mod" || (COVERED.contains(&&*name) && manual.contains(&format!("| `{name}` |"))), "{name}");
+    }
+}
+
+#[test]
+fn the_broken_references_that_people_reported() {
+    for (report, words) in [
+        ("duplicate-index", "named web.g[0]: 90058dcf and abc8ff50, and none is web.g[3]"),
+        ("root-key-removed", "Bootstrap Token removed the root key 2ad3d22c"),
+        ("stale-service", "web-http still points to 127.0.0.1:22834, but its allocation 00830975 is gone"),
+    ] {
+        let text = run_to(1, &["doctor", &fixture(&format!("reports/{report}/raft.tar.gz"))]).stdout;
+        assert!(text.contains(words) && !text.contains("app/new"), "{text}");
+    }
+}
+
+#[test]
+fn garbage_collection_ends_no_outage() {
+    let only = ["--filter", "job=invoicer"];
+    let logged = problems(NIGHT_2, &[&only[..], &["--until", "1098"]].concat());
+    assert_eq!(names(&logged), ["reschedules_exhausted invoicer"]);
+    assert_eq!(names(&problems("night-2/backup.snap", &only)), ["too_few_running invoicer"]);
+}
+
+#[test]
+fn a_first_failure_that_became_a_crash_loop_is_not_listed_as_ended() {
+    assert_eq!(names(&problems(NIGHT_1, &["--all", "--filter", "job=payments"])), ["crash_loop payments"]);
+}

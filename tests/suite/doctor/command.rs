@@ -1,0 +1,133 @@
+//! Options, grouping, and the same facts in other commands.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{NIGHT_1, NIGHT_2, names, problems};
+use crate::common::{fixture, refused, run, run_to};
+
+#[test]
+fn a_dead_node_with_200_jobs_is_one_item() {
+    let text = run_to(1, &["doctor", &fixture("night-2/many-jobs/server.tar.xz")]).stdout;
+    assert!(text.starts_with("✗ node alder stopped sending heartbeats") && text.lines().count() < 12, "{text}");
+}
+
+#[test]
+fn outages_come_first_and_warnings_last() {
+    let rank = |problem: &Value| (problem["severity"] == "warning", problem["outage"] == false);
+    let ranks: Vec<_> = problems(NIGHT_1, &[]).iter().map(rank).collect();
+    assert!(ranks.is_sorted() && BTreeSet::from_iter(&ranks).len() == 3, "{ranks:?}");
+}
+
+#[test]
+fn filters_choose_problems_and_hide_no_outage_silently() {
+    for (filter, expected) in [
+        ("by=contractor", &["crash_loop payments", "template_waiting mailer"][..]),
+        ("parent=db-backup", &["runs_failing db-backup"]),
+        ("node=bb100fa1", &["allocs_lost cache", "node_down worker-c"]),
+        ("index=400..437", &["registration_rejected scheduler"]),
+    ] {
+        assert_eq!(names(&problems(NIGHT_1, &["--filter", filter])), expected);
+    }
+    let healthy = run_to(0, &["doctor", "--filter", "job=api", &fixture(NIGHT_1)]).stdout;
+    assert!(healthy.contains("Not listed: 14 open problems"), "{healthy}");
+    refused(&["doctor", "--filter", "job=paymnts", &fixture(NIGHT_1)], &["not found", "payments"]);
+}
+
+#[test]
+fn every_suggested_command_answers() {
+    let all = [problems(NIGHT_1, &[]), problems("reports/root-key-removed/raft.tar.gz", &[])].concat();
+    let commands: BTreeSet<_> = all.iter().filter_map(|p| p["next"].as_str()?.strip_prefix("raftscope ")).collect();
+    assert!(commands.len() > 10);
+    for words in commands.into_iter().map(|command| shlex::split(command).unwrap()) {
+        assert!(run_to(0, &Vec::from_iter(words.iter().map(String::as_str))).stdout.lines().count() > 1, "{words:?}");
+    }
+}
+
+#[test]
+fn history_and_why_give_the_reasons_without_all() {
+    for (command, words) in [
+        ("history payments", "exit code 78"),
+        ("history thumbnailer", "\"/opt/thumb/bin/thumbd\" could not be found"),
+        ("history analytics", "memory is exhausted on 1 node, the constraint ${meta.rack} = r1 excludes 2 nodes"),
+        ("history mailer", "nomad/jobs/mailer"),
+        ("why ea387bd3", "exit code 78"),
+        ("why 835164df", "thumbd"),
+    ] {
+        for evidence in [NIGHT_1, "night-1/backup.snap"].map(fixture) {
+            let text = run_to(0, &Vec::from_iter(command.split(' ').chain([&*evidence]))).stdout;
+            assert!(text.contains(words), "{command} {evidence}\n{text}");
+        }
+    }
+    let runs = |job| run_to(0, &["history", job, &fixture(NIGHT_1)]).stdout;
+    assert_eq!(runs("db-backup").matches("failed after 1 s: task main ended with exit code 2").count(), 6);
+    assert_eq!(runs("heartbeat-cron").matches("succeeded after less than a second, exit code 0").count(), 3);
+}
+
+#[test]
+fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
+    let page = run_to(0, &[&fixture(NIGHT_1)]).stdout;
+    assert!(page.lines().nth(2).unwrap().starts_with("✗ data/analytics cannot be placed"), "{page}");
+    let document = run_to(0, &[&fixture(NIGHT_1), "--format", "json"]).json();
+    assert_eq!(document["problems"].as_array().unwrap(), &problems(NIGHT_1, &[]));
+}
+
+#[test]
+fn no_output_has_a_secret() {
+    for (evidence, job) in [(NIGHT_2, "pdf"), ("night-2/backup.snap", "loyalty"), ("night-3/server.tar.gz", "fetch")] {
+        let path = fixture(evidence);
+        assert!(
+            run_to(0, &["state", "--tables", "JobVersions", "--unsafe-show-secrets", &path]).stdout.contains("-secret")
+        );
+        for command in [&["doctor", "--all"][..], &["doctor", "--all", "--format", "json"], &["history", job], &[]] {
+            let text = run(&[command, &[&path]].concat()).stdout;
+            assert!(!text.is_empty() && !text.contains("-secret"), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_log_with_a_gap_gets_no_all_clear() {
+    let log = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(NIGHT_1)]).stdout;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, Vec::from_iter(log.lines().take(30).chain(log.lines().skip(40))).join("\n")).unwrap();
+    let path = file.path().to_str().unwrap();
+    let text = run_to(3, &["doctor", path]).stdout;
+    assert!(text.contains("a problem could hide") && !text.contains("No problem"), "{text}");
+    assert_eq!(run_to(3, &["doctor", "--format", "json", path]).json()["complete"], false);
+}
+
+#[test]
+fn a_ledger_has_the_problems_of_its_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let (log, ledger) = (fixture(NIGHT_1), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+    run_to(0, &["audit", "--db", &ledger, &log]);
+    let [from_log, from_ledger] = [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", path]).stdout);
+    let without_commands = |text: &str| Vec::from_iter(text.lines().filter(|l| !l.contains("Next:"))).join("\n");
+    assert_eq!(without_commands(&from_ledger), without_commands(&from_log));
+    assert!(!from_ledger.contains("raftscope why"), "`why` cannot read a ledger");
+}
+
+#[cfg(unix)]
+#[test]
+fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
+    use crate::follow::{program::Following, recordings::Playback};
+    use crate::support::synth::server::{Backend, StandInServer};
+
+    let dir = tempfile::tempdir().unwrap();
+    let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[NIGHT_1]));
+    playback.play(174, &mut server, u64::MAX);
+    let following = Following::with(&["doctor", "--follow"], dir.path());
+    let mut lines = following.take(2);
+    assert_eq!(names(&lines), ["unplaceable analytics", "unplaceable trainer"]);
+    playback.play(usize::MAX, &mut server, u64::MAX);
+    lines.extend(following.terminate());
+    let mut open = BTreeSet::new();
+    for (name, line) in names(&lines).into_iter().zip(&lines) {
+        _ = if line["open"] == true { open.insert(name) } else { open.remove(&name) };
+    }
+    assert_eq!(open, BTreeSet::from_iter(names(&problems(NIGHT_1, &[]))));
+    let trainer = lines.iter().filter(|line| line["object"] == "trainer");
+    assert_eq!(Vec::from_iter(trainer.map(|line| line["until"]["index"].as_u64())), [None, Some(289)]);
+}

@@ -1,0 +1,104 @@
+//! Whole nights against their `truth.json`.
+
+use serde_json::Value;
+
+use super::{NIGHT_1, NIGHT_2, problems};
+use crate::support::cases::{fixture, read_text};
+
+struct Truth {
+    incidents: Vec<Value>,
+    healthy: Vec<Value>,
+}
+
+fn truth(night: &str) -> Truth {
+    let truth: Value = serde_json::from_str(&read_text(&fixture(night).join("truth.json"))).unwrap();
+    let [mut incidents, healthy] = ["incidents", "healthy"].map(|key| truth[key].as_array().unwrap().clone());
+    incidents.retain(|incident| incident["one_off"] != true);
+    Truth { incidents, healthy }
+}
+
+fn about<'p>(problems: &'p [Value], label: &Value) -> Vec<&'p Value> {
+    problems.iter().filter(|p| p["object"] == label["object"] && p["namespace"] == label["namespace"]).collect()
+}
+
+/// Facts are substrings in any case, and numbers are whole words.
+fn has_facts(problem: &Value, incident: &Value) -> bool {
+    let text = problem["text"].as_str().unwrap().to_lowercase();
+    incident["facts"].as_array().unwrap().iter().map(|fact| fact.as_str().unwrap().to_lowercase()).all(
+        |fact| match fact.parse::<u64>() {
+            Ok(_) => text.split(|c: char| !c.is_alphanumeric()).any(|word| word == fact),
+            Err(_) => text.contains(&fact),
+        },
+    )
+}
+
+/// The objects of the incidents that no problem matches in state, start, facts, cause and sender.
+fn unmatched(truth: &Truth, problems: &[Value]) -> Vec<String> {
+    let is_matched = |incident: &Value| {
+        about(problems, incident).into_iter().any(|p| {
+            has_facts(p, incident)
+                && [&p["open"], &p["since"]["index"], &p["cause"]["index"], &p["cause"]["by"]]
+                    == ["open_at_end", "since_index", "cause_index", "by"].map(|key| &incident[key])
+        })
+    };
+    truth.incidents.iter().filter(|i| !is_matched(i)).map(|i| i["object"].as_str().unwrap().to_owned()).collect()
+}
+
+fn assert_only_incidents_are_open(truth: &Truth, problems: &[Value], is_open: &str) {
+    for problem in problems.iter().filter(|problem| problem["open"] == true) {
+        assert!(about(&truth.healthy, problem).is_empty(), "{problem}");
+        assert!(about(&truth.incidents, problem).iter().any(|incident| incident[is_open] == true), "{problem}");
+    }
+}
+
+#[test]
+fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
+    let (truth, problems) = (truth("night-1"), problems(NIGHT_1, &["--all"]));
+    assert_eq!(truth.incidents.iter().filter(|incident| incident["open_at_end"] == true).count(), 13);
+    assert_eq!(unmatched(&truth, &problems), [""; 0]);
+    assert_only_incidents_are_open(&truth, &problems, "open_at_end");
+}
+
+#[test]
+fn so_has_the_second_and_all_of_them_end() {
+    let (truth, found) = (truth("night-2"), problems(NIGHT_2, &["--all"]));
+    assert_eq!(unmatched(&truth, &found), ["storefront", "resize"]);
+    let of = |check: &str| found.iter().find(|problem| problem["check"] == check).unwrap();
+    // The entries of storefront's flood carry no token.
+    assert_eq!((&of("eval_flood")["since"]["index"], &of("eval_flood")["cause"]), (&497.into(), &Value::Null));
+    // The label has the entry at which resize's count went negative. It was wrong before, as `audit` says.
+    assert_eq!([&of("wrong_count")["since"]["index"], &of("wrong_count")["cause"]["index"]], [302, 301]);
+    assert_only_incidents_are_open(&truth, &found, "open_at_end");
+    assert_only_incidents_are_open(&truth, &problems(NIGHT_2, &["--until", "1098"]), "open_at_backup");
+}
+
+#[test]
+fn a_backup_or_a_compacted_log_shows_every_open_incident_and_no_wrong_sender() {
+    for (evidence, is_open) in [
+        ("night-1/backup.snap", "open_at_end"),
+        ("night-2/backup.snap", "open_at_backup"),
+        ("night-3/server.tar.gz", "open_at_end"),
+    ] {
+        let (truth, problems) = (truth(evidence.split('/').next().unwrap()), problems(evidence, &[]));
+        assert_only_incidents_are_open(&truth, &problems, is_open);
+        for incident in truth.incidents.iter().filter(|incident| incident[is_open] == true) {
+            // The exit code went with the allocations.
+            let is_collected = incident["kind"] == "service_down_after_gc";
+            let found = about(&problems, incident).into_iter().find(|p| is_collected || has_facts(p, incident));
+            let cause = &found.unwrap_or_else(|| panic!("{evidence}: {incident}"))["cause"];
+            let is_right = cause["by"] == incident["by"] && cause["index"] == incident["cause_index"];
+            assert!(cause["by"].is_null() || is_right, "{evidence}: {incident} {cause}");
+        }
+    }
+}
+
+/// The log begins at 413, and its oldest state is at 579.
+#[test]
+fn entries_before_the_oldest_snapshot_give_starts_and_senders() {
+    let unmatched = unmatched(&truth("night-3"), &problems("night-3/server.tar.gz", &[]));
+    let older_than_the_log = ["auth", "oneshot", "pinned", "n5"];
+    let without_a_token = ["tagged", "app", "roll"];
+    // The label of www has the failure of the task, one entry before that of the deployment.
+    let expected = [&older_than_the_log[..], &without_a_token, &["www"]].concat();
+    assert!(unmatched.iter().all(|object| expected.contains(&&**object)), "{unmatched:?}");
+}
