@@ -1,7 +1,7 @@
 //! One job as the checks see it.
 
 use std::cell::OnceCell;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
 use std::rc::Rc;
 
@@ -130,6 +130,17 @@ impl<'e> JobExam<'e> {
     pub fn short_groups(&self) -> impl Iterator<Item = (&'e TaskGroup, AllocCounts)> + use<'_, 'e> {
         let groups = self.row.groups.iter().filter(|_| self.is_service() && !self.row.stop);
         groups.map(|group| (group, self.counts(group))).filter(|(_, counts)| counts.running < counts.wanted)
+    }
+
+    /// Whether a group of a service, or a whole system job, has nothing that runs steadily.
+    pub fn is_down(&self) -> bool {
+        let failing: HashSet<&Id> = self.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
+        let is_up =
+            |AllocExam { row, .. }| row.client_status == "running" && !row.is_terminal() && !failing.contains(&row.id);
+        let mut groups = self.row.groups.iter().filter(|group| group.count > 0 && self.is_service());
+        !self.row.stop
+            && ((self.row.kind == "system" && !self.allocs.iter().copied().any(is_up))
+                || groups.any(|group| !self.allocs_of(&group.name).any(is_up)))
     }
 
     /// `; 5 of 7 running` for a service that still has running allocations.

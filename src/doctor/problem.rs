@@ -83,7 +83,7 @@ pub struct Problem {
     pub until: Option<Mark>,
     /// How long it lasted, or has lasted by the end of the log.
     pub seconds: Option<i64>,
-    /// A group of a service has no running allocation.
+    /// A group of a service, or a whole system job, has no allocation that runs steadily.
     pub outage: bool,
     /// One sentence that names the object.
     pub text: String,

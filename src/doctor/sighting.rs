@@ -106,7 +106,7 @@ impl Sighting<'_> {
             since,
             until: None,
             seconds: None,
-            outage: job.is_some_and(|job| job.short_groups().any(|(_, counts)| counts.running == 0)),
+            outage: job.is_some_and(JobExam::is_down),
             text: format!("{subject} {text}"),
             cause: is_new.then(cause).flatten(),
             next: if next.is_empty() { format!("raftscope history {}", shell::quote(&history_of)) } else { next },
