@@ -8,7 +8,7 @@ use std::fmt::Write;
 
 use maud::{Markup, html};
 
-use super::signed;
+use super::text::signed;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::evidence::window::TermSpan;
 use crate::render::text::visible;

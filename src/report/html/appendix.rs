@@ -1,0 +1,85 @@
+//! The end of the page: the entries that it links to, and its sources.
+
+use maud::{Markup, html};
+
+use super::text::{EntrySet, folding, sentence};
+use crate::audit::report::NothingChecked;
+use crate::render::text::{brief, visible};
+use crate::report::{ExplainedEntry, ReportPage};
+use crate::types::Index;
+
+/// The entries behind the findings, explained as `raftscope why` does.
+pub fn entries(page: &ReportPage) -> Markup {
+    let entries = &page.log.entries;
+    html! {
+        @if !entries.is_empty() {
+            section {
+                h2 { "The entries behind it" }
+                (folding(entries.len(), "What they carried and changed", html! { @for entry in entries { (explained(entry)) } }))
+            }
+        }
+    }
+}
+
+fn explained(entry: &ExplainedEntry) -> Markup {
+    let mut lines = entry.lines.iter().map(|line| brief(&visible(line)));
+    html! {
+        details.entry {
+            summary { (lines.next().unwrap_or_default()) }
+            // Browsers unfold what a link points into.
+            div id=(format!("entry-{}", entry.index)) {
+                ul { @for line in lines { li { (line) } } }
+                @if entry.changes.is_empty() {
+                    p.quiet { "It changed nothing." }
+                } @else {
+                    div.wide tabindex="0" role="region" aria-label=(format!("What entry {} changed", entry.index)) { table {
+                        thead { tr { @for column in ["Table", "Row", "Change", "Field", "Before", "After"] { th { (column) } } } }
+                        tbody { @for row in &entry.changes { tr { @for cell in row { td { (visible(cell)) } } } } }
+                    } }
+                }
+                @if entry.left_out > 0 {
+                    p.quiet { (entry.left_out) " more changes: " code { "raftscope why " (entry.index) } }
+                }
+            }
+        }
+    }
+}
+
+/// Where the answers come from, and what is not on the page.
+pub fn about(page: &ReportPage) -> Markup {
+    let evidence = &page.report.evidence;
+    let fact = |name: &str, value: String| html! { div { dt { (name) } dd { (value) } } };
+    let entries = match (evidence.first_index, evidence.last_index) {
+        (Some(first), Some(last)) => format!("{} replayed, of {first} to {last}", evidence.entries),
+        _ => "none".into(),
+    };
+    let base = match evidence.base.kind {
+        "empty" if evidence.base.index > Index(0) => "nothing: no earlier state is known".into(),
+        "empty" => "an empty server".into(),
+        kind => format!("the {kind} at entry {}", evidence.base.index),
+    };
+    let also = match evidence.rules_also_possible.as_slice() {
+        [] => String::new(),
+        others => format!("; {} would answer otherwise", others.join(", ")),
+    };
+    html! {
+        section {
+            h2 { "About this page" }
+            dl.facts {
+                (fact("Evidence", format!("{} ({})", visible(&evidence.path), evidence.store)))
+                (fact("Entries", entries))
+                @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
+                    (fact("Replayed from", base))
+                    (fact("As Nomad", format!("{}, from the {}{also}", page.report.version_words, evidence.rules_from)))
+                }
+                @if evidence.rejected > 0 { (fact("Refused by Nomad", format!("{} entries", evidence.rejected))) }
+                @if evidence.undecodable > 0 { (fact("Undecodable", format!("{} entries", evidence.undecodable))) }
+                @if !page.secrets_shown { (fact("Secrets", "hidden".into())) }
+            }
+            @if !page.left_out.is_empty() {
+                p { "Left out to keep the page small:" }
+                ul { @for text in &page.left_out { li { (sentence(text, &EntrySet::new())) } } }
+            }
+        }
+    }
+}

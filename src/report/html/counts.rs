@@ -1,0 +1,230 @@
+//! Wrong counts: a table, each parent job's charts, and the audit's other findings.
+
+use maud::{Markup, html};
+
+use super::text::{EntrySet, LISTED, folding, sentence, signed};
+use super::{chart, data};
+use crate::audit::fault::{Fault, WrongCount};
+use crate::audit::finding::Finding;
+use crate::audit::words::{self, FaultWords, job_name};
+use crate::render::text::visible;
+use crate::report::{Chart, LogView, ReportPage};
+use crate::types::{Index, IndexSpan};
+
+/// A fault, and what is said of it.
+type WordedFault<'f> = (&'f Fault, FaultWords);
+
+/// In the table below a chart.
+const ROWS: usize = 60;
+
+pub fn faults(page: &ReportPage, explained: &EntrySet) -> Markup {
+    let (report, log) = (&page.report, &page.log);
+    let faults = words::of_all(&report.faults);
+    let others: Vec<&Finding> = report.findings.iter().filter(|finding| !finding.is_about_evidence()).collect();
+    html! {
+        (tables(&faults, log, explained))
+        @for (i, chart) in log.found.iter().enumerate() {
+            @let faults = faults.iter().filter(|(fault, _)| chart.parent.as_ref() == Some(&fault.key())).collect::<Vec<_>>();
+            (parent(log, i + 1, chart, &faults, explained))
+        }
+        @if !others.is_empty() { section { h2 { "Other findings" } (findings(others, explained)) } }
+    }
+}
+
+/// The parent jobs without a listed fault.
+pub fn other_parents(page: &ReportPage, explained: &EntrySet) -> Markup {
+    let (report, log) = (&page.report, &page.log);
+    let is_wrong = |chart: &Chart| chart.parent.as_ref().is_some_and(|job| report.wrong_outside_filter.contains(job));
+    let is_whole = report.complete && !log.others.iter().any(is_wrong) && report.lists_all_faults();
+    html! {
+        @if !log.others.is_empty() {
+            section {
+                h2 { "Parent jobs" }
+                (folding(log.others.len(), if is_whole { "Always counted right" } else { "Without a listed fault" }, html! {
+                    @for (i, chart) in log.others.iter().enumerate() {
+                        (parent(log, log.found.len() + i + 1, chart, &[], explained))
+                    }
+                }))
+            }
+        }
+    }
+}
+
+/// One row for each job that is or was counted wrong. Many that healed are folded.
+fn tables(faults: &[WordedFault<'_>], log: &LogView, explained: &EntrySet) -> Markup {
+    let mut rows: Vec<(&WordedFault<'_>, usize)> = Vec::new();
+    for fault in faults {
+        match rows.iter_mut().find(|((known, _), _)| known.key() == fault.0.key()) {
+            Some((_, more)) => *more += 1,
+            None => rows.push((fault, 0)),
+        }
+    }
+    let wrong_now = rows.partition_point(|((fault, _), _)| fault.wrong_now);
+    let (open, folded) = rows.split_at(if rows.len() > 2 * LISTED { wrong_now } else { rows.len() });
+    html! {
+        @if !open.is_empty() { (table(open, log, explained)) }
+        @if !folded.is_empty() {
+            details { summary { (folded.len()) " jobs were counted wrong and healed" } (table(folded, log, explained)) }
+        }
+    }
+}
+
+fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet) -> Markup {
+    let place = |fault: &Fault| log.found.iter().position(|chart| chart.parent.as_ref() == Some(&fault.key()));
+    html! {
+        table.faults {
+            thead { tr { @for column in ["Job", "Now", "Should be", "Since", "Why", "State"] { th { (column) } } } }
+            tbody { @for ((fault, words), more) in rows { tr {
+                @let name = job_name(&fault.key());
+                th scope="row" {
+                    @match place(fault) {
+                        Some(i) => a href=(format!("#job-{}", i + 1)) { (visible(&name)) },
+                        None => (visible(&name)),
+                    }
+                }
+                @let counts = wrong_counts(fault);
+                td data-label="Now" { @for (name, count) in &counts {
+                    div.bad[fault.wrong_now] { (visible(name)) @if !fault.wrong_now { " was" } " " (signed(count.now)) }
+                } }
+                td data-label="Should be" { @for (name, count) in &counts {
+                    div { @if name == "Dead" { "at least " } (signed(count.should_be)) }
+                } }
+                td data-label="Since" { (sentence(words.since.trim_start_matches("since ").trim_start_matches("from "), explained)) }
+                td data-label="Why" { (reason(fault)) }
+                td data-label="State" {
+                    @if fault.wrong_now { strong.bad { "✗ wrong now" } } @else { span.good { "✓ healed" } }
+                    @if *more > 0 { div.quiet { (more) " more below" } }
+                }
+            } } }
+        }
+    }
+}
+
+/// The counters of children and of task groups that were wrong to the end of a fault.
+fn wrong_counts(fault: &Fault) -> Vec<(String, WrongCount)> {
+    let of_group = |(group, counts): (&_, &std::collections::BTreeMap<&'static str, WrongCount>)| {
+        counts.iter().map(|(name, count)| (format!("{group}: {name}"), *count)).collect::<Vec<_>>()
+    };
+    let counters = fault.counters.iter().map(|(name, count)| ((*name).to_owned(), *count));
+    counters.chain(fault.groups.iter().flat_map(of_group)).filter(|(_, count)| count.now != count.should_be).collect()
+}
+
+/// The cause in a few words.
+fn reason(fault: &Fault) -> &'static str {
+    match fault.causes.first().map_or("", |cause| cause.first.rule.description()) {
+        _ if words::is_restored(fault) => "A snapshot restore brought back the wrong count",
+        "" => "No known bug explains it",
+        reason => reason.trim_end_matches('.'),
+    }
+}
+
+/// The charts of a parent, and beside them what is wrong with it. Other jobs have no charts.
+fn parent(log: &LogView, number: usize, chart: &Chart, faults: &[&WordedFault<'_>], explained: &EntrySet) -> Markup {
+    let is_open = faults.iter().any(|(fault, _)| fault.wrong_now) || (!faults.is_empty() && log.found.len() <= 3);
+    let near = faults.first().and_then(|(fault, _)| close_up(log, chart, fault));
+    let cards = html! { @for (fault, words) in faults { (card(fault, words, faults.len() == 1, explained)) } };
+    html! {
+        details.job open[is_open] {
+            summary id=(format!("job-{number}")) {
+                h3 { (visible(&chart.name())) }
+                span.quiet { @match chart.changes.last().map(|change| change.counts) {
+                    Some(Some(counts)) => @for (i, (name, count)) in chart.lanes().iter().zip(counts).enumerate() {
+                        @if i > 0 { ", " } (name) " " (signed(count))
+                    },
+                    Some(None) => "no longer exists",
+                    None => "",
+                } }
+            }
+            @if chart.changes.is_empty() { (cards) } @else {
+                div.beside {
+                    div {
+                        (chart::figure(log, number, chart, chart::ChartView { range: log.range, caption: "The whole log," }))
+                        @if !faults.is_empty() { (legend()) }
+                        @if let Some(range) = near {
+                            (chart::figure(log, number, chart, chart::ChartView { range, caption: "Close-up," }))
+                        }
+                        (data::track(number, &chart.changes))
+                    }
+                    div { (cards) (changes(chart, near.unwrap_or(log.range))) }
+                }
+            }
+        }
+    }
+}
+
+/// The stretch around the beginning of a fault and its leader election; `None` where that shows nothing more.
+fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
+    /// An election further away is no part of the picture.
+    const NEAR: u64 = 200;
+    let at = fault.since.at.index;
+    let election = fault.leader_change.as_ref().map(|change| change.at.index);
+    let from = election.filter(|index| index.0 + NEAR >= at.0).unwrap_or(at);
+    let margin = (at.0.saturating_sub(from.0) / 3).max(20);
+    let (first, last) = log.range;
+    let range = (Index(from.0.saturating_sub(margin)).max(first), Index(at.0.saturating_add(margin)).min(last));
+    let changes = chart.changes.iter().filter(|change| change.index >= range.0 && change.index <= range.1).count();
+    let is_closer = 2 * range.1.0.saturating_sub(range.0.0) < last.0.saturating_sub(first.0);
+    (is_closer && changes > 1).then_some(range)
+}
+
+/// One fault. One that healed is folded, unless it is the only one.
+fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) -> Markup {
+    let name = format!("{}: ", job_name(&fault.key()));
+    let title = words.headline.strip_prefix(&name).unwrap_or(&words.headline);
+    let text = html! {
+        p.quiet { (sentence(&words.since, explained)) }
+        @for text in words.explanation.iter().chain(&words.remedy) { p { (sentence(text, explained)) } }
+    };
+    html! {
+        @if fault.wrong_now {
+            article.card.error { h4 { (visible(title)) } (text) }
+        } @else {
+            details.card open[is_only] { summary { span.good { "✓ healed" } " " (visible(title)) } (text) }
+        }
+    }
+}
+
+/// Findings about anything else than counts, under their headings.
+fn findings(mut findings: Vec<&Finding>, explained: &EntrySet) -> Markup {
+    let heading = |finding: &&Finding| words::heading(finding.kind);
+    findings.sort_by_key(heading);
+    html! {
+        @for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
+            (folding(findings.len(), findings.first().map_or("", heading), html! {
+                ul { @for finding in findings { li { (sentence(&words::finding(finding), explained)) } } }
+            }))
+        }
+    }
+}
+
+fn legend() -> Markup {
+    html! {
+        p.legend {
+            span { span.key.negative {} " below zero" }
+            span { span.key.drift {} " differs from the children that exist" }
+            span { span.key.leader {} " leader election" }
+            span { span.key.at {} " a count goes wrong" }
+        }
+    }
+}
+
+/// The changes within a range as rows, for whoever cannot see or hover over the chart.
+fn changes(chart: &Chart, (from, to): (Index, Index)) -> Markup {
+    let changes = &chart.changes;
+    let within: Vec<_> = changes.iter().filter(|change| change.index >= from && change.index <= to).collect();
+    html! {
+        details.rows {
+            summary { "Entries " (from) " to " (to) " as a table" }
+            @if within.len() > ROWS { p.quiet { "The first " (ROWS) " of " (within.len()) " changes." } }
+            table {
+                thead { tr { th.n { "Entry" } th { "Type" } th { "Child" } @for name in chart.lanes() { th.n { (name) } } } }
+                tbody { @for change in within.iter().take(ROWS) { tr {
+                    td.n { (change.index) }
+                    td { (visible(&change.entry)) }
+                    td { (change.child.as_deref().map(visible).unwrap_or_default()) }
+                    @for count in change.counts.iter().flatten() { td.n.bad[*count < 0] { (signed(*count)) } }
+                } } }
+            }
+        }
+    }
+}

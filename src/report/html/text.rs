@@ -1,0 +1,42 @@
+//! Sentences, numbers and lists, as every section writes them.
+
+use std::collections::HashSet;
+
+use maud::{Markup, html};
+
+use crate::render::text::visible;
+use crate::types::Index;
+
+/// The entries that the page explains.
+pub type EntrySet = HashSet<Index>;
+
+/// A longer list is cut or folded.
+pub const LISTED: usize = 8;
+
+/// A number with a minus sign that is as wide as a plus.
+pub fn signed(n: i64) -> String {
+    if n < 0 { format!("\u{2212}{}", n.unsigned_abs()) } else { n.to_string() }
+}
+
+/// A sentence of the audit, with links to the entries that the page explains.
+pub fn sentence(text: &str, explained: &EntrySet) -> Markup {
+    let text = visible(text);
+    let is_explained = |index: &str| index.parse().is_ok_and(|index| explained.contains(&Index(index)));
+    html! {
+        @for (i, part) in text.split('`').enumerate() {
+            @if i % 2 == 1 { code { (part) } } @else {
+                @for (i, part) in part.split("ntry ").enumerate() {
+                    @let (index, rest) = part.split_at(part.find(|c: char| !c.is_ascii_digit()).unwrap_or(part.len()));
+                    @if i > 0 { "ntry " }
+                    @if i > 0 && is_explained(index) { a href=(format!("#entry-{index}")) { (index) } } @else { (index) }
+                    (rest)
+                }
+            }
+        }
+    }
+}
+
+/// A list that is folded if it is long.
+pub fn folding(length: usize, title: &str, list: Markup) -> Markup {
+    html! { details open[length <= LISTED] { summary { (title) " (" (length) ")" } (list) } }
+}
