@@ -1,4 +1,4 @@
-//! `report`: the audit as one HTML page for people who do not have raftscope.
+//! `report`: a post-mortem as one HTML page for people who do not have raftscope.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -10,14 +10,17 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditReport, FailOn};
 use raftscope::audit::words;
+use raftscope::doctor::{Doctor, DoctorReport, Mark};
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
+use raftscope::history::{History, Wanted};
 use raftscope::ledger::OutputFile;
 use raftscope::record::AuditOptions;
+use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay};
-use raftscope::report::fit::fitted;
+use raftscope::report::postmortem::PostMortem;
 use raftscope::report::track::Tracks;
 use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html};
 use raftscope::rows::LogBodies;
@@ -29,7 +32,7 @@ use super::flags::{PathArg, Query, Selection};
 use super::legacy::db::LedgerFlag;
 use super::legacy::report::ChartFlags;
 use super::terminal::Reporter;
-use super::{audit, print};
+use super::{audit, doctor, print};
 
 /// Of a page, in bytes, so that it can be sent around.
 const LARGEST: usize = 2_000_000;
@@ -38,7 +41,7 @@ const ENTRIES: usize = 60;
 const CHANGES: usize = 24;
 const LETTERS: usize = 160;
 
-/// One self-contained HTML page: what is wrong, the counters along the log, the entries behind it.
+/// One self-contained HTML page for a post-mortem: problems, their causes, and a timeline.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope report [OPTIONS] -o <FILE> [PATH]",
@@ -79,14 +82,17 @@ impl ReportCommand {
         let output = is_file.then(|| OutputFile::create(&self.output, is_page)).transpose();
         let output = output.map_err(|e| cannot_write(&self.output, e))?;
         let replay = self.db.open(&self.query, &path, Purpose::History, reporter)?;
-        let full = match replay {
-            Some(mut replay) => self.page(&mut replay, reporter)?,
-            None => ReportPage::new(audit::of_nothing(&path)?, LogView::default()),
+        let (full, mortem) = match replay {
+            Some(mut replay) => {
+                let (report, mortem) = self.examine(&mut replay, &path, reporter)?;
+                (self.page(report, &mortem, &mut replay, reporter)?, Some(mortem))
+            }
+            None => (ReportPage::new(audit::of_nothing(&path)?, LogView::default()), None),
         };
         // First with all the room of a page, then with half of it, and so on.
         let mut page = String::new();
         for parts in [1, 2, 4, 8, 16, 32, 64] {
-            page = html::page(&fitted(&full, parts));
+            page = mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts));
             if page.len() < LARGEST {
                 break;
             }
@@ -98,7 +104,7 @@ impl ReportCommand {
         } else {
             print(page.as_bytes())?;
         }
-        let complete = full.report.complete;
+        let complete = mortem.is_some_and(|mortem| mortem.diagnosis().complete);
         if full.report.nothing_checked.is_some() {
             reporter.warn("nothing was checked");
         } else if !complete {
@@ -107,22 +113,52 @@ impl ReportCommand {
         Ok(if complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
     }
 
-    /// Audits, and replays again for what the findings are about.
-    fn page(&self, replay: &mut Replay, reporter: &Reporter) -> Result<ReportPage, Error> {
+    /// The first replay: wrong counts, problems and acts.
+    fn examine(
+        &self,
+        replay: &mut Replay,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<(AuditReport, PostMortem), Error> {
         let Selection { filter, types, limit } = &self.query.rows;
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut doctor = Doctor::new(replay, &bodies);
+        let mut history = History::answering(&Wanted::default(), replay, &bodies);
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
-        let mut report = audit::audit_replay(
-            &plan,
-            replay,
-            AuditOptions { prove: self.prove, ..Default::default() },
-            &mut [],
-            reporter,
-        )?;
+        let options = AuditOptions { prove: self.prove, ..Default::default() };
+        let mut report = audit::audit_replay(&plan, replay, options, &mut [&mut doctor, &mut history], reporter)?;
+        let mut diagnosis = doctor::report(&doctor, &report, replay, path);
+        let open = |diagnosis: &DoctorReport| diagnosis.problems.iter().filter(|problem| problem.open).count();
+        let all_open = open(&diagnosis) + report.wrong_outside_filter.len();
+        diagnosis.filter(filter, Some(replay))?;
+        diagnosis.problems.retain(|problem| problem.until.is_none_or(|until| Some(until.index) >= replay.since()));
         let limit = limit.unwrap_or(usize::MAX);
+        diagnosis.problems.truncate(limit);
         report.faults.truncate(limit);
         report.findings.truncate(limit);
+        let start = match evidence.log.bounds() {
+            Some((first, _)) => {
+                let index = replay.since().unwrap_or_default().max(first);
+                Some(Mark { index, time: EntryTime::at(&*evidence.log, index)?.map(|at| at.time), ..Mark::default() })
+            }
+            None => None,
+        };
+        let unlisted = all_open - open(&diagnosis);
+        Ok((report, PostMortem::new(diagnosis, unlisted, history.finish(), start)))
+    }
+
+    /// The second replay: the charts, and the entries that the page links to.
+    fn page(
+        &self,
+        report: AuditReport,
+        mortem: &PostMortem,
+        replay: &mut Replay,
+        reporter: &Reporter,
+    ) -> Result<ReportPage, Error> {
+        let Selection { filter, types, .. } = &self.query.rows;
         let mut tracks = Tracks::new(types.clone());
-        let entries = self.explained(&report, replay, &mut tracks, reporter)?;
+        let entries = self.explained(&report, mortem, replay, &mut tracks, reporter)?;
         self.charts.check(&tracks)?;
         let first = replay.since().unwrap_or(replay.base.index().max(Index(1)));
         let events = events(&report, &tracks, replay);
@@ -179,6 +215,7 @@ impl ReportCommand {
     fn explained(
         &self,
         report: &AuditReport,
+        mortem: &PostMortem,
         replay: &mut Replay,
         tracks: &mut Tracks,
         reporter: &Reporter,
@@ -190,7 +227,7 @@ impl ReportCommand {
         let first = findings().flat_map(|f| [f.cause.as_ref().map(|cause| cause.at.index), Some(f.at.index)]);
         let then = findings().flat_map(|f| [f.leader_change.as_ref().map(|change| change.index), f.end()]);
         let mut indexes = BTreeSet::new();
-        for index in first.chain(then).flatten().filter(|index| *index > replay.base.index()) {
+        for index in first.chain(then).flatten().chain(mortem.entries()).filter(|index| *index > replay.base.index()) {
             if indexes.len() < ENTRIES {
                 indexes.insert(index);
             }

@@ -22,7 +22,7 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     let found = first(&log.found, room(40), missing, &mut left_out);
     let missing = "more parents without faults; `--filter parent=NAME` shows one.";
     let others = first(&log.others, room(100), missing, &mut left_out);
-    let missing = "more entries behind the faults; `raftscope why INDEX` explains them.";
+    let missing = "more entries behind the problems; `raftscope why INDEX` explains them.";
     let entries = first(&log.entries, room(60), missing, &mut left_out);
     // A parent with findings has two charts.
     let charts = 2 * found.len() + others.len() + 1;
@@ -55,6 +55,22 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     };
     let report = AuditReport { faults: faults.to_vec(), findings: findings.to_vec(), ..full.report.clone() };
     ReportPage { report, totals: full.totals.clone(), log, left_out, ..*full }
+}
+
+/// How many more items of one kind the page has room for.
+pub(super) struct Allowance(usize);
+
+impl Allowance {
+    pub fn new(most: usize, parts: usize) -> Self {
+        Allowance((most / parts.max(1)).max(1))
+    }
+
+    /// The items that fit, and the rest.
+    pub fn take<'i, T>(&mut self, items: &'i [T]) -> (&'i [T], &'i [T]) {
+        let fitting = items.len().min(self.0);
+        self.0 -= fitting;
+        items.split_at(fitting)
+    }
 }
 
 /// At most the first `most`; a sentence says how many are missing.

@@ -1,7 +1,7 @@
 //! Views of an audit for others: an HTML page, SARIF and JUnit.
 //!
-//! The audit decides what is wrong and finds the words for it; this room only shows that. For the page, [`track`] follows
-//! the counters along a replay, [`fit`] shortens what is too long, and [`html`] draws it.
+//! The audit and the doctor decide what is wrong; this room only shows it. For the page, [`postmortem`] joins problems and
+//! acts, [`track`] follows the counters along a replay, [`fit`] shortens what is too long, and [`html`] draws it.
 
 use jiff::Timestamp;
 
@@ -11,9 +11,12 @@ use crate::audit::words;
 use crate::evidence::window::TermSpan;
 use crate::types::{Index, JobKey};
 
+mod axis;
 pub mod fit;
 pub mod html;
 pub mod junit;
+mod lanes;
+pub mod postmortem;
 pub mod sarif;
 pub mod track;
 

@@ -37,7 +37,7 @@ const SEEN: &str = "(() => {
 /// Labels of one chart that lie over each other.
 const OVERLAPS: &str = "(() => {
   const bad = [];
-  for (const chart of document.querySelectorAll('figure.chart')) {
+  for (const chart of document.querySelectorAll('figure.chart, .ruler, .track')) {
     const texts = [...chart.querySelectorAll('svg text')].filter((t) => getComputedStyle(t).visibility !== 'hidden' && t.textContent.trim());
     const boxes = texts.map((t) => [t.textContent, t.getBoundingClientRect()]).filter(([, b]) => b.width > 0);
     boxes.forEach(([one, a], i) => boxes.slice(i + 1).forEach(([other, b]) => {
@@ -83,8 +83,13 @@ fn the_investigation_is_seen_without_scrolling() {
 #[ignore = "needs Chromium"]
 fn no_label_lies_over_another_at_any_width_and_in_any_light() {
     let mut browser = Browser::start();
-    let mut cases =
-        vec![("horizontal_hey", 0), ("real-2.0.5/s1", 0), ("compacted_mismatch", 0), ("reconcile_namesakes", 0)];
+    let mut cases = vec![
+        ("horizontal_hey", 0),
+        ("night-1/server.tar.gz", 0),
+        ("real-2.0.5/s1", 0),
+        ("compacted_mismatch", 0),
+        ("reconcile_namesakes", 0),
+    ];
     cases.extend([("snapshot_already_drifted", 0), ("rejected_entries", 0), ("unknown_types", 3)]);
     let mut sizes = vec![(500, 900), (1280, 800), (1920, 1080)];
     if !crate::support::full() {
@@ -216,5 +221,23 @@ fn a_printed_page_is_light_and_without_buttons() {
     assert_eq!(browser.eval("getComputedStyle(document.querySelector('button')).display"), "none");
     let pdf = browser.call("Page.printToPDF", serde_json::json!({"printBackground": true}));
     assert!(pdf["data"].as_str().unwrap().len() > 10_000);
+    no_complaints(&mut browser, &file);
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn a_lane_opens_by_keyboard_and_200_jobs_take_two_screens() {
+    let mut browser = Browser::start();
+    let (_dir, file) = page_of(0, &fixture("night-2/many-jobs/server.tar.xz"), &[]);
+    browser.resize(1280, 800);
+    browser.open(&file);
+    let bottom = browser.eval("document.querySelector('#timeline').getBoundingClientRect().bottom");
+    assert!(bottom.as_f64().unwrap() < 1600.0, "{bottom}");
+    let is_listed = "document.querySelector('.track li').checkVisibility()";
+    assert_eq!(browser.eval(is_listed), false);
+    browser.eval("document.querySelector('.track summary').focus()");
+    browser.press("Enter");
+    assert_eq!(browser.eval(is_listed), true);
+    assert_eq!(browser.eval("document.images.length"), 0, "a job and a token are named like an image tag");
     no_complaints(&mut browser, &file);
 }

@@ -19,6 +19,8 @@ use tempfile::TempDir;
 
 use crate::common::{fixture, planted_secrets, refused, run, run_to};
 
+mod post_mortem;
+
 /// The page of a log, made with these further arguments.
 #[track_caller]
 fn page(code: i32, path: &str, more: &[&str]) -> String {
@@ -216,7 +218,7 @@ fn only_an_earlier_page_is_written_over() {
 
 #[test]
 fn a_page_of_nothing_wrong_says_so_and_one_of_half_a_log_does_not() {
-    assert!(text(&page(0, &fixture("healthy"), &[])).contains("✓ Every count is right"));
+    assert!(text(&page(0, &fixture("healthy"), &[])).contains("✓ No problem is open"));
     let unknown = text(&page(3, &fixture("unknown_types"), &[]));
     assert!(
         !unknown.contains("Every count is right") && unknown.contains("Part of the log is missing or cannot be read."),

@@ -2,22 +2,93 @@
 
 use maud::{Markup, html};
 
-use super::text::folding;
+use super::text::{counted, folding};
 use crate::audit::finding::Finding;
 use crate::audit::words;
 use crate::render::text::visible;
 use crate::report::ReportPage;
+use crate::report::postmortem::PostMortem;
 use crate::types::Index;
 
-/// The answer, and what could be wrong with it.
-pub fn head(page: &ReportPage) -> Markup {
+enum Outlook {
+    Good,
+    Unknown,
+    Warning,
+    Error,
+}
+
+pub fn of_audit(page: &ReportPage) -> Markup {
     let report = &page.report;
-    let (sign, class) = match (report.wrong_now, report.complete) {
-        (0, true) if report.wrong_outside_filter.is_empty() => ("✓", "good"),
-        (0, _) => ("?", "warning"),
-        _ => ("✗", "error"),
+    let outlook = match (report.wrong_now, report.complete) {
+        (0, true) if report.wrong_outside_filter.is_empty() => Outlook::Good,
+        (0, _) => Outlook::Unknown,
+        _ => Outlook::Error,
     };
     let (answer, more) = page.totals.split_once(". ").unwrap_or((&page.totals, ""));
+    head(page, outlook, answer, more)
+}
+
+pub fn of_problems(page: &ReportPage, mortem: &PostMortem) -> Markup {
+    let (report, doctor) = (&page.report, &mortem.doctor);
+    let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
+    html! {
+        @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem)) }
+        @if report.complete && !doctor.complete {
+            p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
+        }
+        @if mortem.unlisted > 0 {
+            p.warn { "The filter or limit leaves out " (counted(mortem.unlisted, "open problem")) "." }
+        }
+        @if report.evidence.base.index > Index(0) {
+            p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed." }
+        }
+        @if !doctor.problems.is_empty() && !mortem.is_about_counts() {
+            nav { a href="#problems" { "Problems" } a href="#timeline" { "Timeline" } }
+        }
+    }
+}
+
+fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
+    let doctor = &mortem.doctor;
+    let (open, errors) = (mortem.open().count(), mortem.open().filter(|problem| problem.is_open_error()).count());
+    let hides_some = mortem.unlisted > 0 || !page.report.wrong_outside_filter.is_empty();
+    let are_open = if open == 1 { "is open" } else { "are open" };
+    let (outlook, answer) = match (errors, open - errors) {
+        (0, 0) if !doctor.complete => (Outlook::Unknown, "The evidence is incomplete".to_owned()),
+        (0, 0) if hides_some => (Outlook::Unknown, "No matching problem is open".to_owned()),
+        (0, 0) => (Outlook::Good, "No problem is open".to_owned()),
+        (0, warnings) => (Outlook::Warning, format!("{} {are_open}", counted(warnings, "warning"))),
+        (_, 0) => (Outlook::Error, format!("{} {are_open}", counted(errors, "error"))),
+        (_, warnings) => {
+            (Outlook::Error, format!("{} and {} are open", counted(errors, "error"), counted(warnings, "warning")))
+        }
+    };
+    // The times of a log follow anyway.
+    let time = doctor
+        .at
+        .time
+        .filter(|_| page.log.times.is_empty())
+        .map(|time| time.strftime("%F %T UTC, ").to_string())
+        .unwrap_or_default();
+    let mut more = format!("As of {time}entry {}.", doctor.at.index);
+    if doctor.problems.len() > open {
+        more += &format!(" {} ended.", counted(doctor.problems.len() - open, "earlier problem"));
+    }
+    if page.report.nothing_checked.is_none() {
+        more += &format!(" {}", page.totals);
+    }
+    head(page, outlook, &answer, &more)
+}
+
+/// The answer, and what could be wrong with it.
+fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup {
+    let report = &page.report;
+    let (sign, class) = match outlook {
+        Outlook::Good => ("✓", "good"),
+        Outlook::Unknown => ("?", "warning"),
+        Outlook::Warning => ("!", "warning"),
+        Outlook::Error => ("✗", "error"),
+    };
     let times = page.log.times.first().zip(page.log.times.last()).map(|((_, first), (_, last))| {
         let is_same_day = first.strftime("%F").to_string() == last.strftime("%F").to_string();
         format!(" {} to {} (UTC).", first.strftime("%F %T"), last.strftime(if is_same_day { "%T" } else { "%F %T" }))
@@ -34,7 +105,7 @@ pub fn head(page: &ReportPage) -> Markup {
             }
         }
         @if page.is_filtered {
-            p.warn { strong { "Filtered." } " Jobs that are not on this page may be counted wrong too." }
+            p.warn { strong { "Filtered." } " Jobs and nodes that are not on this page may have problems too." }
         }
         @if page.secrets_shown {
             p.warn { strong { "With secrets." } " This page shows tokens and keys as they are in the log." }
@@ -55,13 +126,13 @@ fn incomplete(page: &ReportPage) -> Markup {
                     "This page is about entries " (range.0) " to " (range.1) " of " (all.start()) " to " (all.end()) ". "
                 }
                 @if *all.end() > range.1 {
-                    "It shows the counts as they were then: which of them are wrong now is unknown. "
+                    "It shows the cluster as it was then: what is wrong now is unknown. "
                 }
                 @if evidence.base.kind == "empty" && evidence.base.index > Index(0) {
                     "What existed before entry " (evidence.base.index.next()) " is unknown, so the counts start too low. "
                 }
-                "A count that went wrong in the missing part and healed is not listed. For one that is still wrong, the \
-                 first wrong entry and the cause may be missing."
+                "A problem that began and ended in the missing part is not listed. For one that is still open, the \
+                 first entry and the cause may be missing."
             }
             (folding(missing.len(), "What is missing", html! {
                 ul { @for finding in &missing { li { (visible(&words::finding(finding))) } } }

@@ -10,6 +10,8 @@ use sha2::{Digest, Sha256};
 
 use crate::render::text::visible;
 use crate::report::ReportPage;
+use crate::report::fit::fitted;
+use crate::report::postmortem::PostMortem;
 
 mod appendix;
 mod chart;
@@ -17,7 +19,9 @@ mod cluster;
 mod counts;
 mod data;
 mod header;
+mod problems;
 mod text;
+mod timeline;
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -26,7 +30,39 @@ const SCRIPT: &str = include_str!("page.js");
 pub const MARK: &str = "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\">\
                         <meta name=\"generator\" content=\"raftscope";
 
+/// The audit alone.
 pub fn page(page: &ReportPage) -> String {
+    let explained = explained(page);
+    document(page, header::of_audit(page), counts::faults(page, &explained), &explained)
+}
+
+/// Problems and their timeline above the audit, in the room of a page divided by `parts`.
+pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> String {
+    let page = &fitted(full, parts);
+    let explained = explained(page);
+    let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
+    let counts = counts::faults(page, &explained);
+    let problems = html! {
+        @if !mortem.doctor.problems.is_empty() {
+            (problems::section(mortem, &moments, parts))
+            (timeline::section(full, mortem, &moments, parts))
+        }
+    };
+    let findings = html! {
+        @if mortem.is_about_counts() { (counts) (problems) } @else {
+            (problems)
+            @if !page.report.faults.is_empty() { h2 { "Wrong counts" } }
+            (counts)
+        }
+    };
+    document(page, header::of_problems(page, mortem), findings, &explained)
+}
+
+fn explained(page: &ReportPage) -> text::EntrySet {
+    page.log.entries.iter().map(|entry| entry.index).collect()
+}
+
+fn document(page: &ReportPage, header: Markup, findings: Markup, explained: &text::EntrySet) -> String {
     let title = format!("raftscope: {}", visible(&page.report.evidence.path));
     let generator = concat!("raftscope ", env!("CARGO_PKG_VERSION"));
     let policy = format!(
@@ -50,8 +86,14 @@ pub fn page(page: &ReportPage) -> String {
             }
             body {
                 (chart::definitions(&page.log))
-                header { (header::head(page)) }
-                main { (body(page)) }
+                header { (header) }
+                main {
+                    (findings)
+                    (cluster::section(&page.log))
+                    (counts::other_parents(page, explained))
+                    (appendix::entries(page))
+                    (appendix::about(page))
+                }
                 (data::times(&page.log))
                 script { (PreEscaped(SCRIPT)) }
             }
@@ -63,15 +105,4 @@ pub fn page(page: &ReportPage) -> String {
 /// The hash by which the policy knows a style or a script.
 fn hash(text: &str) -> String {
     format!("sha256-{}", STANDARD.encode(Sha256::digest(text.as_bytes())))
-}
-
-fn body(page: &ReportPage) -> Markup {
-    let explained: text::EntrySet = page.log.entries.iter().map(|entry| entry.index).collect();
-    html! {
-        (counts::faults(page, &explained))
-        (cluster::section(&page.log))
-        (counts::other_parents(page, &explained))
-        (appendix::entries(page))
-        (appendix::about(page))
-    }
 }

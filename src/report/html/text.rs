@@ -2,8 +2,11 @@
 
 use std::collections::HashSet;
 
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
+use crate::doctor::Mark;
 use crate::render::text::visible;
 use crate::types::Index;
 
@@ -39,4 +42,33 @@ pub fn sentence(text: &str, explained: &EntrySet) -> Markup {
 /// A list that is folded if it is long.
 pub fn folding(length: usize, title: &str, list: Markup) -> Markup {
     html! { details open[length <= LISTED] { summary { (title) " (" (length) ")" } (list) } }
+}
+
+/// The folded rest of a list.
+pub fn more(title: &str, rest: Markup) -> Markup {
+    html! { details.more { summary { (title) } (rest) } }
+}
+
+pub fn counted(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Writes points in the log.
+pub struct Moments<'m> {
+    pub explained: &'m EntrySet,
+    /// Times of this day need no date.
+    pub today: Option<Timestamp>,
+}
+
+impl Moments<'_> {
+    pub fn at(&self, mark: Mark) -> Markup {
+        let date = |time: Timestamp| TimeZone::UTC.to_datetime(time).date();
+        html! {
+            @if let Some(time) = mark.time {
+                (time.strftime(if self.today.map(date) == Some(date(time)) { "%T, " } else { "%F %T, " }))
+            }
+            (sentence(&format!("entry {}", mark.index), self.explained))
+            @if mark.or_earlier { " or earlier" }
+        }
+    }
 }

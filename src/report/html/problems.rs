@@ -1,0 +1,142 @@
+//! The problems, each group beside its cause.
+
+use std::collections::HashSet;
+
+use maud::{Markup, html};
+
+use super::text::{Moments, counted, more};
+use crate::doctor::{Incident, Problem, ProblemSeverity};
+use crate::render::text::visible;
+use crate::report::fit::Allowance;
+use crate::report::postmortem::PostMortem;
+
+/// Further incidents, and further problems of one incident, are folded.
+const INCIDENTS: usize = 15;
+const PER_CAUSE: usize = 4;
+
+/// How a problem is drawn. The sign repeats what the colour says.
+pub struct ProblemLook {
+    pub class: &'static str,
+    pub sign: &'static str,
+    pub name: &'static str,
+}
+
+pub const ERROR: ProblemLook = ProblemLook { class: "is-error", sign: "✗", name: "error" };
+pub const WARNING: ProblemLook = ProblemLook { class: "is-warning", sign: "!", name: "warning" };
+pub const ENDED: ProblemLook = ProblemLook { class: "is-resolved", sign: "–", name: "ended" };
+
+pub fn look(problem: &Problem) -> ProblemLook {
+    match problem.severity {
+        _ if !problem.open => ENDED,
+        ProblemSeverity::Error => ERROR,
+        ProblemSeverity::Warning => WARNING,
+    }
+}
+
+pub fn section(mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Markup {
+    let (open, ended) = (mortem.doctor.incidents(true), mortem.doctor.incidents(false));
+    html! {
+        section #problems {
+            div.columns {
+                h2 { @if open.is_empty() { "Problems that ended" } @else { "Open problems" } }
+                span.quiet { "What led to it" }
+            }
+            @if open.is_empty() {
+                (list(&ended, moments, parts))
+            } @else {
+                (list(&open, moments, parts))
+                @if !ended.is_empty() {
+                    (more(&format!("{} ended", counted(size(&ended), "earlier problem")), list(&ended, moments, parts)))
+                }
+            }
+        }
+    }
+}
+
+fn size(incidents: &[Incident<'_>]) -> usize {
+    incidents.iter().map(|incident| incident.problems.len()).sum()
+}
+
+fn list(incidents: &[Incident<'_>], moments: &Moments<'_>, parts: usize) -> Markup {
+    let (shown, rest) = incidents.split_at(incidents.len().min(INCIDENTS));
+    let (folded, left_out) = Allowance::new(400, parts).take(rest);
+    let mut room = Allowance::new(800, parts);
+    html! {
+        @for one in shown { (incident(one, moments, &mut room)) }
+        @if !rest.is_empty() {
+            (more(&counted(size(rest), "more problem"), html! {
+                @for one in folded { (incident(one, moments, &mut room)) }
+                (not_listed(size(left_out)))
+            }))
+        }
+    }
+}
+
+fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
+    let (shown, rest) = incident.problems.split_at(incident.problems.len().min(PER_CAUSE));
+    let (folded, left_out) = room.take(rest);
+    // One entry can do several things.
+    let mut texts = HashSet::new();
+    let causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref());
+    let causes = causes.filter(|cause| texts.insert(&cause.text)).take(PER_CAUSE);
+    html! {
+        article.incident {
+            div {
+                @for one in shown { (problem(one, moments)) }
+                @if !rest.is_empty() {
+                    (more(&format!("{} with this cause", counted(rest.len(), "more problem")), html! {
+                        @for one in folded { (problem(one, moments)) }
+                        (not_listed(left_out.len()))
+                    }))
+                }
+            }
+            div.cause {
+                @if let Some(cause) = incident.cause {
+                    @for cause in causes { p { (stressed(&cause.text, cause.by.as_deref().unwrap_or_default())) } }
+                    p.quiet { (moments.at(cause.at())) }
+                } @else {
+                    p.quiet { "The cause is unknown." }
+                }
+            }
+        }
+    }
+}
+
+fn problem(problem: &Problem, moments: &Moments<'_>) -> Markup {
+    let look = look(problem);
+    html! {
+        div.problem.(look.class) {
+            span.sign role="img" aria-label=(look.name) { (look.sign) }
+            p { (stressed(&problem.text, &problem.object_name())) }
+            p.quiet {
+                @if problem.open { "since " } @else { "from " }
+                (moments.at(problem.since))
+                @if let Some(until) = problem.until { " to " (moments.at(until)) }
+                @if let Some(duration) = problem.duration().filter(|_| problem.seconds > Some(0)) {
+                    " (" @if problem.since.or_earlier { "at least " } (duration) ")"
+                }
+                @if problem.open { ". Next: " code { (visible(&problem.next)) } }
+            }
+        }
+    }
+}
+
+/// `text`, with `name` in bold where it first stands as a word.
+fn stressed(text: &str, name: &str) -> Markup {
+    let mut splits = text.match_indices(name).filter_map(|(at, _)| text.get(..at).zip(text.get(at + name.len()..)));
+    let is_word = |(before, after): &(&str, &str)| {
+        !name.is_empty() && !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric)
+    };
+    match splits.find(is_word) {
+        Some((before, after)) => html! { (visible(before)) strong { (visible(name)) } (visible(after)) },
+        None => html! { (visible(text)) },
+    }
+}
+
+fn not_listed(problems: usize) -> Markup {
+    html! {
+        @if problems > 0 {
+            p.quiet { "This page has no room for " (counted(problems, "more problem")) "; see " code { "raftscope doctor --all" } "." }
+        }
+    }
+}

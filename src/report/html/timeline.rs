@@ -1,0 +1,264 @@
+//! The timeline: a lane for each affected object, with its problems as bars and people's acts as dots.
+//!
+//! A lane unfolds into the same facts as a list, for keyboards, touch screens and screen readers.
+
+use std::cmp::Reverse;
+
+use maud::{Markup, html};
+
+use super::problems::{ENDED, ERROR, WARNING, look};
+use super::text::{Moments, counted, more};
+use crate::audit::report::MissingEntries;
+use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
+use crate::render::text::visible;
+use crate::report::ReportPage;
+use crate::report::axis::{AxisTick, TimeAxis};
+use crate::report::fit::Allowance;
+use crate::report::lanes::{self, ActMark, TimelineLane};
+use crate::report::postmortem::{PostMortem, mark};
+
+/// Further incidents, and further lanes of one incident, are folded.
+const INCIDENTS: usize = 40;
+const PER_CAUSE: usize = 6;
+
+/// Heights in pixels: the strip of dots, and each row of bars below it.
+const DOTS: usize = 14;
+const ROW: usize = 18;
+
+/// Widths in percent: the shortest bar, and a letter in a narrow window and in a wide one.
+const SHORTEST: f64 = 0.5;
+const NARROW_LETTER: f64 = 2.0;
+const WIDE_LETTER: f64 = 0.68;
+
+struct Drawing<'d> {
+    axis: TimeAxis,
+    ticks: Vec<AxisTick>,
+    gaps: &'d [MissingEntries],
+    moments: &'d Moments<'d>,
+    parts: usize,
+}
+
+struct Bar<'p> {
+    problem: &'p Problem,
+    left: f64,
+    width: f64,
+    row: usize,
+}
+
+pub fn section(page: &ReportPage, mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Markup {
+    let ends = |problem: &Problem| [Some(problem.since), problem.until, problem.cause.as_ref().map(ProblemCause::at)];
+    let points: Vec<Mark> = mortem.doctor.problems.iter().flat_map(ends).flatten().chain([mortem.doctor.at]).collect();
+    // A snapshot has no first entry, and its causes can be months older than its problems.
+    let first_problem = || {
+        mortem
+            .doctor
+            .problems
+            .iter()
+            .map(|problem| problem.since)
+            .min_by_key(|at| (at.time.is_none(), at.time, at.index))
+    };
+    let axis =
+        TimeAxis::spanning(&points, mortem.start.or_else(first_problem), page.log.times.iter().copied().collect());
+    let (gaps, _) = Allowance::new(64, parts).take(&page.report.evidence.gaps);
+    let drawing = Drawing { ticks: axis.ticks(), axis, gaps, moments, parts };
+    let lanes = lanes::of(mortem);
+    let mut others = lanes::other_marks(&lanes, mortem);
+    others.retain(|mark| !page.is_filtered && !drawing.axis.begins_after(mark.act.at));
+    let groups: Vec<_> = lanes.chunk_by(|a, b| a.incident == b.incident).collect();
+    let (shown, rest) = groups.split_at(groups.len().min(INCIDENTS));
+    let (folded, left_out) = Allowance::new(400, parts).take(rest);
+    let size = |groups: &[&[TimelineLane<'_>]]| groups.iter().map(|group| group.len()).sum();
+    let mut room = Allowance::new(400, parts);
+    html! {
+        section #timeline {
+            h2 { "Timeline" }
+            p.legend {
+                @for look in [ERROR, WARNING, ENDED] { span { span.key.(look.class) {} (look.sign) " " (look.name) } }
+                span { span.dot { "●" } " act that led to a problem" }
+                span { span.dot { "○" } " other act" }
+                span { "… may have begun earlier" }
+                @if !gaps.is_empty() { span { "dashed box: missing entries" } }
+                span { "Open a lane to read it." }
+            }
+            div.ruler aria-hidden="true" {
+                span.quiet { (drawing.axis.unit()) }
+                svg width="100%" height="20" {
+                    @for tick in &drawing.ticks { text.tick x=(percent(tick.percent)) y="14" { (tick.label) } }
+                }
+            }
+            @for group in shown { (drawing.group(group, &mut room)) }
+            @if !rest.is_empty() {
+                (more(&counted(size(rest), "more lane"), html! {
+                    @for group in folded { (drawing.group(group, &mut room)) }
+                    (not_drawn(size(left_out)))
+                }))
+            }
+            @if !others.is_empty() { (drawing.lane(&[], &others)) }
+        }
+    }
+}
+
+fn percent(value: f64) -> String {
+    format!("{value:.1}%")
+}
+
+fn not_drawn(lanes: usize) -> Markup {
+    html! {
+        @if lanes > 0 {
+            p.quiet { "This page has no room for " (counted(lanes, "more lane")) "; " code { "--filter job=NAME" } " draws one." }
+        }
+    }
+}
+
+fn lane_name(problem: &Problem) -> Markup {
+    let kind = match problem.object_kind {
+        ProblemObject::Job | ProblemObject::Scheduler => "",
+        ProblemObject::Node => "node ",
+        ProblemObject::Service => "service ",
+        ProblemObject::Variable => "variable ",
+        ProblemObject::Volume => "volume ",
+    };
+    html! { @if !kind.is_empty() { span.quiet { (kind) } } (visible(&problem.object_name())) }
+}
+
+impl Drawing<'_> {
+    fn group(&self, lanes: &[TimelineLane<'_>], room: &mut Allowance) -> Markup {
+        let (shown, rest) = lanes.split_at(lanes.len().min(PER_CAUSE));
+        let (folded, left_out) = room.take(rest);
+        html! {
+            @for lane in shown { (self.lane(&lane.problems, &lane.marks)) }
+            @if !rest.is_empty() {
+                (more(&format!("{} with the same cause", counted(rest.len(), "more lane")), html! {
+                    @for lane in folded { (self.lane(&lane.problems, &lane.marks)) }
+                    (not_drawn(left_out.len()))
+                }))
+            }
+        }
+    }
+
+    fn lane(&self, all_problems: &[&Problem], all_marks: &[ActMark<'_>]) -> Markup {
+        let problems = self.kept(all_problems, |problem| problem.open, |problem| problem.since);
+        let marks = self.kept(all_marks, |mark| mark.is_cause, |mark| mark.act.at);
+        let left_out = all_problems.len() - problems.len() + all_marks.len() - marks.len();
+        let bars = self.bars(problems.into_iter().copied());
+        let height = DOTS + bars.iter().map(|bar| (bar.row + 1) * ROW).max().unwrap_or_default();
+        html! {
+            details.track {
+                summary {
+                    span {
+                        @if let Some(problem) = all_problems.first() { (lane_name(problem)) } @else { em { "Other acts" } }
+                        @if left_out > 0 { span.quiet { " (in part)" } }
+                    }
+                    svg width="100%" height=(height) aria-hidden="true" {
+                        (self.background())
+                        @for bar in &bars { (self.bar(bar, &bars)) }
+                        (self.dots(&marks))
+                    }
+                }
+                ol {
+                    @if left_out > 0 {
+                        li.quiet { (left_out) " more; see " code { "raftscope history" } " and " code { "raftscope doctor --all" } }
+                    }
+                    (self.story(&bars, &marks))
+                }
+            }
+        }
+    }
+
+    /// What a lane has room for, oldest first. Important items are kept first, then the newest.
+    fn kept<'i, T>(&self, items: &'i [T], is_important: fn(&T) -> bool, at: fn(&T) -> Mark) -> Vec<&'i T> {
+        let mut items: Vec<&T> = items.iter().collect();
+        items.sort_by_key(|item| Reverse((is_important(item), at(item).index)));
+        let mut items = Allowance::new(128, self.parts).take(&items).0.to_vec();
+        items.sort_by_key(|item| at(item).index);
+        items
+    }
+
+    fn background(&self) -> Markup {
+        html! {
+            @for x in self.ticks.iter().map(|tick| percent(tick.percent)) { line x1=(x) x2=(x) y2="100%" {} }
+            @for gap in self.gaps {
+                @let [left, right] = [gap.first_index, gap.last_index.next()].map(|index| self.axis.percent(mark(index, None)));
+                rect.gap x=(percent(left)) width=(percent((right - left).max(SHORTEST))) height="100%" {}
+            }
+        }
+    }
+
+    /// Problems that overlap get separate rows.
+    fn bars<'p>(&self, problems: impl Iterator<Item = &'p Problem>) -> Vec<Bar<'p>> {
+        let mut row_ends: Vec<f64> = Vec::new();
+        let place = |problem: &'p Problem| {
+            let left = self.axis.percent(problem.since).min(100.0 - SHORTEST);
+            let right = problem.until.map_or(100.0, |until| self.axis.percent(until));
+            let row = row_ends.iter().position(|end| *end <= left).unwrap_or(row_ends.len());
+            match row_ends.get_mut(row) {
+                Some(end) => *end = right,
+                None => row_ends.push(right),
+            }
+            Bar { problem, left, width: (right - left).max(SHORTEST), row }
+        };
+        problems.map(place).collect()
+    }
+
+    fn bar(&self, &Bar { problem, left, width, row }: &Bar<'_>, all: &[Bar<'_>]) -> Markup {
+        let (look, top) = (look(problem), DOTS + row * ROW);
+        let older = if problem.since.or_earlier || self.axis.begins_after(problem.since) { "… " } else { "" };
+        let label = format!("{older}{} {}", look.sign, problem.check.replace('_', " "));
+        let letters = (label.chars().count() + 1) as f64;
+        let is_alone = all.iter().filter(|bar| bar.row == row).count() == 1;
+        let fits = width > letters * WIDE_LETTER;
+        html! {
+            svg.(look.class) x=(percent(left)) y=(top) width=(percent(width)) height=(ROW - 3) {
+                title { (visible(&problem.text)) }
+                rect width="100%" height="100%" {}
+                @if fits { text.long[width < letters * NARROW_LETTER] x="4" y="11" { (label) } }
+            }
+            @if is_alone && !fits {
+                @if left + width / 2.0 > 50.0 {
+                    text x=(percent(left)) dx="-4" y=(top + 11) text-anchor="end" { (label) }
+                } @else {
+                    text x=(percent(left + width)) dx="4" y=(top + 11) { (label) }
+                }
+            }
+        }
+    }
+
+    fn dots(&self, marks: &[&ActMark<'_>]) -> Markup {
+        let marks = marks.iter().filter(|mark| !self.axis.begins_after(mark.act.at));
+        let mut dots: Vec<_> = marks.map(|mark| (self.axis.percent(mark.act.at), mark)).collect();
+        dots.sort_by(|a, b| a.0.total_cmp(&b.0));
+        html! {
+            @for (i, (x, mark)) in dots.iter().enumerate() {
+                @let by = visible(&mark.act.by);
+                @let free = dots.get(i + 1).map_or(100.0, |next| next.0) - x;
+                // Beside overlapping dots, one name would seem to stand for all of them.
+                @let is_clear = dots.iter().all(|(at, other)| (at - x).abs() > WIDE_LETTER || other.act.by == mark.act.by);
+                @if is_clear && free > (by.len() + 1) as f64 * WIDE_LETTER { text.by x=(percent(*x)) dx="7" y="11" { (by) } }
+            }
+            // Causes lie on top.
+            @for is_cause in [false, true] {
+                @for (x, mark) in dots.iter().filter(|(_, mark)| mark.is_cause == is_cause) {
+                    circle.led[is_cause] cx=(percent(*x)) cy="7" r="3.5" { title { (visible(&mark.act.text)) } }
+                }
+            }
+        }
+    }
+
+    /// A lane's acts, and where its problems begin and end, in the order of the log.
+    fn story(&self, bars: &[Bar<'_>], marks: &[&ActMark<'_>]) -> Markup {
+        let act = |mark: &ActMark<'_>| {
+            html! {
+                span.dot { @if mark.is_cause { "● " } @else { "○ " } }
+                (visible(&mark.act.text))
+                @if mark.times > 1 { " (" (mark.times) " times)" }
+            }
+        };
+        let mut lines: Vec<(Mark, Markup)> = marks.iter().map(|mark| (mark.act.at, act(mark))).collect();
+        for Bar { problem, .. } in bars {
+            lines.push((problem.since, html! { (look(problem).sign) " " (visible(&problem.text)) }));
+            lines.extend(problem.until.map(|until| (until, html! { "ended: " (problem.check.replace('_', " ")) })));
+        }
+        lines.sort_by_key(|(at, _)| at.index);
+        html! { @for (at, line) in lines { li { span.quiet { (self.moments.at(at)) } " " (line) } } }
+    }
+}

@@ -1,0 +1,79 @@
+//! Sorts problems and people's acts into the lanes of a timeline.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use super::postmortem::{LaneKey, PersonAct, PostMortem};
+use crate::doctor::{Incident, Problem};
+use crate::types::Index;
+
+pub(super) struct TimelineLane<'p> {
+    pub target: LaneKey,
+    /// The position of the first incident that it has a problem in.
+    pub incident: usize,
+    pub problems: Vec<&'p Problem>,
+    pub marks: Vec<ActMark<'p>>,
+}
+
+/// An act, with its immediate repetitions.
+pub(super) struct ActMark<'p> {
+    pub act: &'p PersonAct,
+    pub times: usize,
+    /// It led to a problem of this lane.
+    pub is_cause: bool,
+}
+
+/// One lane for each object, most urgent first. A lane has the acts on its object, and the causes of its problems.
+pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
+    let (mut lanes, mut positions) = (Vec::new(), HashMap::new());
+    let incidents = [true, false].into_iter().flat_map(|open| mortem.doctor.incidents(open));
+    for (incident, Incident { problems, .. }) in incidents.enumerate() {
+        for problem in problems {
+            let position = *positions.entry(LaneKey::of(problem)).or_insert_with_key(|target| {
+                lanes.push(TimelineLane { target: target.clone(), incident, problems: Vec::new(), marks: Vec::new() });
+                lanes.len() - 1
+            });
+            if let Some(lane) = lanes.get_mut(position) {
+                lane.problems.push(problem);
+            }
+        }
+    }
+    let mut by_target: HashMap<&LaneKey, Vec<&PersonAct>> = HashMap::new();
+    for act in &mortem.acts {
+        by_target.entry(&act.target).or_default().push(act);
+    }
+    for lane in &mut lanes {
+        let causes: BTreeSet<Index> =
+            lane.problems.iter().filter_map(|problem| Some(problem.cause.as_ref()?.index)).collect();
+        let mut acts = by_target.remove(&lane.target).unwrap_or_default();
+        acts.extend(causes.iter().filter_map(|index| mortem.act_at(*index)));
+        acts.sort_by_key(|act| act.at.index);
+        acts.dedup_by_key(|act| act.at.index);
+        lane.marks = marks(acts, &causes);
+    }
+    lanes
+}
+
+/// The acts on objects without a lane.
+pub(super) fn other_marks<'p>(lanes: &[TimelineLane<'_>], mortem: &'p PostMortem) -> Vec<ActMark<'p>> {
+    let targets: HashSet<&LaneKey> = lanes.iter().map(|lane| &lane.target).collect();
+    marks(mortem.acts.iter().filter(|act| !targets.contains(&act.target)), &BTreeSet::new())
+}
+
+fn marks<'p>(acts: impl IntoIterator<Item = &'p PersonAct>, causes: &BTreeSet<Index>) -> Vec<ActMark<'p>> {
+    /// A repetition gets a mark of its own after so many seconds.
+    const BURST: i64 = 60;
+    let repeats = |first: &PersonAct, act: &PersonAct| {
+        let is_soon =
+            first.at.time.zip(act.at.time).is_none_or(|(first, then)| then.as_second() - first.as_second() < BURST);
+        is_soon && first.text == act.text
+    };
+    let mut marks: Vec<ActMark<'p>> = Vec::new();
+    for act in acts {
+        let is_cause = causes.contains(&act.at.index);
+        match marks.last_mut() {
+            Some(last) if !is_cause && repeats(last.act, act) => last.times += 1,
+            _ => marks.push(ActMark { act, times: 1, is_cause }),
+        }
+    }
+    marks
+}
