@@ -147,6 +147,9 @@ impl Following {
                     return Ok(true);
                 }
                 FollowStep::StartOver => {
+                    if let StartCause::Overwritten(first) = self.cause() {
+                        self.reporter.warn(overwritten(first));
+                    }
                     (self.is_behind, self.is_over) = (true, false);
                     break;
                 }

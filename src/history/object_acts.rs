@@ -47,7 +47,14 @@ impl History<'_> {
             }
             _ => None,
         });
-        let effect = if before.is_some() { Effect::Applied } else { Effect::Nothing };
+        let effect = match before {
+            Some(_) => Effect::Applied,
+            // Snapshots lack this row, so a replay from one cannot judge a check-and-set that the server could.
+            None if *kind == ObjectKind::AutopilotConfig && entry.state.row(kind.table(), key).is_none() => {
+                Effect::Unknown
+            }
+            None => Effect::Nothing,
+        };
         let before = match before {
             Some(Some(row)) => Prior::Present(self.object_row(&write.id, row)),
             Some(None) => Prior::Absent,

@@ -141,10 +141,16 @@ impl<'o> Findings<'o> {
     /// Prints the findings that are new: another one, or the same at another entry. People see faults.
     pub fn print_new(&mut self, report: &AuditReport) -> Result<(), Error> {
         let Findings { output, printed } = self;
-        let mut is_new = |finding: &Finding| {
+        let subject = |finding: &Finding| {
             let names = [&finding.namespace, &finding.parent, &finding.job].map(Clone::clone);
-            printed.insert((finding.kind, names, finding.counter, finding.at.index, finding.at.term))
+            (finding.kind, names, finding.counter, finding.at.index, finding.at.term)
         };
+        // A finding before the log that the report has dropped cannot come again.
+        let listed: HashSet<Subject> = report.all_findings().into_iter().map(subject).collect();
+        printed.retain(|known @ (.., index, _)| {
+            Some(index.next()) >= report.evidence.first_index || listed.contains(known)
+        });
+        let mut is_new = |finding: &Finding| printed.insert(subject(finding));
         if output.style.format != Format::Table {
             let new: Vec<&Finding> = report.all_findings().into_iter().filter(|finding| is_new(finding)).collect();
             return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, new) };

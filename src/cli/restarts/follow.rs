@@ -61,10 +61,7 @@ impl RestartsCommand {
                 StartCause::First => self.query.rows.filter.check(&replay.evidence)?,
                 StartCause::Replaced => printed = PrintedSteps::default(),
                 StartCause::Reinterpreted => printed.repeated = heard,
-                StartCause::Overwritten(first) => {
-                    reporter.immediate().warn(follow::overwritten(first));
-                    printed.repeated = first.prev();
-                }
+                StartCause::Overwritten(first) => printed.repeated = first.prev(),
             }
             let (mut collector, mut senders) = (Collector::default(), VariableSenders::new(&bodies));
             while following.advance(&mut replay, &mut [&mut collector, &mut senders])? {

@@ -1,10 +1,20 @@
 //! Other commands beside a server that compacts its log.
 
+use std::fs;
+use std::process::Command;
+
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::json;
+
 use super::program::Following;
 use super::recordings::Playback;
 use super::{BACKENDS, server};
+use crate::common::restart_log::RestartLog;
 use crate::common::{fixture, run_to};
 use crate::support::synth::dispatches::Dispatches;
+use crate::support::synth::history::Entry;
+use crate::support::synth::msgpack::Encode;
 use crate::support::synth::server::Backend;
 
 #[test]
@@ -46,7 +56,7 @@ fn restarts_prints_the_steps_of_every_restart_once() {
 #[test]
 fn a_listing_outlasts_a_compaction() {
     use std::io::{BufRead, BufReader};
-    use std::process::{Command, Stdio};
+    use std::process::Stdio;
 
     let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(2000));
     server.append(&log.take(999));
@@ -61,4 +71,53 @@ fn a_listing_outlasts_a_compaction() {
     let indexes = lines.map(|line| serde_json::from_str::<serde_json::Value>(&line.unwrap()).unwrap()["Index"].clone());
     assert_eq!(Vec::from_iter(indexes), Vec::from_iter(1..=1000));
     assert!(child.wait().unwrap().success());
+}
+
+/// `--append` of a named pipe holds the command between opening the log and reading it.
+#[test]
+fn a_command_that_a_compaction_overtakes_runs_again() {
+    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    server.append(&log.take(9));
+    let (path, pipe) = (dir.path().to_str().unwrap(), dir.path().join("pipe"));
+    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let printed = std::thread::scope(|scope| {
+        let command =
+            scope.spawn(|| run_to(0, &["history", "--format", "ndjson", "--append", pipe.to_str().unwrap(), path]));
+        let writer = fs::File::create(&pipe).unwrap();
+        server.snapshot(10, 2, &log.state());
+        server.compact(2);
+        server.append(&log.take(1));
+        fs::remove_file(&pipe).and_then(|()| fs::write(&pipe, "")).unwrap();
+        drop(writer);
+        command.join().unwrap()
+    });
+    assert_eq!(printed.ndjson().last().unwrap()["index"], 11);
+    assert_eq!(printed.stdout, run_to(0, &["history", "--format", "ndjson", path]).stdout);
+}
+
+#[test]
+fn a_restart_by_a_workload_names_the_workload() {
+    let mut log = RestartLog::new("web", 2, 2);
+    let claims = json!({"nomad_namespace": "default", "nomad_job_id": "cron", "nomad_task": "run", "nomad_allocation_id": "1a2b3c4d"});
+    let write = json!({
+        "Op": "set", "Var": {"Namespace": "default", "Path": "nomad-restart/web"},
+        "AuthToken": format!("e30.{}.x", URL_SAFE_NO_PAD.encode(claims.to_string())),
+        "IdempotencyToken": "nomad-restart:1:running:0:web",
+    });
+    log.command("VarApplyStateRequestType", write);
+    log.ask(0, "alloc-stop");
+    let restarts = run_to(0, &["restarts", "--format", "ndjson", &log.path()]).ndjson();
+    assert_eq!(restarts[0]["by"], "job cron, task run, allocation 1a2b3c4d");
+}
+
+#[test]
+fn an_autopilot_change_after_a_snapshot_is_not_called_ineffective() {
+    let ((dir, mut server), mut log) = (server(Backend::Bolt), Dispatches::new(100));
+    let last = log.take(1).remove(1);
+    server.snapshot(2, 2, &log.state());
+    let mut data = vec![24];
+    json!({"CAS": true, "Region": "global", "Config": {"ModifyIndex": 1}}).encode(&mut data);
+    server.append(&[Entry { index: 3, data, ..last }]);
+    let lines = Following::with(&["history", "--follow"], dir.path()).terminate();
+    assert!(lines[0]["text"].as_str().unwrap().ends_with("(requested; the outcome is unknown)"), "{lines:?}");
 }

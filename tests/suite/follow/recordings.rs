@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use raftscope::evidence::LogType;
+use raftscope::evidence::{LogType, Record};
 use raftscope::follow::{FollowPlan, FollowStep, Follower};
 use raftscope::history::{Event, EventId, History, Scope};
 use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
@@ -33,7 +33,7 @@ impl Playback {
     pub fn of(names: &[&str]) -> Self {
         let mut playback = Playback::default();
         for evidence in names.iter().map(|name| replay::open(&fixture(name)).unwrap()) {
-            let mut add = |record: raftscope::evidence::Record<'_>| {
+            let mut add = |record: Record<'_>| {
                 let kind = match record.kind {
                     LogType::Command => Kind::Command,
                     LogType::Noop => Kind::Noop,
@@ -234,7 +234,7 @@ fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
         let (bodies, mut replay) = (follower.bodies(), follower.start(()).unwrap().unwrap());
         let mut history = History::of_log(&replay, &bodies, Scope::Job);
         let (mut settled, mut open) = (Vec::new(), Vec::new());
-        while playback.play(11, &mut server, u64::MAX) {
+        while playback.play(47, &mut server, u64::MAX) {
             assert_eq!(follower.advance(&mut replay, &mut [&mut history], ()).unwrap(), FollowStep::Grew);
             let drained = history.drain(replay.state());
             settled.extend(drained.settled);
