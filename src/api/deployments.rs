@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::paging::PageToken;
 use super::reply::{ApiError, ApiResult};
-use super::{ApiCall, jobs};
+use super::{ApiCall, jobs, progress_deadline};
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 use crate::rows::{Row, StateRow};
@@ -37,5 +37,5 @@ fn belonging_to(call: &ApiCall<'_>, job: &str) -> ApiResult<Vec<Arc<Deployment>>
 }
 
 fn build(call: &ApiCall<'_>, deployment: &Arc<Deployment>) -> ApiResult<Row> {
-    call.build(StateRow::Deployment(deployment.clone()))
+    call.build(StateRow::Deployment(Arc::new(progress_deadline::filled_in(call, deployment))))
 }

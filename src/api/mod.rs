@@ -12,6 +12,7 @@ mod namespaces;
 mod nodes;
 mod paging;
 mod policies;
+mod progress_deadline;
 mod reply;
 mod request;
 mod routes;

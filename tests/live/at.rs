@@ -288,7 +288,7 @@ fn prints_the_same(version: &str) {
     wait_for(&agent, "job/web/deployments", 2, "/Status", "successful");
     wait_for(&agent, "allocations?namespace=*", 2, "/ClientStatus", "running");
     let third = Moment::record(&agent, THIRD_MOMENT);
-    // A promotion takes its progress deadline from the server's clock, so only a snapshot has it.
+    differences.extend(third.differences(&agent, &agent.copy_raft("third")));
     act(&agent, "operator snapshot save third.snap");
     let backup = agent.path("third.snap");
     differences.extend(third.differences(&agent, &backup));
