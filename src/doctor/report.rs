@@ -60,7 +60,9 @@ impl DoctorReport {
         let mut by_cause = HashMap::new();
         for problem in self.problems.iter().filter(|problem| problem.open == open) {
             let cause = problem.cause.as_ref();
-            let at = cause.map_or(incidents.len(), |cause| *by_cause.entry(cause.index).or_insert(incidents.len()));
+            let at = cause.map_or(incidents.len(), |cause| {
+                *by_cause.entry((cause.index, &cause.text)).or_insert(incidents.len())
+            });
             match incidents.get_mut(at) {
                 Some(incident) => incident.problems.push(problem),
                 None => incidents.push(Incident { cause, problems: vec![problem] }),

@@ -93,7 +93,7 @@ impl<'t> ProblemText<'t> {
         self.signed(0, problem, &problem.text);
         let cause = match &problem.cause {
             Some(cause) if problem.check == Problem::WRONG_COUNT => format!(". The cause: {}.", cause.text),
-            Some(cause) if cause.index == problem.since.index => format!(", when {}.", cause.text),
+            Some(cause) if cause.index == problem.since.index => format!(". It began when {}.", cause.text),
             Some(cause) => format!(". Before that, {}.", self.cause(cause)),
             None => ". The cause is unknown.".to_owned(),
         };

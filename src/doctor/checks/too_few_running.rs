@@ -35,7 +35,10 @@ impl Check for TooFewRunning {
             let ended = allocs()
                 .filter(|alloc| alloc.row.is_terminal())
                 .map(|alloc| alloc.chart.stopped.unwrap_or(alloc.chart.changed));
-            ended.chain([submitted]).max_by_key(|at| at.index)?
+            // A revert keeps the old version's time, but brings an evaluation.
+            let asked =
+                job.pending_evals().find(|eval| eval.indexes.create == changed).map(|eval| exam.creation_of(eval));
+            ended.chain([asked.unwrap_or(submitted)]).max_by_key(|at| at.index)?
         };
         if !exam.has_passed(if is_starting { TO_START } else { TO_PLACE }, since) {
             return None;

@@ -35,15 +35,15 @@ checks! {
     unplaceable in NIGHT_2: "status-page" at 199 until 1160, not "node-exporter" at 199,
     allocs_lost in NIGHT_2: "redis" at 379 until 1217, not "kiosk" at 463,
     preempted in NIGHT_1: "crawler" at 347 until 395, not "fraud-model" at 385,
-    crash_loop in NIGHT_2: "pricing" at 345 until 1272, not "sessions" at 345,
+    crash_loop in NIGHT_2: "pricing" at 486 until 1272, not "sessions" at 486,
     cannot_start in NIGHT_2: "pdf" at 284 until 1238, not "catalog" at 284,
     template_waiting in NIGHT_2: "loyalty" at 308 until 1241, not "shipping" at 308,
     reschedules_exhausted in NIGHT_2: "webhooks" at 355 until 1195, not "webhooks" at 330,
     task_failed in NIGHT_2: "export-orders" at 284 until 1214, not "seed-data" at 284,
-    too_few_running in STALLED: "slow" at 0 until 0, not "slow" at 0,
+    too_few_running in STALLED: "slow" at 51 until 52, not "prompt" at 36,
     deployment_failed in NIGHT_2: "search" at 435 until 1196, not "reviews" at 291,
     deployment_reverted in NIGHT_1: "cart" at 224 until 234, not "checkout" at 224,
-    deployment_paused in STALLED: "slow" at 0 until 0, not "slow" at 0,
+    deployment_paused in STALLED: "rolling" at 36 until 41, not "rolling" at 35,
     awaiting_promotion in NIGHT_2: "wishlist" at 310 until 1232, not "profile" at 310,
     runs_failing in NIGHT_2: "settle" at 460 until 1271, not "sitemap" at 460,
     launches_blocked in NIGHT_2: "compact" at 460 until 1216, not "compact" at 343,
@@ -89,6 +89,11 @@ fn garbage_collection_ends_no_outage() {
     let logged = problems(NIGHT_2, &[&only[..], &["--until", "1098"]].concat());
     assert_eq!(names(&logged), ["reschedules_exhausted invoicer"]);
     assert_eq!(names(&problems("night-2/backup.snap", &only)), ["too_few_running invoicer"]);
+}
+
+#[test]
+fn a_revert_is_not_dated_by_the_version_that_it_brings_back() {
+    assert_eq!(names(&problems(NIGHT_1, &["--until", "224", "--filter", "job=cart"])), ["deployment_reverted cart"]);
 }
 
 #[test]

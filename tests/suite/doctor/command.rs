@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{NIGHT_1, NIGHT_2, names, problems};
+use super::{NIGHT_1, names, problems};
 use crate::common::{fixture, refused, run, run_to};
 
 #[test]
@@ -75,7 +75,7 @@ fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
 
 #[test]
 fn no_output_has_a_secret() {
-    for (evidence, job) in [(NIGHT_2, "pdf"), ("night-2/backup.snap", "loyalty"), ("night-3/server.tar.gz", "fetch")] {
+    for (evidence, job) in [("night-2/many-jobs/server.tar.xz", "shard-001"), ("night-3/server.tar.gz", "fetch")] {
         let path = fixture(evidence);
         assert!(
             run_to(0, &["state", "--tables", "JobVersions", "--unsafe-show-secrets", &path]).stdout.contains("-secret")
