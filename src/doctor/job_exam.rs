@@ -62,16 +62,6 @@ impl fmt::Display for FailingTask<'_> {
     }
 }
 
-impl AllocCounts {
-    fn add(&mut self, alloc: &Alloc, step: i64) {
-        match (alloc.client_status.as_str(), alloc.is_server_terminal()) {
-            ("running", _) => self.running += step,
-            ("pending", false) => self.starting += step,
-            _ => {}
-        }
-    }
-}
-
 impl<'e> AllocExam<'e> {
     pub fn failures(self) -> impl Iterator<Item = FailingTask<'e>> {
         self.chart.tasks.iter().filter_map(move |task| Some(FailingTask { alloc: self, task, run: task.run.as_ref()? }))

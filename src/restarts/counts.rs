@@ -21,6 +21,17 @@ pub(crate) struct AllocCounts {
     pub wanted: i64,
 }
 
+impl AllocCounts {
+    /// `step` is 1 to count the allocation, and -1 to take it back.
+    pub fn add(&mut self, alloc: &Alloc, step: i64) {
+        match (alloc.client_status.as_str(), alloc.is_server_terminal()) {
+            ("running", _) => self.running += step,
+            ("pending", false) => self.starting += step,
+            _ => {}
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LossKind {
     Drain,
@@ -200,13 +211,8 @@ impl JobCounts {
         let group = &alloc.task_group;
         let counts = self.groups.entry(group.clone()).or_default();
         let old = *counts;
-        for (alloc, step) in [(before, -1), (after, 1)] {
-            match alloc.map(|alloc| (alloc.client_status.as_str(), alloc.is_server_terminal())) {
-                Some(("running", _)) => counts.running += step,
-                Some(("pending", false)) => counts.starting += step,
-                _ => {}
-            }
-        }
+        before.into_iter().for_each(|alloc| counts.add(alloc, -1));
+        after.into_iter().for_each(|alloc| counts.add(alloc, 1));
         if *counts != old {
             self.samples.push((group.clone(), CountSample { at, counts: *counts, loss }));
         }

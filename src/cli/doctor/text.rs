@@ -92,12 +92,13 @@ impl<'t> ProblemText<'t> {
     fn problem(&mut self, problem: &Problem) {
         self.signed(0, problem, &problem.text);
         let cause = match &problem.cause {
-            Some(cause) if problem.check == Problem::WRONG_COUNT => format!(". The cause: {}.", cause.text),
-            Some(cause) if cause.index == problem.since.index => format!(". It began when {}.", cause.text),
-            Some(cause) => format!(". Before that, {}.", self.cause(cause)),
-            None => ". The cause is unknown.".to_owned(),
+            Some(cause) if problem.check == Problem::WRONG_COUNT => format!("The cause: {}.", cause.text),
+            Some(cause) if cause.index == problem.since.index => format!("It began when {}.", cause.text),
+            Some(cause) => format!("Before that, {}.", self.cause(cause)),
+            None => "The cause is unknown.".to_owned(),
         };
-        self.line(2, &(self.span(problem) + &cause));
+        self.line(2, &self.span(problem));
+        self.line(2, &cause);
         self.next(problem);
     }
 

@@ -15,7 +15,7 @@ use super::file::File;
 use crate::evidence::configuration::Server;
 use crate::evidence::msgpack::Reader;
 use crate::types::{Index, Term};
-use stream::{Problem, StateRecord};
+use stream::{RecordDamage, StateRecord};
 
 pub use files::{bare, beside, in_dir, list};
 
@@ -143,7 +143,7 @@ impl Snapshot {
     pub fn records(
         &self,
         sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>,
-    ) -> Result<Option<Problem>, EvidenceError> {
+    ) -> Result<Option<RecordDamage>, EvidenceError> {
         stream::walk(&self.state, sink).map_err(|source| EvidenceError::Io { path: self.state.path().into(), source })
     }
 

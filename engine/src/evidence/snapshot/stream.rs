@@ -21,9 +21,13 @@ pub struct StateRecord<'a> {
     pub value: &'a [u8],
 }
 
+/// Its name in earlier releases.
+#[doc(hidden)]
+pub use RecordDamage as Problem;
+
 /// Where and why a walk could not go on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Problem {
+pub struct RecordDamage {
     /// Offset in `state.bin`, in bytes.
     pub offset: u64,
     pub detail: String,
@@ -40,7 +44,7 @@ pub fn looks_like(head: &[u8]) -> bool {
 }
 
 /// Calls `sink` for each whole record in order, until it breaks off; what follows damage is not read.
-pub fn walk(file: &File, sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>) -> io::Result<Option<Problem>> {
+pub fn walk(file: &File, sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()>) -> io::Result<Option<RecordDamage>> {
     let mut pieces = Pieces::new(file.clone());
     let mut at = match value(&mut pieces, 0)? {
         Ok(header) => header.len() as u64,
@@ -60,12 +64,12 @@ pub fn walk(file: &File, sink: &mut dyn FnMut(StateRecord<'_>) -> ControlFlow<()
     Ok(None)
 }
 
-fn problem(what: &str, offset: u64, error: DecodeError) -> Problem {
+fn problem(what: &str, offset: u64, error: DecodeError) -> RecordDamage {
     let why = match error {
         DecodeError::Eof { .. } => "is cut off: the stream ends in it, or a length in it is wrong",
         _ => "is no msgpack",
     };
-    Problem { offset, detail: format!("{what} at byte {offset} {why}") }
+    RecordDamage { offset, detail: format!("{what} at byte {offset} {why}") }
 }
 
 /// The value that begins at `offset`, as [`StateRecord::offset`] told; `None` where none can be read.
@@ -104,7 +108,7 @@ mod tests {
     /// Type, offset and value.
     type Records = Vec<(u8, u64, Vec<u8>)>;
 
-    fn read(bytes: &[u8]) -> (Records, Option<Problem>) {
+    fn read(bytes: &[u8]) -> (Records, Option<RecordDamage>) {
         let file = File::from_memory("state.bin", bytes.to_vec());
         let mut records = Vec::new();
         let end = walk(&file, &mut |record| {
