@@ -62,6 +62,8 @@ impl AuditCommand {
     }
 
     fn report_so_far(&self, audit: &Audit<'_>, audited: Audited, replay: &mut Replay) -> Result<AuditReport, Error> {
+        // This learns of new tokens. A name that the log has since lost is no mistake.
+        let _ = self.query.rows.filter.check(&replay.evidence);
         let mut report = self.plan().report(audited, replay, ())?;
         self.apply_baseline(&mut report);
         report.complete &= !audit.forgotten().has_damage;

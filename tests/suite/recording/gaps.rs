@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::json;
 
 use super::{ACTS, GAPS, TestLedger, copy};
-use crate::common::{fixture, run_to};
+use crate::common::{check_schema, fixture, run_to};
 use crate::ledger_file::released;
 
 const LACKS: &str = "warning: the ledger lacks entries 766 to 942";
@@ -45,6 +45,7 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
     assert!(ledger.run(0, &["spec", "job1", "--until", "1006"]).stdout.contains("mark-376"));
     let info = ledger.run(3, &["info", "--jq", "[.first_index, .last_index, .entries, .complete, .gaps[].last_index]"]);
     assert_eq!(info.json(), json!([635, 1052, 241, false, 942]));
+    check_schema("info-ledger", &ledger.run(3, &["info", "--json"]).json());
 }
 
 #[test]

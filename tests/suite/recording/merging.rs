@@ -6,7 +6,7 @@ use raftscope::entry::message_type::number_of;
 use raftscope::types::Index;
 
 use super::any_order::{Cut, ledger_of};
-use super::{ACTS, GAPS, TIMELINE, TestLedger, copy};
+use super::{ACTS, GAPS, PROBLEMS, TIMELINE, TestLedger, copy};
 use crate::cli_history::history;
 use crate::common::{fixture, planted_secrets, run_to};
 use crate::support::synth::bolt::Layout;
@@ -18,7 +18,8 @@ fn real_copies_give_one_ledger_in_any_order() {
     let names = ["run-1", "run-2-missed", "run-3", "run-4"];
     let in_order = TestLedger::of(&names);
     let specs = "SELECT idx, job, version, file FROM spec ORDER BY 1, 2";
-    let queries = [ACTS, GAPS, TIMELINE, specs, "SELECT * FROM entry", "SELECT idx, role FROM snapshot ORDER BY 1"];
+    let queries =
+        [ACTS, GAPS, PROBLEMS, TIMELINE, specs, "SELECT * FROM entry", "SELECT idx, role FROM snapshot ORDER BY 1"];
     for order in [[3, 2, 1, 0], [0, 3, 2, 1], [2, 0, 3, 1]] {
         TestLedger::of(&order.map(|at| names[at])).assert_like(&in_order, &queries);
     }

@@ -2,13 +2,20 @@
 
 use serde_json::Value;
 
-use super::any_order::{Cut, ledger_of};
 use super::{PROBLEMS, TestLedger};
 use crate::cli_history::history;
 use crate::common::{fixture, run, run_to};
 use crate::ledger_file::released;
+use crate::support::run::stamps;
+use crate::support::synth::bolt::{Db, Transaction};
 
 const NIGHT: &str = "night-1/server.tar.gz";
+
+fn ledger_of(runs: &[&[&str]]) -> TestLedger {
+    let ledger = TestLedger::new();
+    runs.iter().for_each(|args| _ = ledger.add(args));
+    ledger
+}
 
 fn problems(path: &str) -> Vec<Value> {
     run(&["doctor", "--all", "--jq", ".problems[] | del(.next)", path]).expect_code(1).ndjson()
@@ -32,13 +39,29 @@ fn a_ledger_that_grew_has_the_problems_of_the_log() {
 
 #[test]
 fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
-    let last = run_to(0, &["info", "--jq", ".last_index", &fixture(NIGHT)]).json().as_u64().unwrap();
-    let [early, late] = [Cut { first: 1, base: 0, last: last - 20 }, Cut { first: last - 30, base: last - 25, last }];
-    let whole = ledger_of(NIGHT, &[Cut { first: 1, base: 0, last }]);
-    assert!(whole.ask(PROBLEMS).contains("|206|contractor"));
-    assert!(!ledger_of(NIGHT, &[late]).ask(PROBLEMS).contains("contractor"));
-    for cuts in [[early, late], [late, early]] {
-        ledger_of(NIGHT, &cuts).assert_like(&whole, &[PROBLEMS]);
+    let (log, backup) = (fixture(NIGHT), fixture("night-1/backup.snap"));
+    let [early, late] = [&["--until", "420", &log][..], &[&backup]];
+    let whole = ledger_of(&[&[&log]]);
+    let payments = "crash_loop|payments|232||206|contractor";
+    assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
+    for runs in [[early, late], [late, early]] {
+        ledger_of(&runs).assert_like(&whole, &[PROBLEMS]);
+    }
+}
+
+#[test]
+fn open_problems_continue_in_a_compacted_copy() {
+    let (log, dir) = (fixture("night-2/server.tar.gz"), tempfile::tempdir().unwrap());
+    tar::Archive::new(flate2::read::GzDecoder::new(std::fs::File::open(&log).unwrap())).unpack(dir.path()).unwrap();
+    let store = stamps(dir.path()).into_keys().find(|path| path.ends_with("raft.db")).unwrap();
+    let store = dir.path().join(store);
+    let mut compaction = Transaction::default();
+    (1..1090_u64).for_each(|index| compaction.delete("logs", &index.to_be_bytes()));
+    Db::open(&store).unwrap().commit(compaction).unwrap();
+    let [early, late] = [&["--until", "1200", &log][..], &[store.parent().unwrap().to_str().unwrap()]];
+    let (whole, open) = (ledger_of(&[&[&log]]), PROBLEMS.replace("ORDER", "WHERE lasts ORDER"));
+    for runs in [[early, late], [late, early]] {
+        assert_eq!(ledger_of(&runs).ask(&open), whole.ask(&open));
     }
 }
 
