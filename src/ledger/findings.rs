@@ -10,6 +10,7 @@ use crate::audit::Audited;
 use crate::audit::fault::{DatedEntry, Fault, FaultCause};
 use crate::audit::finding::Rule;
 use crate::replay::clock::EntryRef;
+use crate::types::Index;
 
 /// A table of what lasts from `idx` to `until_idx`.
 struct Lasting {
@@ -65,8 +66,8 @@ const FINDINGS: Lasting = Lasting {
 #[derive(Clone, Copy)]
 pub(super) struct AuditedSpan {
     pub from: i64,
-    /// The run saw the state at `from`, but not the entry.
-    pub is_from_base: bool,
+    /// The ledger's findings about the entry `from` itself stay.
+    pub keeps_first: bool,
     /// From this index on, the ledger's findings stay.
     pub resumes: Option<i64>,
 }
@@ -77,11 +78,14 @@ pub(super) fn replace(conn: &Connection, audited: &Audited, span: AuditedSpan) -
     let reaches = |fault: &&Fault| fault.until.as_ref().is_none_or(|until| until.index() > from);
     FAULTS.replace(conn, audited.faults.iter().filter(|fault| reaches(fault) && fault.since.at.index <= last), span)?;
     let findings = audited.all_findings().into_iter();
+    let findings = findings.filter(|finding| {
+        !(span.keeps_first && from > Index(0) && finding.at.index == from && finding.until.is_none())
+    });
     FINDINGS.replace(conn, findings.filter(|finding| finding.reaches(from) && finding.at.index <= last), span)?;
     // A counter that goes negative has the cause of its drift, which another copy may have shown.
     let cause = "cause_rule, cause_idx, cause_term, cause_entry, cause_namespace, cause_job, cause_status, cause_by, cause_detail";
     let drift = format!(
-        "SELECT {cause} FROM finding WHERE kind = 'drift' AND value < 0 AND +idx <= n.cause_idx
+        "SELECT {cause} FROM finding WHERE kind = 'drift' AND value < 0 AND +idx <= n.idx
             AND (lasts = 1 OR (lasts = 0 AND until_idx > n.idx))
             AND (namespace, parent, counter) = (n.namespace, n.parent, n.counter)"
     );
@@ -116,7 +120,7 @@ const GOES_ON: &str = "(lasts = 1 OR (lasts = 0 AND until_idx > ?1))";
 impl Lasting {
     fn replace<T: Serialize>(&self, conn: &Connection, rows: impl Iterator<Item = T>, span: AuditedSpan) -> Result<()> {
         let Lasting { table, row, .. } = self;
-        let AuditedSpan { from, is_from_base, resumes } = span;
+        let AuditedSpan { from, keeps_first, resumes } = span;
         let last = resumes.unwrap_or(i64::MAX);
         if resumes.is_some() {
             conn.execute(
@@ -126,7 +130,7 @@ impl Lasting {
         }
         let delete =
             format!("DELETE FROM {table} WHERE idx BETWEEN ?1 AND ?2 AND (idx > ?1 OR entry IS 'snapshot' OR NOT ?3)");
-        conn.run(&delete, params![from, last, is_from_base])?;
+        conn.run(&delete, params![from, last, keeps_first])?;
         self.cut(conn, from)?;
         let insert = format!("INSERT INTO {table} SELECT NULL, {row} FROM (SELECT ?1 AS f)");
         for row in rows {

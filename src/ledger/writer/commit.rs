@@ -70,16 +70,24 @@ impl LedgerWriter<'_> {
     fn audited_span(&self, complete_from: i64) -> Sqlite<Option<AuditedSpan>> {
         let resumes = self.ledger_resumes()?;
         let is_trusted = self.rules.fit == RulesFit::Same && !self.is_damaged;
-        let from = match self.first_written {
-            None if !is_trusted || resumes.is_some() => return Ok(None),
-            Some(first) if !is_trusted => first,
-            _ => self.base,
+        // A copy that began earlier can know a cause that this one lacks.
+        let before_news = self.sources.first_won_after(self.base).into_iter().chain(self.first_written).min();
+        let before_news = before_news.map(|first| self.base.max(first - 1));
+        let from = match before_news {
+            _ if !is_trusted => self.first_written,
+            _ if self.base == 0 && resumes.is_none() => Some(0),
+            from => from,
         };
+        let Some(from) = from else { return Ok(None) };
         // Older entries were audited when their rules were in force.
         let section = "SELECT max(idx) FROM snapshot WHERE role = 'rules' AND idx <= ?";
         let section = self.ledger.conn.value(section, [self.first_written.unwrap_or(self.end)])?.unwrap_or(0);
         let from = from.max(section).max(complete_from);
-        Ok((from <= self.end).then_some(AuditedSpan { from, is_from_base: from == self.base, resumes }))
+        Ok((from <= self.end).then_some(AuditedSpan {
+            from,
+            keeps_first: from == self.base || Some(from) == before_news,
+            resumes,
+        }))
     }
 
     /// The index from which the ledger knows later states than this run; `None` if it knows none.

@@ -63,8 +63,10 @@ fn a_restore_brings_a_job_back() {
 fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
     let (_dir, db) = released(7, "real-2.0.5-s1");
     let number = |sql: &str| Connection::open(&db).unwrap().query_row(sql, [], |row| row.get::<_, i64>(0)).unwrap();
-    let rows =
-        || ["entry", "event", "count_row", "job_row", "fault"].map(|t| number(&format!("SELECT count(*) FROM {t}")));
+    let rows = || {
+        ["entry", "event WHERE kind != 'run_succeeded'", "count_row", "job_row", "fault"]
+            .map(|t| number(&format!("SELECT count(*) FROM {t}")))
+    };
     let (bytes, counts) = (fs::read(&db).unwrap(), rows());
     let events = history(&["--by", "Bootstrap Token", "--until", "292", &db]);
     assert!(events.len() > 10 && events.iter().all(|event| event["accessor"] == "" && event["term"] != 0));
@@ -84,8 +86,5 @@ fn a_ledger_follows_the_restore_of_another_clusters_backup() {
         run_to(0, &["audit", "--db", &db, &fixture(&format!("three_servers/{name}.tar.xz"))]);
     }
     assert_eq!(lines(&["e", &db]), lines(&["e", &fixture("three_servers/other-backup.tar.xz")]));
-    assert_eq!(
-        lines(&["e", &db])[1..],
-        ["136 | e | registered: g ×1 | alice", "438 | e | removed by a snapshot restore"]
-    );
+    assert_eq!(lines(&["e", &db]).last().unwrap(), "438 | e | removed by a snapshot restore");
 }

@@ -117,7 +117,8 @@ fn overlapping_copies_give_the_same_acts_in_any_order() {
 fn copies_whose_states_overlap_give_the_ledger_of_the_whole_log() {
     for_each_log(0x1ed6_e002, |dice, log, last, whole| {
         let cuts = cut_up(dice, last, |dice, before, last| {
-            let base = between(dice, before.saturating_sub(40).max(2), before - 1);
+            // One copy must have both a fault and its cause, which are six entries apart here.
+            let base = between(dice, before.saturating_sub(40).max(2), before - 6);
             Cut { first: between(dice, 2, base + 1), base, last }
         });
         let findings = "SELECT kind, job, counter, idx, until_idx, cause_idx FROM finding ORDER BY 1, 2, 3, 4";
@@ -133,6 +134,15 @@ fn copies_whose_states_overlap_give_the_ledger_of_the_whole_log() {
         ];
         ledger_of(log, &shuffled(dice, &cuts)).assert_like(whole, &queries);
     });
+}
+
+#[test]
+fn the_copy_that_saw_a_cause_supplies_it_in_either_order() {
+    let [early, late] = [Cut { first: 1, base: 0, last: 162 }, Cut { first: 119, base: 158, last: 187 }];
+    let causes = "SELECT cause_idx FROM fault UNION SELECT cause_idx FROM finding WHERE kind IN ('drift', 'negative')";
+    for cuts in [[early, late], [late, early]] {
+        assert_eq!(ledger_of("real-2.0.5/s1", &cuts).ask(causes), "156\n");
+    }
 }
 
 #[test]
