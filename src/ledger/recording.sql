@@ -16,7 +16,7 @@ CREATE TABLE token (
     accessor TEXT NOT NULL,
     name TEXT NOT NULL,
     until_idx INTEGER,         -- the entry that deleted the token, or the first snapshot without it
-    secret_hash TEXT NOT NULL, -- SHA-256, to recognise the token in a copy that does not know it; never exported
+    secret_hash TEXT NOT NULL, -- SHA-256, to recognise the token in a copy that does not know it; only in SQLite
     PRIMARY KEY (accessor, name)
 ) WITHOUT ROWID;
 
