@@ -124,7 +124,8 @@ fn the_examples_of_every_command_work() {
             let dir = if is_other { other.path() } else { one.path() };
             let (code, text) = run_in(dir, &line);
             // Nothing found and nothing wrong are answers; a message that something cannot be is none.
-            let answered = code == 0 || (code == 1 && ["audit", "diff", "compare", "find", "why"].contains(&command));
+            let answered =
+                code == 0 || (code == 1 && ["audit", "doctor", "diff", "compare", "find", "why"].contains(&command));
             assert!(answered, "{line}\nends with {code}\n{}", text.chars().take(2000).collect::<String>());
         }
     }

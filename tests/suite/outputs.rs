@@ -97,6 +97,7 @@ outputs! {
         "state --last-index 1609 --tables JobSummaries --filter job=horizontal_hey --pretty horizontal_hey",
         "state --format table reports/scale-called-refused/raft.tar.gz",
     ],
+    at: ["at 1609 horizontal_hey -- sh -c 'exit 7'", "at -1 night-1/backup.snap -- true", "at 9999 horizontal_hey -- true"],
     logs: [
         "logs reports/scale-called-refused/raft.tar.gz",
         "logs --filter parent=horizontal_hey --since 1600 --limit 5 horizontal_hey",

@@ -176,7 +176,7 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
         "since" | "until" | "last-index" => &["17", "-2", "03:45:01", "2026-02-03T03:46:01Z", "1m", "99", "yesterday"],
         "from-index" => &["17", "@2026-02-03T03:46:01Z"],
         "append" | "baseline" | "write-baseline" => &["OUT/new", "PATH/log.ndjson"],
-        "interval" | "batch-wait" => &["1s", "x"],
+        "interval" | "batch-wait" | "retention" => &["1s", "x"],
         "limit" | "batch-size" | "cancel-after" | "pause-after" => &["1", "x"],
         "message-type" => &["17=Seventeen", "5=JobGoes", "x"],
         "db" => &["OUT/kept", "PATH/log.ndjson", "PATH/none/kept"],

@@ -276,7 +276,10 @@ fn a_follower_that_caught_up_by_a_snapshot_has_a_gap_and_no_restore() {
         of(&["a"], "three_servers/lagged.tar.xz"),
         [
             "10 | a | registered or updated: g ×1 | alice",
+            "13 | a | evaluation 5d85554f complete; g not placed: no node is available | server",
             "66 | a | version 1 submitted (meta m changed), in a gap of the log | alice",
+            "66 | a | evaluation c1beb201 made because of a change of the job: complete; \
+             g not placed: no node is available | server",
             "117 | entries 16 to 117 are not in this log",
         ]
     );
