@@ -100,3 +100,12 @@ fn a_revert_is_not_dated_by_the_version_that_it_brings_back() {
 fn a_first_failure_that_became_a_crash_loop_is_not_listed_as_ended() {
     assert_eq!(names(&problems(NIGHT_1, &["--all", "--filter", "job=payments"])), ["crash_loop payments"]);
 }
+
+/// By the server's API, entry 1012 created the 1,000th of 1,010 evaluations, and entry 1045 completed the eleventh.
+#[test]
+fn a_backlog_of_evaluations_is_a_flood_until_it_shrinks() {
+    let found = problems("night-2/backlog/server.tar.xz", &["--all"]);
+    let flood = found.iter().find(|problem| problem["check"] == "eval_flood").unwrap();
+    assert_eq!(["since", "until", "cause"].map(|key| &flood[key]["index"]), [1012, 1045, 11]);
+    assert_eq!([&flood["object"], &flood["cause"]["by"]], ["scheduler", "oncall"]);
+}
