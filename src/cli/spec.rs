@@ -9,7 +9,7 @@ use raftscope::entry::json_text;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::history::subject::{self, Haystack};
-use raftscope::ledger::LedgerReader;
+use raftscope::ledger::LedgerFile;
 use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, in_older_snapshot};
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
@@ -80,7 +80,7 @@ impl SpecCommand {
         }
         let ([name], path) = operands::split("spec", &self.operands, ["JOB"])?;
         let range = Range { since: None, until: self.until };
-        if let Some(ledger) = LedgerReader::open(&path)? {
+        if let Some(ledger) = LedgerFile::open(&path)? {
             return self.of_ledger(&name, &ledger, &range, reporter);
         }
         let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
@@ -104,13 +104,14 @@ impl SpecCommand {
         Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
     }
 
-    fn of_ledger(&self, name: &str, ledger: &LedgerReader, range: &Range, reporter: &Reporter) -> Result<Exit, Error> {
+    fn of_ledger(&self, name: &str, ledger: &LedgerFile, range: &Range, reporter: &Reporter) -> Result<Exit, Error> {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
-        let span = ledger.span(range, reporter)?;
+        let span = ledger.event_span(range, reporter)?;
         let missing = |error| super::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
-        let key = subject::find_job(name, self.namespace.as_deref(), ledger.haystack()).map_err(missing)?;
+        let events = ledger.haystack(name, self.namespace.as_deref())?;
+        let key = subject::find_job(name, self.namespace.as_deref(), Haystack::Ledger(&events)).map_err(missing)?;
         let (_, until) = span.entries.unwrap_or_default();
         let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
         // A ledger marks an unknown number with the highest one.

@@ -36,18 +36,26 @@ pub(super) struct Search<'t> {
 }
 
 impl<'t> Search<'t> {
-    pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
+    pub fn new(text: &'t str, namespace: Option<&'t str>) -> Self {
         let namespace = namespace.filter(|namespace| *namespace != "*");
-        let mut search = Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new() };
+        Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new() }
+    }
+
+    pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
+        let mut search = Search::new(text, namespace);
         match haystack {
             Haystack::Log(replay) => search.log(replay)?,
             Haystack::Ledger(events) => events.iter().for_each(|event| search.event(event)),
-            Haystack::LedgerWithTokens(events, tokens) => {
-                events.iter().for_each(|event| search.event(event));
-                tokens.iter().for_each(|token| search.token(&token.accessor, &token.name));
-            }
         }
         Ok(search)
+    }
+
+    /// Whether the event adds a match, or a name for the hint.
+    pub fn learns_from(&mut self, event: &Event) -> bool {
+        let size = |search: &Self| search.names.len() + search.found.values().map(BTreeSet::len).sum::<usize>();
+        let before = size(self);
+        self.event(event);
+        size(self) > before
     }
 
     fn log(&mut self, replay: &Replay) -> Result<(), Error> {

@@ -45,8 +45,12 @@ pub enum Haystack<'h> {
     Log(&'h Replay),
     /// The events of a ledger.
     Ledger(&'h [Event]),
-    /// The same with the tokens that it knows, which need not have done anything.
-    LedgerWithTokens(&'h [Event], &'h [senders::TokenOwner]),
+}
+
+/// A filter for a stream of events. A search for `text` finds the same among those that pass as among all.
+pub(crate) fn relevant_to<'t>(text: &'t str, namespace: Option<&'t str>) -> impl FnMut(&Event) -> bool + 't {
+    let mut search = Search::new(text, namespace);
+    move |event| search.learns_from(event)
 }
 
 /// What `text` names: a job (`web`, `prod/web`), or anything else by its name or ID. An ID, and the name of a job, may

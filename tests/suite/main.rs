@@ -62,6 +62,7 @@ mod ledger_docs;
 mod ledger_file;
 mod ledger_kept;
 mod ledger_killed;
+mod ledger_large;
 mod ledger_rows;
 mod never_clean;
 mod outputs;

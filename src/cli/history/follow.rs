@@ -10,7 +10,7 @@ use raftscope::follow::{FollowPlan, StartCause};
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::{Haystack, Subject};
 use raftscope::history::{Event, EventId, History, Wanted};
-use raftscope::ledger::LedgerReader;
+use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
 use raftscope::replay::Replay;
@@ -82,7 +82,7 @@ impl HistoryCommand {
         };
         let plan = FollowPlan { whole_log: true, ..self.replay.follow_plan(self.range.get(), &self.types.0)? };
         let mut following = Following::open(path, plan, reporter)?;
-        if LedgerReader::open(path)?.is_some() {
+        if LedgerFile::open(path)?.is_some() {
             return Err(Error::Usage("--follow cannot watch a ledger; give the server's directory".into()));
         }
         let bodies = following.bodies();

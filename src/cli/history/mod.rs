@@ -10,7 +10,7 @@ use raftscope::error::Error;
 use raftscope::evidence;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{History, Wanted};
-use raftscope::ledger::LedgerReader;
+use raftscope::ledger::LedgerFile;
 use raftscope::rows::LogBodies;
 
 use super::exit::Exit;
@@ -63,7 +63,7 @@ impl HistoryCommand {
         if self.follow.is_set {
             return self.follow(what.as_deref(), &path, reporter);
         }
-        if let Some(ledger) = LedgerReader::open(&path)? {
+        if let Some(ledger) = LedgerFile::open(&path)? {
             return self.of_ledger(what.as_deref(), ledger, reporter);
         }
         let Some(mut replay) = self.replay.open_whole_log(&path, self.range.get(), &self.types.0, reporter)? else {
@@ -100,25 +100,27 @@ impl HistoryCommand {
     }
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
-    fn of_ledger(&self, what: Option<&str>, ledger: LedgerReader, reporter: &Reporter) -> Result<Exit, Error> {
-        let span = ledger.span(&self.range.get(), reporter)?;
+    fn of_ledger(&self, what: Option<&str>, ledger: LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+        let span = ledger.event_span(&self.range.get(), reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
-            if ledger.events.is_empty() {
+            if ledger.first_event()?.is_none() {
                 self.lines(Wanted::default()).finish()?;
                 return Ok(judge(&span.gaps, &self.replay, reporter));
             }
         }
-        let wanted = self.wanted(what, ledger.haystack());
-        let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
-        let (began, namesakes) = (ledger.began(), ledger.namesakes());
-        let events = ledger.into_history(wanted.subject.as_ref(), &span)?;
-        let mut lines = self.lines(wanted);
-        if let Some((from, to)) = span.entries {
-            lines.range = from..=to;
-            lines.begin(began, "ledger")?;
-            lines.print(events, &namesakes)?;
+        let mut events = what.map_or(Ok(Vec::new()), |what| ledger.haystack(what, self.namespace.as_deref()))?;
+        if let Some(by) = &self.by {
+            events.extend(ledger.haystack(by, None)?);
         }
+        let wanted = self.wanted(what, Haystack::Ledger(&events));
+        let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
+        let (subject, namesakes) = (wanted.subject.clone(), ledger.namesakes(&span)?);
+        let mut lines = self.lines(wanted);
+        if span.entries.is_some() {
+            lines.begin(ledger.began()?, "ledger")?;
+        }
+        ledger.history(subject.as_ref(), &span, |events| lines.print(events, &namesakes))?;
         lines.finish()?;
         Ok(judge(&span.gaps, &self.replay, reporter))
     }

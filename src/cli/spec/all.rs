@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::fsm::table::{TableName, global};
-use raftscope::ledger::LedgerReader;
+use raftscope::ledger::LedgerFile;
 use raftscope::questions::spec::{RunnableJob, runnable_jobs, write_jobs};
 use raftscope::replay::Purpose;
 use raftscope::replay::range::Range;
@@ -29,7 +29,7 @@ impl SpecCommand {
         if self.hcl || self.format == Some(SpecFormat::Hcl) {
             return usage("writes HCL only where it gives the same job again; leave the format out");
         }
-        if LedgerReader::open(path)?.is_some() {
+        if LedgerFile::open(path)?.is_some() {
             return usage("needs a log or a backup; a ledger gives one job at a time");
         }
         let range = Range { since: None, until: self.until };

@@ -3,21 +3,23 @@
 mod events;
 pub(super) mod problems;
 mod specs;
+mod times;
+mod whole;
 
 use std::path::Path;
 
 use rusqlite::Connection;
 
 use super::coverage::{self, LedgerGap, LedgerInfo};
-use super::sql::{CachedQueries, index, time_at};
+use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
 use super::{LedgerError, LedgerProblem, file, migrate};
 use crate::error::Error;
 use crate::replay::notes::Notes;
-use crate::replay::range::{LogMoment, LogTimes, Range};
+use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, IndexSpan};
-pub use events::LedgerReader;
 pub use specs::SpecDoubts;
+pub use whole::LedgerReader;
 
 /// A ledger that is open for reading.
 pub struct LedgerFile {
@@ -42,14 +44,6 @@ pub struct LedgerSpan {
 impl LedgerFile {
     /// `None` if `path` is not a SQLite file.
     pub fn open(path: &Path) -> Result<Option<Self>, LedgerError> {
-        Self::open_with(path, |_| Ok(())).map(|opened| opened.map(|(file, ())| file))
-    }
-
-    /// Also calls `read`, in the same transaction.
-    fn open_with<T>(
-        path: &Path,
-        read: impl FnOnce(&Self) -> rusqlite::Result<T>,
-    ) -> Result<Option<(Self, T)>, LedgerError> {
         let name = path.display().to_string();
         let open = || -> Result<_, LedgerProblem> {
             let Some(conn) = file::open_to_read(path)? else { return Ok(None) };
@@ -58,10 +52,8 @@ impl LedgerFile {
             let last = index(conn.last_idx()?.unwrap_or_default());
             let first = conn.value("SELECT min(first_idx) FROM source", [])?.map_or(last, index).min(last);
             let (schema, gaps) = (migrate::version(&conn)?, coverage::gaps(&conn)?);
-            let file = LedgerFile { conn, name: name.clone(), schema, first, last, gaps };
-            let more = read(&file)?;
-            file.conn.execute_batch("COMMIT")?;
-            Ok(Some((file, more)))
+            conn.execute_batch("COMMIT")?;
+            Ok(Some(LedgerFile { conn, name: name.clone(), schema, first, last, gaps }))
         };
         open().map_err(|problem| LedgerError { file: name, problem })
     }
@@ -81,9 +73,13 @@ impl LedgerFile {
         self.span_from(self.first, range, notes)
     }
 
-    /// `oldest` can be before the first entry, because snapshots show older versions of jobs.
+    /// The same, reaching back to [`LedgerFile::first_event`].
+    pub fn event_span(&self, range: &Range, notes: impl Notes) -> Result<LedgerSpan, Error> {
+        self.span_from(self.first_event()?.map_or(self.first, |oldest| oldest.min(self.first)), range, notes)
+    }
+
     fn span_from(&self, oldest: Index, range: &Range, mut notes: impl Notes) -> Result<LedgerSpan, Error> {
-        let times = &mut || Ok(self.times()?);
+        let times = &mut || Ok(self.read(|_| Ok(self.times_for(*range)?))?);
         let mut range = *range;
         if !matches!(range.since, None | Some(LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))) {
             // A time in a gap can be that of any of its entries.
@@ -103,25 +99,13 @@ impl LedgerFile {
         Ok(LedgerSpan { entries, gaps })
     }
 
-    /// The times of the entries at which an answer can change. Those of all entries would not fit in memory.
-    fn times(&self) -> Result<LogTimes, LedgerError> {
-        let mut sql = "SELECT idx, appended_at FROM entry
-                        WHERE idx IN (SELECT first_idx FROM source UNION SELECT last_idx FROM source)"
-            .to_owned();
-        if self.schema >= migrate::WITH_EVENTS {
-            sql += " UNION SELECT idx, coalesce(appended_at, time) FROM event JOIN entry USING (idx)";
-            sql += " UNION SELECT idx, time FROM event WHERE kind = 'restored'";
-        }
-        if self.schema >= migrate::WITH_SOURCES {
-            sql += " UNION SELECT idx, appended_at FROM entry
-                      WHERE idx IN (SELECT idx FROM problem UNION SELECT until_idx FROM problem)";
-        }
-        self.read(|conn| {
-            let rows =
-                conn.rows(&(sql + " ORDER BY 1"), [], |row| Ok(Some(index(row.get(0)?)).zip(time_at(row, 1)?)))?;
-            let times = rows.into_iter().flatten().filter(|(index, _)| *index <= self.last).collect();
-            Ok(LogTimes { times, last: self.last })
-        })
+    /// The default if the ledger's schema is older than `oldest`.
+    fn read_from_schema<T: Default>(
+        &self,
+        oldest: i64,
+        read: impl FnOnce(&Connection) -> rusqlite::Result<T>,
+    ) -> Result<T, LedgerError> {
+        if self.schema < oldest { Ok(T::default()) } else { self.read(|conn| Ok(read(conn)?)) }
     }
 
     pub(super) fn read<T>(&self, read: impl FnOnce(&Connection) -> Result<T, LedgerProblem>) -> Result<T, LedgerError> {

@@ -2,7 +2,8 @@
 
 use rusqlite::{OptionalExtension, Row, params};
 
-use super::{LedgerReader, LedgerSpan};
+use super::events::entry_time;
+use super::{LedgerFile, LedgerSpan};
 use crate::history::{Event, kind};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -21,21 +22,21 @@ pub struct SpecDoubts {
     pub unkept: Option<Index>,
 }
 
-impl LedgerReader {
+impl LedgerFile {
     /// A warning if an older schema left specifications out. Fails if the ledger has none at all.
     pub fn unrecorded_specs(&self) -> Result<Option<String>, LedgerError> {
-        self.file.read(|conn| self.require_specs().and_then(|()| Ok(Unrecorded::Specs.warning(conn)?)))
+        self.read(|conn| self.require_specs().and_then(|()| Ok(Unrecorded::Specs.warning(conn)?)))
     }
 
     fn require_specs(&self) -> Result<(), LedgerProblem> {
-        let has_specs = self.file.schema >= migrate::WITH_EVENTS && self.file.conn.has("SELECT 1 FROM spec", [])?;
+        let has_specs = self.schema >= migrate::WITH_EVENTS && self.conn.has("SELECT 1 FROM spec", [])?;
         if has_specs { Ok(()) } else { Err(LedgerProblem::WithoutSpecs) }
     }
 
     /// The doubts about a job at the end of `span`.
     pub fn spec_doubts(&self, key: &JobKey, span: &LedgerSpan) -> Result<SpecDoubts, LedgerError> {
         let (_, until) = span.entries.unwrap_or_default();
-        self.file.read(|conn| {
+        self.read(|conn| {
             let last = |sql| conn.value(sql, params![key.namespace, key.id, int(until.0)]).map(|idx| idx.map(index));
             let newest = last("SELECT max(idx) FROM spec WHERE namespace = ? AND job = ? AND idx <= ?")?;
             // A snapshot after a gap shows the job's version, whatever happened in between.
@@ -45,35 +46,49 @@ impl LedgerReader {
             )?;
             let known = newest.max(confirmed);
             let is_open = |gap: &&LedgerGap| Some(gap.last_index.min(until)) > known;
-            let is_change = |event: &&Event| {
-                let is_of_job =
-                    *event.namespace == *key.namespace && *event.job == *key.id && !event.object.contains('/');
-                is_of_job && Some(event.index) > newest && event.index <= until && CHANGES.contains(&&*event.kind)
-            };
-            let unkept = self.events.iter().rfind(is_change).map(|event| event.index);
+            let change = self.last_event(key, &CHANGES, "instr(coalesce(object, ''), '/') = 0", newest, until)?;
+            let unkept = change.map(|event| event.index);
             Ok(SpecDoubts { gaps: span.gaps.iter().filter(is_open).copied().collect(), unkept })
         })
     }
 
     /// The wanted version of a job, or the newest, right after the entry `until`. `None` if the ledger does not have it.
     pub fn spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerError> {
-        self.file.read(|_| self.read_spec(key, version, until))
+        self.read(|_| self.read_spec(key, version, until))
+    }
+
+    /// The index, time and kind of the job's last event that has one of `kinds` and meets an SQL condition.
+    fn last_event(
+        &self,
+        key: &JobKey,
+        kinds: &[&str],
+        condition: &str,
+        after: Option<Index>,
+        until: Index,
+    ) -> rusqlite::Result<Option<Event>> {
+        let sql = format!(
+            "SELECT idx, time, kind FROM event
+              WHERE idx > ? AND idx <= ? AND namespace = ? AND job = ? AND kind IN (SELECT value FROM json_each(?))
+                AND {condition}
+              ORDER BY idx DESC, id DESC LIMIT 1"
+        );
+        let (after, kinds) = (after.map_or(-1, |after| int(after.0)), serde_json::Value::from(kinds).to_string());
+        let event = |row: &Row<'_>| {
+            let kind = row.get::<_, String>(2)?.into();
+            Ok(Event { index: index(row.get(0)?), time: entry_time(row, 1)?, kind, ..Event::default() })
+        };
+        self.conn.query_row(&sql, params![after, int(until.0), key.namespace, key.id, kinds], event).optional()
     }
 
     fn read_spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerProblem> {
         self.require_specs()?;
-        let ends = [kind::PURGED, kind::COLLECTED, kind::UNDONE];
-        let is_end_or_return = |event: &&Event| {
-            let is_of_job = *event.namespace == *key.namespace && *event.job == *key.id && event.object.is_empty();
-            is_of_job && event.index <= until && (ends.contains(&&*event.kind) || event.kind == kind::RESTORED)
-        };
-        let purge = self.events.iter().rfind(is_end_or_return).filter(|event| event.kind != kind::RESTORED);
+        let ends_and_returns = [kind::PURGED, kind::COLLECTED, kind::UNDONE, kind::RESTORED];
         let sql = "SELECT version, json, file, format, is_own, has_variables, has_secrets,
                           (SELECT max(idx) FROM spec WHERE namespace = ?1 AND job = ?2 AND idx <= ?3)
                      FROM spec WHERE namespace = ?1 AND job = ?2 AND idx <= ?3 AND version = coalesce(?4, version)
                     ORDER BY idx DESC LIMIT 1";
         let spec = |row: &Row<'_>| {
-            let newest = row.get::<_, i64>(7)?;
+            let last = self.last_event(key, &ends_and_returns, "object IS NULL", Some(index(row.get(7)?)), until)?;
             let file = match row.get(2)? {
                 Some(source) => {
                     Some(JobFile { source, format: row.get(3)?, is_own: row.get(4)?, has_variables: row.get(5)? })
@@ -82,7 +97,7 @@ impl LedgerReader {
             };
             Ok(JobSpec {
                 version: row.get::<_, i64>(0)?.try_into().unwrap_or(u64::MAX),
-                purged: purge.filter(|purge| int(purge.index.0) > newest).map(|purge| (purge.index, purge.time)),
+                purged: last.filter(|event| event.kind != kind::RESTORED).map(|purge| (purge.index, purge.time)),
                 json: row.get::<_, String>(1)?.into_bytes(),
                 file,
                 has_secrets: row.get(6)?,
@@ -90,6 +105,6 @@ impl LedgerReader {
             })
         };
         let wanted = params![key.namespace, key.id, int(until.0), version.map(int)];
-        Ok(self.file.conn.query_row(sql, wanted, spec).optional()?)
+        Ok(self.conn.query_row(sql, wanted, spec).optional()?)
     }
 }

@@ -1,0 +1,50 @@
+//! A ledger with all its events in memory, for programs that use the library.
+
+use std::path::Path;
+
+use super::LedgerFile;
+use super::events::ALL_ENTRIES;
+use crate::error::Error;
+use crate::history::Event;
+use crate::ledger::LedgerError;
+use crate::questions::spec::JobSpec;
+use crate::replay::notes::Notes;
+use crate::replay::range::Range;
+use crate::types::{Index, IndexSpan, JobKey};
+
+/// For a large ledger, use [`LedgerFile`], which also describes these methods.
+pub struct LedgerReader {
+    file: LedgerFile,
+    /// In order.
+    pub events: Vec<Event>,
+}
+
+impl LedgerReader {
+    /// `None` if `path` is not a SQLite file.
+    pub fn open(path: &Path) -> Result<Option<Self>, LedgerError> {
+        let Some(file) = LedgerFile::open(path)? else { return Ok(None) };
+        let mut events = Vec::new();
+        file.each_page(ALL_ENTRIES, Vec::new(), |page| {
+            events.extend(page);
+            Ok::<_, LedgerError>(())
+        })?;
+        Ok(Some(LedgerReader { file, events }))
+    }
+
+    /// The first and last index of a range; `None` if it is empty, with a note.
+    pub fn resolve(&self, range: &Range, notes: impl Notes) -> Result<IndexSpan, Error> {
+        Ok(self.file.event_span(range, notes)?.entries)
+    }
+
+    pub fn unrecorded_events(&self) -> Result<Option<String>, LedgerError> {
+        self.file.unrecorded_events()
+    }
+
+    pub fn unrecorded_specs(&self) -> Result<Option<String>, LedgerError> {
+        self.file.unrecorded_specs()
+    }
+
+    pub fn spec(&self, key: &JobKey, version: Option<u64>, until: Index) -> Result<Option<JobSpec>, LedgerError> {
+        self.file.spec(key, version, until)
+    }
+}
