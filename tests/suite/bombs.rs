@@ -216,4 +216,5 @@ fn a_job_name_of_a_megabyte_with_escape_codes_is_harmless() {
     });
     let page = fs::read_to_string(report).unwrap();
     assert!(!page.contains(['\u{1b}', '\u{7}', '\u{202e}']));
+    assert!(page.len() < 300_000, "{} bytes", page.len());
 }

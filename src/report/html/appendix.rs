@@ -2,9 +2,9 @@
 
 use maud::{Markup, html};
 
-use super::text::{EntrySet, folding, sentence};
+use super::text::{EntrySet, folding, sentence, visible};
 use crate::audit::report::NothingChecked;
-use crate::render::text::{brief, visible};
+use crate::render::text::brief;
 use crate::report::{ExplainedEntry, ReportPage};
 use crate::types::Index;
 

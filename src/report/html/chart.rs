@@ -9,9 +9,9 @@ use std::fmt::Write;
 use maud::{Markup, html};
 
 use super::text::signed;
+use super::text::visible;
 use crate::audit::finding::{Finding, FindingKind};
 use crate::evidence::window::TermSpan;
-use crate::render::text::visible;
 use crate::report::track::CountChange;
 use crate::report::{Chart, LogView};
 use crate::types::Index;

@@ -3,8 +3,8 @@
 use maud::{Markup, html};
 
 use super::text::LISTED;
+use super::text::visible;
 use super::{chart, data};
-use crate::render::text::visible;
 use crate::report::LogView;
 use crate::report::track::EntryTally;
 use crate::types::Index;

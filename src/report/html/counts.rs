@@ -2,12 +2,11 @@
 
 use maud::{Markup, html};
 
-use super::text::{EntrySet, LISTED, folding, sentence, signed};
+use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
 use super::{chart, data};
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
 use crate::audit::words::{self, FaultWords, job_name};
-use crate::render::text::visible;
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, IndexSpan};
 

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use maud::{Markup, PreEscaped, html};
 use serde_json::{Value, json};
 
-use crate::render::text::visible;
+use super::text::visible;
 use crate::report::LogView;
 use crate::report::track::CountChange;
 use crate::types::Index;

@@ -2,10 +2,9 @@
 
 use maud::{Markup, html};
 
-use super::text::{counted, folding};
+use super::text::{counted, folding, visible};
 use crate::audit::finding::Finding;
 use crate::audit::words;
-use crate::render::text::visible;
 use crate::report::ReportPage;
 use crate::report::postmortem::PostMortem;
 use crate::types::Index;

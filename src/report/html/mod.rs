@@ -8,10 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
-use crate::render::text::visible;
 use crate::report::ReportPage;
 use crate::report::fit::fitted;
 use crate::report::postmortem::PostMortem;
+use text::visible;
 
 mod appendix;
 mod chart;

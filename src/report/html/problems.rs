@@ -4,9 +4,8 @@ use std::collections::HashSet;
 
 use maud::{Markup, html};
 
-use super::text::{Moments, counted, more};
+use super::text::{Moments, counted, more, visible};
 use crate::doctor::{Incident, Problem, ProblemSeverity};
-use crate::render::text::visible;
 use crate::report::fit::Allowance;
 use crate::report::postmortem::PostMortem;
 

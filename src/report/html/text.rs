@@ -1,5 +1,6 @@
 //! Sentences, numbers and lists, as every section writes them.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 
 use jiff::Timestamp;
@@ -7,7 +8,7 @@ use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
 use crate::doctor::Mark;
-use crate::render::text::visible;
+use crate::render;
 use crate::types::Index;
 
 /// The entries that the page explains.
@@ -15,6 +16,17 @@ pub type EntrySet = HashSet<Index>;
 
 /// A longer list is cut or folded.
 pub const LISTED: usize = 8;
+
+/// In characters. A name stands on the page a dozen times, so a huge one would make the page too large to send.
+const LONGEST_TEXT: usize = 4000;
+
+/// Text from the log, with escapes for invisible characters, and cut if it is huge.
+pub fn visible(text: &str) -> Cow<'_, str> {
+    match text.char_indices().nth(LONGEST_TEXT).and_then(|(end, _)| text.get(..end)) {
+        Some(start) => format!("{}…", render::text::visible(start)).into(),
+        None => render::text::visible(text),
+    }
+}
 
 /// A number with a minus sign that is as wide as a plus.
 pub fn signed(n: i64) -> String {

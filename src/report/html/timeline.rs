@@ -7,10 +7,9 @@ use std::cmp::Reverse;
 use maud::{Markup, html};
 
 use super::problems::{ENDED, ERROR, WARNING, look};
-use super::text::{Moments, counted, more};
+use super::text::{Moments, counted, more, visible};
 use crate::audit::report::MissingEntries;
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
-use crate::render::text::visible;
 use crate::report::ReportPage;
 use crate::report::axis::{AxisTick, TimeAxis};
 use crate::report::fit::Allowance;
