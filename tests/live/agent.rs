@@ -39,6 +39,10 @@ pub fn text<'v>(value: &'v Value, key: &str) -> &'v str {
     value[key].as_str().unwrap_or_default()
 }
 
+pub fn has_active_key(keys: &Value) -> bool {
+    keys[0]["State"] == "active"
+}
+
 /// The standard output of a command that has to succeed.
 #[track_caller]
 pub fn stdout_of(command: &mut Command) -> Vec<u8> {
@@ -68,6 +72,8 @@ impl Agent {
             Agent { version: version.into(), root: Value::Null, program, address, process, dir, _turn: turn };
         agent.root = eventually(|| agent.request("POST", "acl/bootstrap")).expect("no leader");
         eventually(|| agent.request("GET", "nodes").filter(|nodes| nodes[0]["Status"] == "ready")).expect("no client");
+        // The leader generates its first key in the background, and refuses variables until then.
+        eventually(|| agent.request("GET", "operator/keyring/keys").filter(has_active_key)).expect("no keyring");
         agent
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::agent::{eventually, text};
+use crate::agent::{eventually, has_active_key, text};
 
 const NOMAD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/target/nomad-1.11.3/bin/nomad");
 
@@ -47,6 +47,8 @@ impl Cluster {
         (0..3).for_each(|n| cluster.spawn(n));
         cluster.root =
             eventually(|| cluster.request("", "POST", "acl/bootstrap", &Value::Null)).expect("no leader").body;
+        let keys = || cluster.request(text(&cluster.root, "SecretID"), "GET", "operator/keyring/keys", &Value::Null);
+        eventually(|| keys().filter(|keys| has_active_key(&keys.body))).expect("no keyring");
         cluster
     }
 
