@@ -1,7 +1,7 @@
 //! A ledger with more events than one page, and more entries than lie between two samples of its times.
 
 use jiff::{SignedDuration, Timestamp};
-use raftscope::ledger::LedgerFile;
+use raftscope::ledger::{LedgerFile, LedgerReader};
 use raftscope::replay::range::Range;
 use tempfile::TempDir;
 
@@ -66,4 +66,15 @@ fn times_between_samples_select_the_right_events() {
         let (from, to) = ledger.span(&Range { since: time(since), until: time(until) }, ()).unwrap().entries.unwrap();
         assert_eq!((from.0.div_ceil(10), to.0 / 10), (since.div_ceil(10), until / 10), "{since}");
     }
+}
+
+#[test]
+fn the_released_reader_has_the_events_of_all_pages() {
+    let (_dir, path) = ledger();
+    let reader = LedgerReader::open(path.as_ref()).unwrap().unwrap();
+    let added = reader.events.iter().filter(|event| event.index.0 >= FIRST).count();
+    assert_eq!(added as u64, 3 * (LAST / 10 - FIRST / 10));
+    assert!(reader.events.is_sorted_by_key(|event| event.index));
+    let (from, to) = reader.resolve(&Range::default(), ()).unwrap().unwrap();
+    assert_eq!((from.0, to.0), (1, LAST));
 }

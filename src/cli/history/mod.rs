@@ -88,13 +88,16 @@ impl HistoryCommand {
         lines
     }
 
+    /// `--by`, unless it names a sender that needs no lookup.
+    fn by_token(&self) -> Option<&str> {
+        self.by.as_deref().filter(|by| !["server", "client", "unknown token"].contains(by))
+    }
+
     fn wanted(&self, what: Option<&str>, haystack: Haystack<'_>) -> Result<Wanted, Error> {
         let subject = what.map(|what| subject::find(what, self.namespace.as_deref(), haystack)).transpose()?;
-        let by = match self.by.as_deref() {
-            Some(by) if !["server", "client", "unknown token"].contains(&by) => {
-                Some(subject::find_token(by, haystack)?)
-            }
-            by => by.map(str::to_owned),
+        let by = match self.by_token() {
+            Some(token) => Some(subject::find_token(token, haystack)?),
+            None => self.by.clone(),
         };
         Ok(Wanted { subject, by, all: self.all, only: None })
     }
@@ -110,7 +113,7 @@ impl HistoryCommand {
             }
         }
         let mut events = what.map_or(Ok(Vec::new()), |what| ledger.haystack(what, self.namespace.as_deref()))?;
-        if let Some(by) = &self.by {
+        if let Some(by) = self.by_token() {
             events.extend(ledger.haystack(by, None)?);
         }
         let wanted = self.wanted(what, Haystack::Ledger(&events));

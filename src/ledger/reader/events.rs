@@ -23,8 +23,6 @@ const RESTART_STEPS: [&str; 2] = ["alloc_stopped", "alloc_restarted"];
 /// A page has this many events, and the rest of its last entry's.
 const PAGE: i64 = 4096;
 
-pub(super) const ALL_ENTRIES: RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
-
 impl LedgerFile {
     /// A warning if an older schema left events or their accessors out.
     pub fn unrecorded_events(&self) -> Result<Option<String>, LedgerError> {
@@ -46,11 +44,8 @@ impl LedgerFile {
 
     /// Enough events to look `text` up with [`Haystack::Ledger`](subject::Haystack::Ledger).
     pub fn haystack(&self, text: &str, namespace: Option<&str>) -> Result<Vec<Event>, LedgerError> {
-        let (mut is_relevant, mut kept) = (subject::relevant_to(text, namespace), Vec::new());
-        self.each_page(ALL_ENTRIES, Vec::new(), |page| {
-            kept.extend(page.into_iter().filter(&mut is_relevant));
-            Ok::<_, LedgerError>(())
-        })?;
+        let mut is_relevant = subject::relevant_to(text, namespace);
+        let mut kept = self.events_where(&mut is_relevant)?;
         // A token need not have done anything.
         let tokens = |conn: &Connection| conn.rows("SELECT name, accessor FROM token", [], sender);
         kept.extend(self.read_from_schema(migrate::WITH_SOURCES, tokens)?.into_iter().filter(is_relevant));
@@ -99,8 +94,17 @@ impl LedgerFile {
         self.read(|conn| Ok(conn.rows(sql, params![RESTART, key.namespace, key.id], entries)?))
     }
 
+    pub(super) fn events_where(&self, mut keep: impl FnMut(&Event) -> bool) -> Result<Vec<Event>, LedgerError> {
+        let mut kept = Vec::new();
+        self.each_page(Index(0)..=Index(u64::MAX), Vec::new(), |page| {
+            kept.extend(page.into_iter().filter(&mut keep));
+            Ok::<_, LedgerError>(())
+        })?;
+        Ok(kept)
+    }
+
     /// The stored events, merged with `more`. No lock is held while `take` runs, so a pager cannot block a writer.
-    pub(super) fn each_page<E: From<LedgerError>>(
+    fn each_page<E: From<LedgerError>>(
         &self,
         entries: RangeInclusive<Index>,
         more: Vec<Event>,

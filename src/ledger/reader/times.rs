@@ -53,7 +53,7 @@ impl LedgerFile {
         let mut limit = int(self.last.0);
         while let Some((index, time)) = self.times(&newest, [limit])?.pop_last() {
             times.insert(index, time);
-            limit = int(index.0).min(limit) - STRIDE;
+            limit = int(index.0) - STRIDE;
         }
         times.extend(self.times(&format!("{EVENT_TIMES} WHERE at NOT NULL ORDER BY idx LIMIT 1"), [])?);
         Ok(times)

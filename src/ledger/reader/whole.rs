@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use super::LedgerFile;
-use super::events::ALL_ENTRIES;
 use crate::error::Error;
 use crate::history::Event;
 use crate::ledger::LedgerError;
@@ -23,11 +22,7 @@ impl LedgerReader {
     /// `None` if `path` is not a SQLite file.
     pub fn open(path: &Path) -> Result<Option<Self>, LedgerError> {
         let Some(file) = LedgerFile::open(path)? else { return Ok(None) };
-        let mut events = Vec::new();
-        file.each_page(ALL_ENTRIES, Vec::new(), |page| {
-            events.extend(page);
-            Ok::<_, LedgerError>(())
-        })?;
+        let events = file.events_where(|_| true)?;
         Ok(Some(LedgerReader { file, events }))
     }
 
