@@ -24,6 +24,7 @@ use raftscope::report::postmortem::PostMortem;
 use raftscope::report::track::Tracks;
 use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html};
 use raftscope::rows::LogBodies;
+use raftscope::types::text::cut;
 use raftscope::types::{Index, JobKey, Term};
 
 use super::exit::Exit;
@@ -246,24 +247,17 @@ impl ReportCommand {
             let changes: Vec<_> = explanation.changes.iter().filter(|line| !line.is_index_only()).collect();
             entries.push(ExplainedEntry {
                 index,
-                lines: explanation.lines().iter().map(|line| cut(line, 8 * LETTERS)).collect(),
+                lines: explanation.lines().iter().map(|line| cut(line, 8 * LETTERS).into_owned()).collect(),
                 changes: changes
                     .iter()
                     .take(CHANGES)
-                    .map(|line| line.texts().iter().map(|text| cut(text, LETTERS)).collect())
+                    .map(|line| line.texts().iter().map(|text| cut(text, LETTERS).into_owned()).collect())
                     .collect(),
                 left_out: changes.len().saturating_sub(CHANGES),
             });
         }
         reporter.run_to(replay, replay.range.1, &mut [tracks])?;
         Ok(entries)
-    }
-}
-
-fn cut(text: &str, letters: usize) -> String {
-    match text.char_indices().nth(letters) {
-        Some((end, _)) => format!("{}…", text.get(..end).unwrap_or_default()),
-        None => text.to_owned(),
     }
 }
 

@@ -9,6 +9,7 @@ use super::object::ObjectKind;
 use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
 use crate::rows::delta::{self, FieldChange};
+use crate::types::text::cut;
 
 /// Fields that servers write by themselves.
 const BOOKKEEPING: &[&str] =
@@ -75,10 +76,7 @@ fn changed_lines(before: &str, after: &str) -> String {
 
 fn one_line(text: &str) -> String {
     let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    match line.char_indices().nth(LONGEST) {
-        Some((end, _)) => format!("{}…", line.split_at(end).0),
-        None => line,
-    }
+    cut(&line, LONGEST).into_owned()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::fmt;
 use crate::entry::body::task_events::{TaskEvent, TaskState};
 use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
+use crate::types::text::cut;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TaskFailure {
@@ -106,10 +107,7 @@ impl ClientMessage {
         redactor.write(Secrecy::ROW, text.as_bytes(), &mut json);
         let text: String = serde_json::from_slice(&json).unwrap_or_default();
         let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        match line.char_indices().nth(LONGEST) {
-            Some((end, _)) => format!("{}…", line.split_at(end).0),
-            None => line,
-        }
+        cut(&line, LONGEST).into_owned()
     }
 }
 

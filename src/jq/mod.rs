@@ -13,6 +13,7 @@ use jaq_core::{Ctx, DataT, Lut, Vars, compile, native};
 use jaq_json::Val;
 
 use crate::error::Error;
+use crate::types::text::cut;
 
 mod compile_error;
 mod patch;
@@ -168,10 +169,7 @@ fn failure(exception: jaq_core::Exn<'_, Val>) -> Error {
     match exception.get_err() {
         Ok(error) => {
             let text = text_of(&error.into_val());
-            Error::Jq(match text.char_indices().nth(SHOWN) {
-                Some((cut, _)) => format!("{}…", &text[..cut]),
-                None => text,
-            })
+            Error::Jq(cut(&text, SHOWN).into_owned())
         }
         Err(other) => match other.get_halt() {
             Ok(code) => Error::Halt(code),

@@ -9,6 +9,7 @@ use std::sync::{Arc, LazyLock};
 use serde::{Deserialize, Serialize, Serializer};
 
 pub mod suggest;
+pub mod text;
 mod version;
 
 pub use version::Version;

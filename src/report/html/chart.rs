@@ -8,8 +8,7 @@ use std::fmt::Write;
 
 use maud::{Markup, html};
 
-use super::text::signed;
-use super::text::visible;
+use super::text::{signed, visible};
 use crate::audit::finding::{Finding, FindingKind};
 use crate::evidence::window::TermSpan;
 use crate::report::track::CountChange;

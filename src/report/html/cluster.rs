@@ -2,8 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::text::LISTED;
-use super::text::visible;
+use super::text::{LISTED, visible};
 use super::{chart, data};
 use crate::report::LogView;
 use crate::report::track::EntryTally;

@@ -38,7 +38,7 @@ pub fn track(number: usize, changes: &[CountChange]) -> Markup {
     let (mut names, mut positions) = (Vec::new(), HashMap::new());
     let mut position = |name: &str| {
         *positions.entry(name.to_owned()).or_insert_with(|| {
-            names.push(visible(name).into_owned());
+            names.push(visible(name));
             names.len() - 1
         })
     };

@@ -1,6 +1,5 @@
 //! Sentences, numbers and lists, as every section writes them.
 
-use std::borrow::Cow;
 use std::collections::HashSet;
 
 use jiff::Timestamp;
@@ -10,6 +9,7 @@ use maud::{Markup, html};
 use crate::doctor::Mark;
 use crate::render;
 use crate::types::Index;
+use crate::types::text::cut;
 
 /// The entries that the page explains.
 pub type EntrySet = HashSet<Index>;
@@ -21,11 +21,8 @@ pub const LISTED: usize = 8;
 const LONGEST_TEXT: usize = 4000;
 
 /// Text from the log, with escapes for invisible characters, and cut if it is huge.
-pub fn visible(text: &str) -> Cow<'_, str> {
-    match text.char_indices().nth(LONGEST_TEXT).and_then(|(end, _)| text.get(..end)) {
-        Some(start) => format!("{}…", render::text::visible(start)).into(),
-        None => render::text::visible(text),
-    }
+pub fn visible(text: &str) -> String {
+    render::text::visible(&cut(text, LONGEST_TEXT)).into_owned()
 }
 
 /// A number with a minus sign that is as wide as a plus.
