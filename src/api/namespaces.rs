@@ -14,10 +14,5 @@ pub(super) fn read(call: &ApiCall<'_>, name: &str) -> ApiResult {
 }
 
 fn build(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
-    let mut row = call.stored(TableName::Namespaces, key, "Namespace")?;
-    // Servers create this one themselves, so no entry describes it.
-    if &*key.id == "default" && row.get("Description").is_none() {
-        row.set("Description", "Default shared namespace");
-    }
-    Ok(row)
+    call.stored(TableName::Namespaces, key, "Namespace")
 }

@@ -140,7 +140,11 @@ impl Following {
     /// Replays the next entries. False when the replay has to start over, and after a signal.
     pub fn advance(&mut self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<bool, Error> {
         while self.await_turn() {
-            match self.follower.advance(replay, subscribers, &self.reporter)? {
+            let step = self.follower.advance(replay, subscribers, &self.reporter)?;
+            if step != FollowStep::StartOver {
+                replay.warn_of_mismatches(&self.reporter);
+            }
+            match step {
                 FollowStep::Idle => {}
                 FollowStep::Grew => {
                     self.warn_of_news(&replay.reached);

@@ -134,6 +134,7 @@ impl Reporter {
         let mut progress = self.progress("replaying", replay.reached.index.next(), replay.range.1);
         replay.run(&mut with(&mut progress, subscribers))?;
         drop(progress);
+        replay.warn_of_mismatches(self);
         self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
         Ok(())
     }
@@ -141,7 +142,10 @@ impl Reporter {
     /// Replays up to and with `to`, with the progress shown; a further run goes on from there.
     pub fn run_to(&self, replay: &mut Replay, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), to);
-        Ok(replay.run_to(to, &mut with(&mut progress, subscribers))?)
+        replay.run_to(to, &mut with(&mut progress, subscribers))?;
+        drop(progress);
+        replay.warn_of_mismatches(self);
+        Ok(())
     }
 
     /// Printed only with `--verbose`.

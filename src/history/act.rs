@@ -290,6 +290,7 @@ pub(super) enum ObjectAction {
     /// One of those two.
     Written,
     Deleted,
+    DeletedWithNode,
     /// A write or deletion that had no effect, with the reason if it is known.
     Unchanged(Option<String>),
     /// The servers copied the action from the authoritative region.

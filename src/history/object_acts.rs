@@ -163,15 +163,31 @@ impl History<'_> {
 
     /// Servers delete the services of an allocation that ends, and of a node that goes down.
     pub(super) fn dropped_services(&mut self, entry: &Replayed<'_>) {
-        for change in &entry.step.changes {
-            if let RowChange::Row { table: table @ TableName::ServiceRegistrations, key, before: Some(row) } = change
-                && entry.state.row(*table, key).is_none()
-                && let Some(row) = self.object_row(&ObjectId { kind: ObjectKind::Service, key: key.clone() }, row)
-            {
-                let service = ClusterObject::new(ObjectKind::Service, key, Some(&row));
-                self.add(Sender::Server, Action::Object(service, ObjectAction::NotServing { alloc: served_by(&row) }));
+        for (service, row) in self.dropped(ObjectKind::Service, entry) {
+            self.add(Sender::Server, Action::Object(service, ObjectAction::NotServing { alloc: served_by(&row) }));
+        }
+    }
+
+    /// A node can ask that its host volumes are deleted with it.
+    pub(super) fn dropped_volumes(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
+        if matches!(request.message, Message::NodeDeregister(_) | Message::NodeBatchDeregister(_)) {
+            for (volume, _) in self.dropped(ObjectKind::HostVolume, entry) {
+                self.sent(request, Action::Object(volume, ObjectAction::DeletedWithNode));
             }
         }
+    }
+
+    /// The objects of one kind that an entry deleted, each with its last row.
+    fn dropped(&self, kind: ObjectKind, entry: &Replayed<'_>) -> Vec<(ClusterObject, Row)> {
+        let dropped = |change: &RowChange| {
+            let RowChange::Row { table, key, before: Some(row) } = change else { return None };
+            if *table != kind.table() || entry.state.row(*table, key).is_some() {
+                return None;
+            }
+            let row = self.object_row(&ObjectId { kind, key: key.clone() }, row)?;
+            Some((ClusterObject::new(kind, key, Some(&row)), row))
+        };
+        entry.step.changes.iter().filter_map(dropped).collect()
     }
 }
 

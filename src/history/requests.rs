@@ -56,6 +56,7 @@ impl History<'_> {
         match &entry.step.outcome {
             Outcome::Applied | Outcome::AppliedWithout(_) | Outcome::PartiallyApplied(_) => {
                 self.asked(request);
+                self.dropped_volumes(request, entry);
                 self.lives(request, entry);
             }
             // Old servers log this error, but do not return it.

@@ -352,6 +352,7 @@ fn object(action: &ObjectAction) -> Event {
         ObjectAction::Changed(Some(changes)) => line("changed", format!("changed: {}", first_few(changes))),
         ObjectAction::Written => line("written", "created or changed"),
         ObjectAction::Deleted => line("deleted", "deleted"),
+        ObjectAction::DeletedWithNode => line("deleted", "deleted with its node"),
         ObjectAction::Unchanged(reason) => {
             line("unchanged", format!("left unchanged by a request{}", colon(reason.as_deref())))
         }

@@ -6,7 +6,7 @@ use crate::entry::redact::Redactor;
 use crate::fsm::table::{Printed, TableName};
 use crate::questions::changes::{ChangeLine, RawJson};
 use crate::rows::delta::push_key;
-use crate::rows::{Bodies, KeyedRow, RowError, RowId, StateRow};
+use crate::rows::{Bodies, KeyedRow, RowError, RowId};
 
 /// The wanted rows of a table, in Nomad's order.
 pub type TableRows = (TableName, Vec<KeyedRow>);
@@ -78,12 +78,7 @@ pub fn between(
     redactor: &mut Redactor,
 ) -> Result<Vec<StateChange>, RowError> {
     // Equal positions in different files say nothing about the content, so all other rows are built and compared.
-    compare(before, after, |then, now| !(is_built_in(then) && is_built_in(now)), redactor)
-}
-
-/// A namespace or node pool as every server creates it. A snapshot has its fields, and a log only its name.
-fn is_built_in((_, row): &KeyedRow) -> bool {
-    matches!(row, StateRow::Other(TableName::Namespaces | TableName::NodePools, _, row) if row.indexes.modify.0 == 1)
+    compare(before, after, |_, _| true, redactor)
 }
 
 fn compare(

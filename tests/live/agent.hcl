@@ -1,5 +1,5 @@
 # By default an agent contacts cloud metadata addresses, an update server and a local Consul. This one stays on loopback.
-name                 = "live"
+name                 = "NAME"
 bind_addr            = "127.0.0.1"
 disable_update_check = true
 advertise {
@@ -22,7 +22,7 @@ acl {
   enabled = true
 }
 server {
-  enabled                 = true
+  enabled                 = IS_SERVER
   bootstrap_expect        = 1
   heartbeat_grace         = "5m"
   raft_snapshot_threshold = 60
@@ -30,7 +30,7 @@ server {
   raft_trailing_logs      = 150
 }
 client {
-  enabled           = true
+  enabled           = IS_CLIENT
   network_interface = "lo"
   cpu_total_compute = 20000
   options = {

@@ -1,27 +1,22 @@
 //! One real Nomad agent, server and client, with ACLs.
 
-use std::fs::{self, File};
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::fs;
+use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-/// Clients on one machine share their cgroups.
-static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+use crate::http;
+use crate::process::{AgentProcess, Ports, Role, Settings, program};
 
 pub struct Agent {
     pub version: String,
     /// The bootstrap token, as the API returned it.
     pub root: Value,
-    program: PathBuf,
-    address: String,
-    process: Child,
+    ports: Ports,
+    process: AgentProcess,
     dir: TempDir,
-    _turn: MutexGuard<'static, ()>,
 }
 
 /// Polls for up to two minutes.
@@ -53,28 +48,30 @@ pub fn stdout_of(command: &mut Command) -> Vec<u8> {
 
 impl Agent {
     pub fn start(version: &str) -> Self {
-        let turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
-        let program = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("target/nomad-{version}/bin/nomad"));
-        assert!(program.exists(), "{} is missing; run .ci/tools", program.display());
-        let dir = tempfile::tempdir().unwrap();
-        let listeners = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
-        let ports = listeners.map(|listener| listener.local_addr().unwrap().port().to_string());
-        let names = ["HTTP_PORT", "RPC_PORT", "SERF_PORT", "UNUSED_PORT"].iter().zip(&ports);
-        let config = names.fold(include_str!("agent.hcl").to_owned(), |text, (name, port)| text.replace(name, port));
-        fs::write(dir.path().join("agent.hcl"), config).unwrap();
-        let log = File::create(dir.path().join("agent.log")).unwrap();
-        let mut command = Command::new(&program);
-        command.args(["agent", "-config", "agent.hcl", "-data-dir"]).arg(dir.path().join("data"));
-        command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").current_dir(dir.path());
-        let process = command.stdin(Stdio::null()).stderr(log.try_clone().unwrap()).stdout(log).spawn().unwrap();
-        let address = format!("http://127.0.0.1:{}", ports[0]);
-        let mut agent =
-            Agent { version: version.into(), root: Value::Null, program, address, process, dir, _turn: turn };
+        Agent::start_with(version, "")
+    }
+
+    /// `more` overrides `agent.hcl`.
+    pub fn start_with(version: &str, more: &str) -> Self {
+        let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
+        let settings = Settings { version, name: "live", role: Role::Both, ports, more };
+        let process = AgentProcess::spawn(&settings, &dir.path().join("data"));
+        let mut agent = Agent { version: version.into(), root: Value::Null, ports, process, dir };
         agent.root = eventually(|| agent.request("POST", "acl/bootstrap")).expect("no leader");
         eventually(|| agent.request("GET", "nodes").filter(|nodes| nodes[0]["Status"] == "ready")).expect("no client");
         // The leader generates its first key in the background, and refuses variables until then.
         eventually(|| agent.request("GET", "operator/keyring/keys").filter(has_active_key)).expect("no keyring");
         agent
+    }
+
+    /// Starts a further client, with `settings` in its `client` block, and returns it with the ID of its node.
+    pub fn add_client(&self, name: &str, settings: &str) -> (AgentProcess, String) {
+        let more = &format!("client {{\nservers = [\"127.0.0.1:{}\"]\n{settings}\n}}", self.ports.rpc);
+        let settings = Settings { version: &self.version, name, role: Role::Client, ports: Ports::free(), more };
+        let process = AgentProcess::spawn(&settings, &self.dir.path().join(name));
+        let is_ready = |node: &&Value| node["Name"] == name && node["Status"] == "ready";
+        let id = eventually(|| Some(text(self.get("nodes").as_array()?.iter().find(is_ready)?, "ID").to_owned()));
+        (process, id.expect("the client does not join"))
     }
 
     pub fn path(&self, name: &str) -> String {
@@ -91,17 +88,22 @@ impl Agent {
 
     /// `nomad LINE` with this token, and none of the user's own settings.
     pub fn nomad(&self, secret: &str, line: &str) -> Command {
-        let mut command = Command::new(&self.program);
-        command.env_clear().env("NOMAD_ADDR", &self.address).env("NOMAD_TOKEN", secret);
+        let mut command = Command::new(program(&self.version));
+        command
+            .env_clear()
+            .env("NOMAD_ADDR", format!("http://127.0.0.1:{}", self.ports.http))
+            .env("NOMAD_TOKEN", secret);
         command.args(line.split_whitespace()).current_dir(self.dir.path()).stdin(Stdio::null());
         command
     }
 
+    /// A request with the bootstrap token.
+    pub fn send(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
+        http::request(self.ports.http, self.root_secret(), method, path, body).map(|response| response.body)
+    }
+
     fn request(&self, method: &str, path: &str) -> Option<Value> {
-        let mut curl = Command::new("curl");
-        curl.args(["-qsfg", "--noproxy", "*", "--max-time", "60", "-X", method]);
-        curl.args(["-H", &format!("X-Nomad-Token: {}", self.root_secret()), &format!("{}/v1/{path}", self.address)]);
-        serde_json::from_slice(&curl.output().expect("curl is missing").stdout).ok()
+        self.send(method, path, &Value::Null).ok()
     }
 
     #[track_caller]
@@ -131,18 +133,7 @@ impl Agent {
 }
 
 impl Drop for Agent {
-    /// Tasks outlive their agent, so they are stopped first.
     fn drop(&mut self) {
-        let jobs = self.request("GET", "jobs?namespace=*").unwrap_or_default();
-        for job in jobs.as_array().into_iter().flatten() {
-            self.request("DELETE", &format!("job/{}?namespace={}", text(job, "ID"), text(job, "Namespace")));
-        }
-        eventually(|| {
-            self.request("GET", "client/gc");
-            (fs::read_dir(self.path("data/alloc")).map_or(0, Iterator::count) == 0).then_some(())
-        });
-        let _ = self.process.kill();
-        let _ = self.process.wait();
         if std::thread::panicking() {
             self.dir.disable_cleanup(true);
             eprintln!("the agent's log and the copies are in {}", self.dir.path().display());

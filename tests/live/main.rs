@@ -10,9 +10,14 @@ mod backups;
 mod checks;
 #[path = "../suite/support/dice.rs"]
 mod dice;
+mod http;
 mod identities;
+mod process;
 mod recorder;
 mod script;
+#[path = "../suite/support/table_judge.rs"]
+mod table_judge;
+mod tables;
 
 use agent::Agent;
 use checks::Checks;

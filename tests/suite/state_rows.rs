@@ -10,6 +10,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use crate::support::rows::whole_state;
+use crate::support::table_judge::{UNKNOWABLE, Unknowable, is_zero, row_key};
 use raftscope::entry::redact::Redactor;
 use raftscope::fsm::Fsm;
 use raftscope::fsm::rules::Rules;
@@ -18,18 +19,6 @@ use raftscope::replay::{self, replay};
 use raftscope::rows::LogBodies;
 use raftscope::types::{Index, Term, Version};
 use serde_json::Value;
-
-/// Fields that a server fills from its own clock or by chance: where ours are null, no replay can know them.
-const CLOCK: &[(&str, &str)] = &[
-    // A job that has not launched a child yet: the clock at its registration.
-    ("PeriodicLaunches", ".Launch"),
-    // After a promotion: the clock plus the deadline.
-    ("Deployments", ".RequireProgressBy"),
-    // The event of a node that rejected too many plans.
-    ("Nodes", ".Timestamp"),
-    // After a reconcile: a scheduler run inside the server.
-    ("JobSummaries", ".Queued"),
-];
 
 struct Dump {
     path: PathBuf,
@@ -76,33 +65,11 @@ fn ours(dump: &Dump) -> Value {
     serde_json::from_str(&whole_state(fsm.state(), &bodies, TableName::ALL, Redactor::showing())).unwrap()
 }
 
-fn is_zero(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(b) => !b,
-        Value::Number(n) => n.as_f64() == Some(0.0),
-        Value::String(s) => s.is_empty() || s == "0001-01-01T00:00:00Z",
-        Value::Array(items) => items.is_empty(),
-        Value::Object(map) => map.values().all(is_zero),
-    }
-}
-
-fn key(table: &str, row: &Value) -> String {
-    let names: &[&str] = match table {
-        "ACLTokens" => &["AccessorID"],
-        "Indexes" => &["Key"],
-        "JobSummaries" => &["Namespace", "JobID"],
-        "JobVersions" => &["Namespace", "ID", "Version"],
-        "Jobs" | "PeriodicLaunches" => &["Namespace", "ID"],
-        "RootKeys" => &["KeyID"],
-        "ScalingEvents" => &["Namespace", "JobID"],
-        _ => &["ID"],
-    };
-    names.iter().map(|name| row[name].to_string()).collect::<Vec<_>>().join(" ")
-}
-
 fn compare(table: &str, path: &str, theirs: &Value, ours: &Value, out: &mut BTreeSet<String>) {
-    let masked = CLOCK.iter().any(|(t, field)| *t == table && path.ends_with(field));
+    let is_masked = |(t, field, why): &(&str, &str, Unknowable)| {
+        matches!(why, Unknowable::PrintedAsNull) && *t == table && path.ends_with(field)
+    };
+    let masked = UNKNOWABLE.iter().any(is_masked);
     match (theirs, ours) {
         (theirs, _) if is_zero(theirs) && !ours.is_array() && !ours.is_object() && (is_zero(ours) || masked) => {}
         (_, Value::Null) if masked => {}
@@ -146,11 +113,11 @@ fn rows_are_those_that_nomad_printed() {
             let none = Value::Array(Vec::new());
             let Value::Array(own) = ours.get(table).unwrap_or(&none) else { panic!("{table} is no list") };
             let mut found = BTreeSet::new();
-            let own_by_key: BTreeMap<_, _> = own.iter().map(|row| (key(table, row), row)).collect();
+            let own_by_key: BTreeMap<_, _> = own.iter().map(|row| (row_key(table, row), row)).collect();
             for row in rows {
-                match own_by_key.get(&key(table, row)) {
-                    Some(own) => compare(table, &key(table, row), row, own, &mut found),
-                    None => drop(found.insert(format!("{} is missing in ours", key(table, row)))),
+                match own_by_key.get(&row_key(table, row)) {
+                    Some(own) => compare(table, &row_key(table, row), row, own, &mut found),
+                    None => drop(found.insert(format!("{} is missing in ours", row_key(table, row)))),
                 }
             }
             if rows.len() != own.len() {
@@ -159,7 +126,7 @@ fn rows_are_those_that_nomad_printed() {
             // Up to 1.2 these tables were sorted by ID alone.
             let by_create_index = ["Allocs", "Deployments", "Evals"].contains(&table);
             if !(by_create_index && dump.version < Version::new(1, 3, 0)) {
-                let keys = |rows: &[Value]| rows.iter().map(|r| key(table, r)).collect::<Vec<_>>();
+                let keys = |rows: &[Value]| rows.iter().map(|r| row_key(table, r)).collect::<Vec<_>>();
                 if keys(rows) != keys(own) {
                     found.insert("the rows stand in another order".to_owned());
                 }

@@ -14,6 +14,9 @@ pub struct Digest(pub [u8; 16]);
 /// the rest.
 const BOOKKEEPING: &[&[u8]] = &[b"CreateIndex", b"ModifyIndex", b"CreateTime", b"ModifyTime", b"Hash"];
 
+/// A service's tags are a set: another order, or nil in place of an empty list, is no change.
+const UNORDERED: &[u8] = b"Tags";
+
 impl Digest {
     fn of(bytes: &[u8]) -> Self {
         let mut digest = [0; 16];
@@ -67,7 +70,9 @@ fn said(r: &mut Reader<'_>, except: &[&[u8]], depth: usize) -> Result<Vec<u8>> {
             let mut pairs = Vec::new();
             for _ in 0..n {
                 let key = r.clone().raw().unwrap_or_default();
-                let pair = [said(r, &[], depth + 1)?, said(r, &[], depth + 1)?].concat();
+                let name = said(r, &[], depth + 1)?;
+                let is_set = key == UNORDERED && !except.is_empty();
+                let pair = [name, if is_set { set(r, depth + 1)? } else { said(r, &[], depth + 1)? }].concat();
                 if !except.contains(&key) {
                     pairs.push(pair);
                 }
@@ -77,6 +82,16 @@ fn said(r: &mut Reader<'_>, except: &[&[u8]], depth: usize) -> Result<Vec<u8>> {
         }
         scalar => format!("{scalar:?};").into_bytes(),
     })
+}
+
+fn set(r: &mut Reader<'_>, depth: usize) -> Result<Vec<u8>> {
+    if !matches!(r.clone().token()?, Token::Nil | Token::Array(_)) {
+        return said(r, &[], depth);
+    }
+    let mut items = Vec::new();
+    r.items(|r| said(r, &[], depth + 1).map(|item| items.push(item)))?;
+    items.sort_unstable();
+    Ok([format!("[{};", items.len()).into_bytes(), items.concat()].concat())
 }
 
 #[cfg(test)]

@@ -239,6 +239,7 @@ impl Txn<'_> {
         });
         let row = Node { indexes, events: events.collect(), last_drain, ..self.new_node_row(body) };
         self.state.put_node(&row.id.clone(), Some(Arc::new(row)));
+        self.note_volume_gc(body);
     }
 
     fn restore_summary(&mut self, body: &JobSummaryBody<'_>, indexes: Indexes) {

@@ -33,8 +33,26 @@ impl Switch {
     }
 }
 
+macro_rules! releases {
+    ([$(($a:literal, $b:literal, $c:literal)),*]) => { const { &[$(Version::new($a, $b, $c)),*] } };
+}
+
+macro_rules! switch {
+    ($name:ident, $since:tt, $prs:literal, $doc:literal) => {
+        Switch {
+            name: stringify!($name),
+            since: releases!($since),
+            pull_requests: $prs,
+            summary: $doc.trim_ascii_start(),
+        }
+    };
+}
+
 macro_rules! switches {
-    ($(#[doc = $doc:literal] $name:ident: [$(($a:literal, $b:literal, $c:literal)),*], $prs:literal;)*) => {
+    (
+        $(#[doc = $doc:literal] $name:ident: $since:tt, $prs:literal;)*
+        methods { $(#[doc = $method_doc:literal] $method:ident: $method_since:tt, $method_prs:literal;)* }
+    ) => {
         /// How one version behaves: its switches, on or off.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub struct Rules {
@@ -52,15 +70,20 @@ macro_rules! switches {
                 let mut next = || switches.next().is_some_and(|s| s.is_on(version));
                 Rules { version, restart_type: None, reset_child_status: false, $($name: next(),)* }
             }
+
+            $(
+                #[doc = $method_doc]
+                pub(crate) fn $method(&self) -> bool {
+                    has_come(self.version, releases!($method_since))
+                }
+            )*
         }
 
-        /// Oldest first.
-        pub const SWITCHES: &[Switch] = &[$(Switch {
-            name: stringify!($name),
-            since: &[$(Version::new($a, $b, $c)),*],
-            pull_requests: $prs,
-            summary: $doc.trim_ascii_start(),
-        },)*];
+        /// The fields of [`Rules`], oldest first, then the switches that are its methods.
+        pub const SWITCHES: &[Switch] = &[
+            $(switch!($name, $since, $prs, $doc),)*
+            $(switch!($method, $method_since, $method_prs, $method_doc),)*
+        ];
     };
 }
 
@@ -131,7 +154,7 @@ switches! {
     purge_moves_allocs: [(1, 8, 0)], "";
     /// A batch deregister has no evaluations; those in older entries are ignored.
     batch_deregister_without_evals: [(1, 8, 0)], "#20510";
-    /// A terminal or deleted allocation takes its service registrations with it.
+    /// Service registrations end with their allocation on its client, with its deletion, and when its node goes down.
     services_end_with_allocs: [(1, 8, 0)], "";
     /// Versions can be tagged, and tagged ones are never pruned.
     version_tags: [(1, 9, 0)], "#24055";
@@ -183,6 +206,14 @@ switches! {
     status_update_resets_deadline: [(2, 0, 1)], "#27804";
     /// Only an update to running or paused does so.
     deadline_reset_when_unfinished: [(2, 0, 5)], "#28225";
+
+    // A new field would break users of the library, so later switches are methods.
+    methods {
+        /// A deleted node takes its host volumes with it, if it has asked for that.
+        volumes_end_with_node: [(1, 10, 2)], "";
+        /// Service registrations outlast their node going down, and end when a plan writes their allocation as ended.
+        services_outlast_node: [(1, 10, 4)], "#26424";
+    }
 }
 
 impl Rules {
@@ -289,7 +320,9 @@ pub fn compare(rules: &[Rules]) -> Vec<RuleRow> {
         let words = (switch.name.into(), switch.summary.into());
         row(words, switch.since, switch.pull_requests, &|rules| switch.is_on(rules.version))
     };
-    let mut rows: Vec<RuleRow> = SWITCHES.iter().map(switch).collect();
+    let mut switches = SWITCHES.to_vec();
+    switches.sort_by_key(|switch| switch.since.first());
+    let mut rows: Vec<RuleRow> = switches.iter().map(switch).collect();
     if rules.iter().any(|rules| rules.reset_child_status) {
         let words =
             ("reset_child_status".into(), "A new job always starts without a status. No release does so.".into());

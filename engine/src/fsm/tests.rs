@@ -423,7 +423,7 @@ fn service_registrations_end_with_their_allocation() {
 }
 
 #[test]
-fn a_node_makes_its_host_volumes_ready_and_takes_them_along() {
+fn a_node_makes_its_host_volumes_ready_and_takes_them_along_on_request() {
     let mut server = Server::new("2.0.5");
     let volume = json!({"Volume": {"ID": "vol-1", "Namespace": "default", "Name": "data", "NodeID": "node-1", "State": "pending"}});
     assert_eq!(server.apply(75, volume.clone()), "refused", "no such node");
@@ -439,7 +439,12 @@ fn a_node_makes_its_host_volumes_ready_and_takes_them_along() {
     server.apply(0, node(true, &[]));
     assert_eq!((state(&server), server.table("host_volumes")), ("ready".into(), 13));
     server.apply(1, json!({"NodeID": "node-1"}));
-    assert_eq!((server.count(TableName::HostVolumes), server.table("host_volumes")), (0, 14));
+    assert_eq!((server.count(TableName::HostVolumes), server.table("host_volumes")), (1, 13));
+    let mut asking = node(true, &[]);
+    asking["Node"]["GCVolumesOnNodeGC"] = true.into();
+    server.apply(0, asking);
+    server.apply(1, json!({"NodeID": "node-1"}));
+    assert_eq!((server.count(TableName::HostVolumes), server.table("host_volumes")), (0, 16));
 }
 
 #[test]

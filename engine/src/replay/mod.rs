@@ -23,7 +23,7 @@ use crate::error::Error;
 use crate::evidence::snapshot::Integrity;
 use crate::evidence::{self, Damage, DamageKind, Evidence, EvidenceError, NoLog};
 use crate::fsm::Fsm;
-use crate::fsm::state::State;
+use crate::fsm::state::{State, StateMismatch};
 use crate::types::{Index, Position};
 
 mod ahead;
@@ -209,6 +209,8 @@ impl ReplaySource {
             asked: plan.range,
             extent,
             snapshots,
+            mismatches: Vec::new(),
+            warned_up_to: Index(0),
         };
         replay.note_damaged_snapshots();
         Ok(Some(replay))
@@ -231,6 +233,9 @@ pub struct Replay {
     pub reached: Reached,
     fsm: Fsm,
     snapshots: SnapshotCache,
+    /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
+    mismatches: Vec<StateMismatch>,
+    warned_up_to: Index,
 }
 
 impl Replay {
@@ -288,10 +293,22 @@ impl Replay {
         let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
         let reached = replay(&*self.evidence.log, &mut self.fsm, at, to, &mut later, subscribers)?;
         self.snapshots = later.cache;
+        self.mismatches.extend(later.mismatches);
         self.fsm.upgrade_to(reached.index);
         self.reached.go_on_to(reached);
         self.note_damaged_snapshots();
         Ok(())
+    }
+
+    /// Warns once of each snapshot so far that disagrees with the replay, also if the replay was rewound.
+    #[doc(hidden)]
+    pub fn warn_of_mismatches(&mut self, mut notes: impl Notes) {
+        for mismatch in self.mismatches.drain(..) {
+            if mismatch.snapshot > self.warned_up_to {
+                self.warned_up_to = mismatch.snapshot;
+                notes.warn(mismatch.to_string());
+            }
+        }
     }
 
     fn note_damaged_snapshots(&mut self) {

@@ -305,7 +305,7 @@ pub(super) fn distinct(versions: &[Version]) -> Vec<Version> {
 }
 
 fn has_same_rules(a: Version, b: Version) -> bool {
-    Rules::for_version(a) == Rules { version: a, ..Rules::for_version(b) }
+    crate::fsm::rules::SWITCHES.iter().all(|switch| switch.is_on(a) == switch.is_on(b))
 }
 
 /// `1.6.6 to 1.6.10 and 1.7.3`

@@ -8,7 +8,7 @@ use crate::evidence::snapshot::Integrity;
 use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
-use crate::fsm::state::State;
+use crate::fsm::state::{State, StateMismatch};
 use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{Chosen, RulesFrom};
@@ -88,6 +88,7 @@ pub struct Later<'e> {
     /// The last one that was loaded, or the base.
     passed: Index,
     pub(super) cache: SnapshotCache,
+    pub(super) mismatches: Vec<StateMismatch>,
 }
 
 impl<'e> Later<'e> {
@@ -100,7 +101,7 @@ impl<'e> Later<'e> {
         let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
         let mut usable: Vec<Index> = usable.map(|snapshot| snapshot.info().index).collect();
         usable.sort_unstable();
-        Later { evidence, chosen, usable, passed: base, cache }
+        Later { evidence, chosen, usable, passed: base, cache, mismatches: Vec::new() }
     }
 
     fn snapshot_before(&self, index: Index) -> Option<Index> {
@@ -131,6 +132,10 @@ impl Checkpoints for Later<'_> {
         let since = self.snapshot_before(snapshot).unwrap_or_default();
         self.chosen.foreign_snapshots.contains(&snapshot)
             || self.chosen.upgrades().any(|first| since < first && first <= snapshot)
+    }
+
+    fn note_mismatch(&mut self, mismatch: StateMismatch) {
+        self.mismatches.push(mismatch);
     }
 
     fn upgraded_state(&mut self, entry: Index) -> Option<State> {

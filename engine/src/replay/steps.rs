@@ -11,7 +11,7 @@ use crate::evidence::{Damage, DamageKind, Evidence, EvidenceError, Log, Record, 
 use crate::fsm::Fsm;
 use crate::fsm::outcome::{FsmStep, Outcome};
 use crate::fsm::rules::Rules;
-use crate::fsm::state::{State, differences};
+use crate::fsm::state::{State, StateMismatch, differences};
 use crate::replay::net::Net;
 use crate::replay::{ahead, unreplayed};
 use crate::types::{Index, Position, Term};
@@ -125,6 +125,10 @@ pub trait Checkpoints {
     fn upgraded_state(&mut self, _entry: Index) -> Option<State> {
         None
     }
+
+    /// The one that was loaded last disagrees with the replay.
+    #[doc(hidden)]
+    fn note_mismatch(&mut self, _mismatch: StateMismatch) {}
 }
 
 impl Checkpoints for () {}
@@ -335,11 +339,19 @@ pub fn apply<'a>(
 fn compare(fsm: &mut Fsm, index: Index, checkpoints: &mut dyn Checkpoints, subscribers: &mut [&mut dyn Subscriber]) {
     while checkpoints.next().is_some_and(|next| next <= index) {
         let here = checkpoints.next() == Some(index);
-        let Some((state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
+        let Some((mut state, term)) = checkpoints.load(false).filter(|_| here) else { continue };
+        let Some(mismatch) = fsm.state().mismatch(&state, index, fsm.rules()) else { continue };
+        let is_expected = checkpoints.spans_upgrade(index);
+        if !is_expected {
+            checkpoints.note_mismatch(mismatch);
+        }
+        state.keep_unsaved_tables(fsm.state(), fsm.rules());
         let differences = differences(fsm.state(), &state);
-        if !differences.is_empty() {
-            let unexplained = if checkpoints.spans_upgrade(index) { &[] } else { &*differences };
-            go_on_from((state, index, term), unexplained, fsm, subscribers);
+        if differences.is_empty() {
+            // Statuses and counts agree, so subscribers have nothing to correct.
+            fsm.go_on_from(state);
+        } else {
+            go_on_from((state, index, term), if is_expected { &[] } else { &differences }, fsm, subscribers);
         }
     }
 }

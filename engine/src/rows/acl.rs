@@ -33,7 +33,7 @@ pub fn token(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
 }
 
 /// Sets the hash of a row that came without one.
-fn default_hash(row: &mut Row, hash: Blake2b256) {
+pub(super) fn default_hash(row: &mut Row, hash: Blake2b256) {
     if row.text("Hash").is_empty() {
         row.set("Hash", STANDARD.encode(hash.finalize()));
     }

@@ -18,6 +18,7 @@ mod other;
 mod outline;
 mod parallel;
 mod print;
+mod registry;
 mod row;
 mod scaling;
 pub(crate) mod shape;

@@ -2,7 +2,7 @@
 
 use super::bodies::{Bodies, RowError, any, field, object};
 use super::row::{Row, json};
-use super::{acl, csi, scaling, set_indexes};
+use super::{acl, csi, registry, scaling, set_indexes};
 use crate::entry::body::restart;
 use crate::fsm::row::Origin;
 use crate::fsm::table::{Detail, RowKey, TableName, TableRow};
@@ -51,24 +51,18 @@ pub fn row(table: TableName, key: &RowKey, row: &TableRow, bodies: &dyn Bodies) 
             out
         }
         Detail::HostVolume(volume) => {
-            let mut out = carried(row.origin, bodies)?;
+            let mut out = with_first_create_time(row, bodies)?;
             set_indexes(&mut out, row.indexes);
             out.set("NodePool", &*volume.node_pool);
             out.set("State", volume.state.as_str());
-            if row.first != row.origin {
-                out.set("CreateTime", carried(row.first, bodies)?.int("CreateTime"));
-            }
             out
         }
         _ => match table {
             TableName::AclPolicies => acl::policy(row, bodies)?,
             TableName::AclTokens => acl::token(row, bodies)?,
-            TableName::Namespaces | TableName::NodePools => {
-                let body = carried(row.origin, bodies)?;
-                let name = body.get("Name").cloned().unwrap_or_else(|| (&*key.id).into());
-                let others = body.fields().filter(|(key, _)| key != "Name").cloned();
-                Row::object([("Name".into(), name)].into_iter().chain(others))
-            }
+            TableName::AclAuthMethods | TableName::AclBindingRules => with_first_create_time(row, bodies)?,
+            TableName::Namespaces => registry::namespace(key, row, bodies)?,
+            TableName::NodePools => registry::node_pool(key, row, bodies)?,
             // An early design, whose entry says more than the row.
             TableName::JobRestarts => {
                 let body = carried(row.origin, bodies)?;
@@ -80,6 +74,14 @@ pub fn row(table: TableName, key: &RowKey, row: &TableRow, bodies: &dyn Bodies) 
     set_indexes(&mut out, row.indexes);
     if table == TableName::SchedulerConfig && out.text("SchedulerAlgorithm").is_empty() {
         out.set("SchedulerAlgorithm", "binpack");
+    }
+    Ok(out)
+}
+
+fn with_first_create_time(row: &TableRow, bodies: &dyn Bodies) -> Result<Row, RowError> {
+    let mut out = carried(row.origin, bodies)?;
+    if row.first != row.origin {
+        out.set("CreateTime", carried(row.first, bodies)?["CreateTime"].clone());
     }
     Ok(out)
 }

@@ -229,6 +229,12 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
         (Kind::Text, Token::Raw([])) => zero(kind),
         (Kind::Text, Token::Raw(raw)) => Row::Text(text(raw).into()),
         (Kind::Bytes, Token::Raw(raw)) => STANDARD.encode(raw).into(),
+        // A list of a named type of bytes is written as numbers, but printed as bytes.
+        (Kind::Bytes, Token::Array(n)) => {
+            let bytes = (0..n).map(|_| u8::try_from(ahead.uint().ok()?).ok()).collect::<Option<Vec<u8>>>();
+            let Some(bytes) = bytes else { return any(r) };
+            STANDARD.encode(bytes).into()
+        }
         (Kind::Time, Token::Raw(raw) | Token::Time(raw)) => match GoTime::from_raw(raw).and_then(GoTime::printable) {
             Some(time) => time.to_string().into(),
             None => return any(r),
@@ -360,6 +366,7 @@ mod tests {
         assert!(!read_as("NetworkResource", b"\x80").contains("Hostname"));
         assert!(!read_as("NetworkResource", b"\x81\xa8Hostname\xa0").contains("Hostname"));
         assert!(read_as("NetworkResource", b"\x81\xa8Hostname\xa1h").contains(r#""Hostname":"h""#));
+        assert!(read_as("Topology", b"\x81\xa9Distances\x91\x91\x0a").contains(r#""Distances":["Cg=="]"#));
         assert!(read_as("Topology", b"\x81\xa5Nodes\xa1\x00").starts_with(r#"{"Nodes":"AA==","Distances":null"#));
     }
 

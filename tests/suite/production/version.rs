@@ -3,8 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use raftscope::evidence::Record;
 use raftscope::fsm::outcome::Outcome;
 use raftscope::replay::job_view::{JobView, changed_jobs};
@@ -17,6 +15,7 @@ use tempfile::{TempDir, tempdir};
 
 use crate::common::{fixture, run_to};
 use crate::support::cases;
+use crate::support::synth::server::describe_state;
 
 const RECORDED: [&str; 9] = ["1.3.14", "1.4.9", "1.5.0", "1.5.6", "1.6.3", "1.7.7", "1.9.7", "1.11.2", "1.11.3"];
 
@@ -274,10 +273,7 @@ fn append_to_snapshots(raft: &Path, bytes: &[u8]) {
     for snapshot in fs::read_dir(raft.join("snapshots")).unwrap().map(|entry| entry.unwrap().path()) {
         let state = [&fs::read(snapshot.join("state.bin")).unwrap(), bytes].concat();
         let mut meta: Value = serde_json::from_slice(&fs::read(snapshot.join("meta.json")).unwrap()).unwrap();
-        let mut sum = crc64fast::Digest::new();
-        sum.write(&state);
-        meta["Size"] = json!(state.len());
-        meta["CRC"] = json!(STANDARD.encode(sum.sum64().to_be_bytes()));
+        describe_state(&mut meta, &state);
         fs::write(snapshot.join("state.bin"), state).unwrap();
         fs::write(snapshot.join("meta.json"), meta.to_string()).unwrap();
     }

@@ -12,9 +12,10 @@ pub mod memory;
 pub mod rows;
 pub mod run;
 pub mod synth;
+pub mod table_judge;
 
 /// `RAFTSCOPE_FULL=1`, as in `.ci/run`: every test tries everything. A plain `cargo test` takes samples of versions, damage,
-/// random inputs and widths of the browser, and leaves out what only reads gigabytes.
+/// random inputs and widths of the browser.
 pub fn full() -> bool {
     std::env::var_os("RAFTSCOPE_FULL").is_some()
 }

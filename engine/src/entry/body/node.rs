@@ -24,6 +24,8 @@ wire_struct! {
         csi_nodes: Pairs<WireText<'a>, CsiInfoBody<'a>> = "CSINodePlugins",
         /// Each with the ID of a dynamic volume; it is empty for one out of the node's configuration.
         host_volumes: Pairs<WireText<'a>, IdBody<'a>> = "HostVolumes",
+        /// Its dynamic host volumes are deleted with it (1.10.2 and newer).
+        gc_volumes: bool = "GCVolumesOnNodeGC",
         events: Vec<NodeEventBody<'a>> = "Events",
         last_drain: Option<LastDrainBody<'a>> = "LastDrain",
     }

@@ -69,7 +69,11 @@ impl Txn<'_> {
             if let Some(previous) = self.state.alloc(&row.previous).filter(|_| !row.previous.is_empty()) {
                 self.write_alloc(Alloc { next: row.id.clone(), ..Alloc::clone(previous) });
             }
-            self.alloc_written(&row)?;
+            self.remove_alloc_from_plugins(&row)?;
+            let has_services = || row.is_client_terminal() && self.state.services_of(&row.id).next().is_some();
+            if self.switch_and(Rules::services_outlast_node, has_services) {
+                self.drop_services_of(&row.id);
+            }
             self.claim_sticky_volumes(&row);
             self.write_alloc(row);
         }
@@ -108,14 +112,6 @@ impl Txn<'_> {
             row.job.clone_from(&before.job);
         }
         Ok(Some(row))
-    }
-
-    fn alloc_written(&mut self, row: &Alloc) -> Done {
-        self.remove_alloc_from_plugins(row)?;
-        if row.is_terminal() {
-            self.drop_services_of(&row.id);
-        }
-        Ok(())
     }
 
     pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>) -> Done {
@@ -302,7 +298,10 @@ impl Txn<'_> {
         }
         self.count_in_deployment(&mut row, Some(&before))?;
         self.count_alloc(&row, Some(&before))?;
-        self.alloc_written(&row)?;
+        self.remove_alloc_from_plugins(&row)?;
+        if row.is_client_terminal() {
+            self.drop_services_of(&row.id);
+        }
         self.reconnect(&before, &mut row);
         Ok(Some(self.write_alloc(row)))
     }

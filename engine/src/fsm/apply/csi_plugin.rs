@@ -165,7 +165,11 @@ impl Txn<'_> {
                     plugin.remove_alloc(&alloc.node_id, &alloc.id);
                 }
             }
-            plugin.remove_job(&job.key);
+            // What the allocations of an older version added for another plugin or role stays.
+            let id = plugin.id.clone();
+            for task in job.groups.iter().flat_map(|group| &group.csi_tasks).filter(|task| task.plugin_id == id) {
+                plugin.set_share(&job.key, task, None);
+            }
             plugin.sum_up();
             self.put_or_drop_plugin(plugin);
         }

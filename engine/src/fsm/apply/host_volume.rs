@@ -1,6 +1,7 @@
 //! Dynamic host volumes, and the claims of task groups that always get the same one (docs/nomad/state-rows.md 8).
 
 use super::*;
+use crate::entry::body::node::NodeBody;
 use crate::entry::body::volume::{HostVolumeBody, HostVolumeDelete, HostVolumeRegister, VolumeClaimDelete};
 
 const TABLE: TableName = TableName::HostVolumes;
@@ -60,7 +61,19 @@ impl Txn<'_> {
         }
     }
 
+    pub(in crate::fsm) fn note_volume_gc(&mut self, node: &NodeBody<'_>) {
+        if node.gc_volumes {
+            self.state.nodes_with_volume_gc.insert(Id::new(&node.id));
+        } else {
+            self.state.nodes_with_volume_gc.remove(&Id::new(&node.id));
+        }
+    }
+
+    /// When a node is deleted. Its volumes stay, unless it has asked otherwise.
     pub(super) fn delete_host_volumes_of(&mut self, node: &Id) {
+        if !self.state.nodes_with_volume_gc.contains(node) || !self.rules.volumes_end_with_node() {
+            return;
+        }
         let is_on_node = |row: &TableRow| row.host_volume().is_some_and(|volume| volume.node_id == *node);
         if self.delete_rows(TABLE, |_, row| is_on_node(row)) > 0 {
             self.bump("host_volumes");

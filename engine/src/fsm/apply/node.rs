@@ -21,6 +21,7 @@ impl Txn<'_> {
         let before = self.state.node(&id).cloned();
         let row = Arc::new(self.node_row(body, before.as_deref()));
         self.state.put_node(&id, Some(row.clone()));
+        self.note_volume_gc(body);
         self.bump("nodes");
         self.update_plugins_of_node(&row);
         self.update_host_volumes_of(&row);
@@ -136,6 +137,9 @@ impl Txn<'_> {
             } else if status == "ready" && row.status != "ready" {
                 row.last_missed_heartbeat_index = 0;
             }
+        }
+        if status == "down" {
+            self.drop_services_on(&row.id);
         }
         row.status = status;
         row.status_updated_at = request.updated_at;

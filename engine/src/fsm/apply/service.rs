@@ -36,12 +36,20 @@ impl Txn<'_> {
 
     pub(super) fn services_of_node_delete(&mut self, request: &ServiceDeleteByNode<'_>) -> Applied {
         let node = Id::new(&request.node_id);
-        let is_of_node = |row: &TableRow| row.service().is_some_and(|service| service.node_id == node);
-        let deleted = self.delete_rows(TABLE, |_, row| is_of_node(row));
+        let deleted = self.delete_rows(TABLE, |_, row| is_on(&node, row));
         self.applied_if("service_registrations", deleted, &format!("node {node} has no service registrations"))
     }
 
-    /// When an allocation has ended or is deleted.
+    /// When a node goes down. Older leaders write an entry for this, and newer servers wait for the scheduler.
+    pub(super) fn drop_services_on(&mut self, node: &Id) {
+        let drops = |rules: &Rules| rules.services_end_with_allocs && !rules.services_outlast_node();
+        if self.switch_and(drops, || self.state.rows(TABLE).any(|(_, row)| is_on(node, row))) {
+            self.delete_rows(TABLE, |_, row| is_on(node, row));
+            self.bump("service_registrations");
+        }
+    }
+
+    /// When an allocation has ended on its client, or is deleted.
     pub(super) fn drop_services_of(&mut self, alloc: &Id) {
         if self.switch(|r| r.services_end_with_allocs) {
             let keys: Vec<RowKey> = self.state.services_of(alloc).cloned().collect();
@@ -51,4 +59,8 @@ impl Txn<'_> {
             }
         }
     }
+}
+
+fn is_on(node: &Id, row: &TableRow) -> bool {
+    row.service().is_some_and(|service| service.node_id == *node)
 }

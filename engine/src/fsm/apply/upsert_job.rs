@@ -109,7 +109,10 @@ impl Txn<'_> {
     fn put_submission(&mut self, job: &Job, origin: Origin) {
         let row = self.state.row(TableName::JobSubmissions, &job.key).and_then(|r| r.submissions());
         let mut row = row.cloned().unwrap_or_default();
-        row.retain(|s| s.version != job.version);
+        // Marking an old version as stable makes its number current again, so the next one can be used twice.
+        if row.iter().any(|s| s.version == job.version) {
+            return;
+        }
         row.push(Submission { version: job.version, job_modify_index: self.index, origin });
         row.sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
         row.truncate(SUBMISSIONS_KEPT);

@@ -51,9 +51,13 @@ impl Txn<'_> {
         Err(Outcome::NoEffect(format!("it asks for index {}, stored is {stored}", body.modify_index)))
     }
 
+    fn variable(&self, key: &RowKey) -> Option<&Variable> {
+        self.state.row(TableName::Variables, key)?.variable()
+    }
+
     /// The variable as it is, which nobody else has locked; `None` if it does not exist.
     fn unlocked(&self, key: &RowKey, body: &VariableBody<'_>) -> Result<Option<Variable>, Conflict> {
-        let before = self.state.row(TableName::Variables, key).and_then(|row| row.variable());
+        let before = self.variable(key);
         if before.is_none_or(|before| before.lock_id.is_empty() || before.lock_id == self.lock_of(body).0) {
             return Ok(before.cloned());
         }
@@ -76,7 +80,9 @@ impl Txn<'_> {
 
     /// Takes the lock that the request carries, or releases it.
     fn set_lock(&mut self, key: &RowKey, body: &VariableBody<'_>, take: bool) -> Result<(), Conflict> {
-        let Some(before) = self.unlocked(key, body)? else { return Err(missing(key)) };
+        // The leader releases a lock that has expired, and does not name it.
+        let before = if take || body.lock.is_some() { self.unlocked(key, body)? } else { self.variable(key).cloned() };
+        let Some(before) = before else { return Err(missing(key)) };
         if !take && before.lock_id.is_empty() {
             return Err(Outcome::NoEffect(format!("variable {key} holds no lock")));
         }
@@ -89,7 +95,7 @@ impl Txn<'_> {
     fn use_bytes(&mut self, key: &RowKey, change: i64, make: bool) {
         let key = global(&key.namespace);
         let before = self.state.row(TableName::VariablesQuotas, &key).and_then(|row| row.quota());
-        if before.is_some() || make {
+        if change != 0 && (before.is_some() || make) {
             let size = before.unwrap_or(&0).saturating_add(change).max(0);
             self.upsert_row(TableName::VariablesQuotas, &key, self.made(None, Detail::Quota(size)));
         }

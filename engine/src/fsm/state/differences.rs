@@ -79,12 +79,16 @@ impl State {
     }
 }
 
-fn same<R>(a: Option<&Arc<R>>, b: Option<&Arc<R>>, is_same: impl Fn(&R, &R) -> bool) -> bool {
+pub(super) fn same<R>(a: Option<&Arc<R>>, b: Option<&Arc<R>>, is_same: impl Fn(&R, &R) -> bool) -> bool {
     a.zip(b).map_or(a.is_none() && b.is_none(), |(a, b)| is_same(a, b))
 }
 
 /// The keys of either table whose rows differ, sorted.
-fn differing<K: Clone + Hash + Ord, V>(a: &Map<K, V>, b: &Map<K, V>, is_same: impl Fn(&K) -> bool) -> Vec<K> {
+pub(super) fn differing<K: Clone + Hash + Ord, V>(
+    a: &Map<K, V>,
+    b: &Map<K, V>,
+    is_same: impl Fn(&K) -> bool,
+) -> Vec<K> {
     let all = a.keys().chain(b.keys().filter(|key| !a.contains_key(key)));
     let mut keys: Vec<K> = all.filter(|key| !is_same(key)).cloned().collect();
     keys.sort_unstable();
@@ -92,7 +96,7 @@ fn differing<K: Clone + Hash + Ord, V>(a: &Map<K, V>, b: &Map<K, V>, is_same: im
 }
 
 /// After a reconcile no replay knows `Queued`, so there it equals any number.
-fn is_same_summary(a: &Summary, b: &Summary) -> bool {
+pub(super) fn is_same_summary(a: &Summary, b: &Summary) -> bool {
     let is_same_group = |a: &GroupSummary, b: &GroupSummary| match (a.queued, b.queued) {
         (Some(_), Some(_)) => a == b,
         _ => GroupSummary { queued: None, ..*a } == GroupSummary { queued: None, ..*b },

@@ -4,6 +4,7 @@
 //! refused transactions are undone and subscribers learn what an entry changed.
 
 mod differences;
+mod mismatch;
 mod write;
 
 use std::borrow::Cow;
@@ -19,6 +20,8 @@ use super::table::{RowKey, TableName, TableRow, global};
 use crate::types::{Index, JobKey};
 
 pub use differences::differences;
+#[doc(hidden)]
+pub use mismatch::StateMismatch;
 
 type Map<K, V> = HashMap<K, V, RandomState>;
 type Set<K> = HashSet<K, RandomState>;
@@ -73,6 +76,9 @@ pub struct State {
     rows: BTreeMap<TableName, BTreeMap<RowKey, Arc<TableRow>>>,
     services_of_allocs: Map<Id, Vec<RowKey>>,
     policies_of_jobs: Map<JobKey, Vec<RowKey>>,
+    /// The nodes that last registered with `GCVolumesOnNodeGC`. It is outside the journal, so a deleted node stays: its
+    /// deletion can be undone.
+    pub(super) nodes_with_volume_gc: Set<Id>,
     table_indexes: Map<Cow<'static, str>, Index>,
     journal: Vec<RowChange>,
     pub(super) moves: Vec<CountMove>,

@@ -3,6 +3,7 @@
 //! Rows point into entries and snapshots. A state that is rebuilt from a new snapshot points to nothing older, so the
 //! older evidence can go. Comparing it with the running state also checks the replay against the server.
 
+use std::borrow::Cow;
 use std::panic;
 use std::thread::{self, JoinHandle};
 
@@ -13,7 +14,7 @@ use crate::fsm::Fsm;
 use crate::fsm::state::differences;
 use crate::replay::base::Base;
 use crate::replay::snapshots::SnapshotCache;
-use crate::replay::{self, Replay, start};
+use crate::replay::{self, Checkpoints, Replay, start};
 use crate::types::{Index, Position};
 
 /// Up to this many bytes, a snapshot decodes too fast to delay an entry.
@@ -74,6 +75,10 @@ impl Renewal {
         tail.mirror().release_before(previous);
         let agrees = replay.has_current_state() && differences(replay.state(), fsm.state()).is_empty();
         if agrees {
+            let later =
+                start::Later::new(at.0, &replay.evidence, Cow::Borrowed(&replay.chosen), SnapshotCache::default());
+            let mismatch = replay.state().mismatch(fsm.state(), at.0, fsm.rules());
+            replay.mismatches.extend(mismatch.filter(|_| !later.spans_upgrade(at.0)));
             replay.fsm = fsm;
         }
         Ok(agrees)

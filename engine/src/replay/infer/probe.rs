@@ -81,6 +81,17 @@ impl Probe {
         };
         let verdicts: Vec<Testimony> = self.branches.iter().map(judge).collect();
         self.rule_out(index, &verdicts);
+        if self.branches.len() > 1 {
+            // The other tables only decide between versions: a difference there is too weak a sign of an upgrade.
+            let judge = |Branch { fsm, .. }: &Branch| match fsm.state().mismatch(kept, index, fsm.rules()) {
+                None => Testimony::Confirms,
+                Some(_) => Testimony::Contradicts,
+            };
+            let verdicts: Vec<Testimony> = self.branches.iter().map(judge).collect();
+            if verdicts.contains(&Testimony::Confirms) {
+                self.rule_out(index, &verdicts);
+            }
+        }
         self.narrowed_by_snapshot |= self.branches.len() < before;
         if !verdicts.contains(&Testimony::Confirms) {
             self.go_on_from(kept.clone());

@@ -24,6 +24,14 @@ enum Store {
     Wal(Wal),
 }
 
+/// Sets the size and the checksum in a snapshot's `meta.json`.
+pub fn describe_state(meta: &mut serde_json::Value, state: &[u8]) {
+    let mut crc = crc64fast::Digest::new();
+    crc.write(state);
+    meta["Size"] = state.len().into();
+    meta["CRC"] = STANDARD.encode(crc.sum64().to_be_bytes()).into();
+}
+
 pub struct StandInServer {
     dir: PathBuf,
     store: Store,
@@ -77,10 +85,8 @@ impl StandInServer {
         let id = format!("{term}-{index}-1770090000000");
         let done = self.dir.join("snapshots").join(&id);
         let unfinished = done.with_extension("tmp");
-        let mut crc = crc64fast::Digest::new();
-        crc.write(state);
-        let crc = STANDARD.encode(crc.sum64().to_be_bytes());
-        let meta = json!({"ID": id, "Index": index, "Term": term, "Size": state.len(), "CRC": crc});
+        let mut meta = json!({"ID": id, "Index": index, "Term": term});
+        describe_state(&mut meta, state);
         fs::create_dir_all(&unfinished).unwrap();
         fs::write(unfinished.join("state.bin"), state).unwrap();
         fs::write(unfinished.join("meta.json"), meta.to_string()).unwrap();

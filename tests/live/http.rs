@@ -1,0 +1,35 @@
+//! Requests to an agent's API. Thousands of `curl` processes would take longer than the rest of a test.
+
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::Duration;
+
+use serde_json::Value;
+
+pub struct Response {
+    /// `X-Nomad-Index`.
+    pub index: Option<u64>,
+    pub body: Value,
+}
+
+/// The error is the agent's answer, or why there is none.
+pub fn request(port: u16, secret: &str, method: &str, path: &str, body: &Value) -> Result<Response, String> {
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    let head = format!("{method} /v1/{path} HTTP/1.0\r\nX-Nomad-Token: {secret}\r\nContent-Length: {}", body.len());
+    let response = exchange(port, &format!("{head}\r\n\r\n{body}")).map_err(|error| error.to_string())?;
+    let (head, body) = response.split_once("\r\n\r\n").ok_or("no answer")?;
+    if !head.starts_with("HTTP/1.0 2") {
+        return Err(body.to_owned());
+    }
+    let index = head.lines().find_map(|line| line.strip_prefix("X-Nomad-Index: ")?.parse().ok());
+    Ok(Response { index, body: serde_json::from_str(body).unwrap_or_default() })
+}
+
+fn exchange(port: u16, request: &str) -> std::io::Result<String> {
+    let mut stream = TcpStream::connect(("127.0.0.1", port))?;
+    stream.set_read_timeout(Some(Duration::from_secs(60)))?;
+    stream.write_all(request.as_bytes())?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    Ok(response)
+}
