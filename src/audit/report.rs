@@ -98,7 +98,7 @@ impl EvidenceSummary {
 }
 
 fn is_restore(hole: &Hole, replay: &Replay) -> bool {
-    !hole.is_damage && replay.evidence.restored_at(hole.last)
+    !hole.is_damage && replay.evidence.restore_explains_gap(hole.last)
 }
 
 /// The state that a replay started from.
@@ -288,7 +288,8 @@ impl AuditPlan<'_> {
             notes.warn("the filter matches nothing that the audit checks");
             report.nothing_checked = Some(NothingChecked::NoMatch);
         }
-        let restores = replay.holdings.holes.iter().filter(|hole| is_restore(hole, replay)).map(|hole| hole.last);
+        let restores =
+            replay.holdings.holes.iter().map(|hole| hole.last).filter(|last| replay.evidence.restored_at(*last));
         let restores = restores.filter(|index| (from..=replay.range.1).contains(index)).collect();
         let (versions, version_words) = (replay.chosen.stretches.clone(), replay.chosen.versions());
         Ok(AuditReport { versions, version_words, wrong_outside_filter, restores, ..report })

@@ -207,7 +207,9 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
         line("Term", &span);
     }
     for index in &report.restores {
-        line("Restore", &format!("snapshot restored at index {index}; no entry is missing there"));
+        let is_whole = report.gaps.iter().all(|gap| gap.last != *index);
+        let missing = if is_whole { "; no entry is missing there" } else { ", after a gap" };
+        line("Restore", &format!("snapshot restored at index {index}{missing}"));
     }
     if let Some(count) = report.enterprise_entries {
         let entries = if count == 1 { "entry" } else { "entries" };

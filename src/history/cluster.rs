@@ -29,8 +29,12 @@ impl History<'_> {
         self.at = Stamp { index: record.index, term: record.term, time: self.time };
         self.effect = Effect::Applied;
         match record.kind {
-            // A restore appends an empty entry too, within the term.
-            LogType::Noop if is_new_term => self.add(Sender::Server, Action::Cluster(ClusterAction::Elected)),
+            // A restore appends an empty entry too, within the term. An election on an outdated store repeats a term.
+            LogType::Noop
+                if is_new_term || self.evidence.as_ref().is_some_and(|log| !log.ends_restore(record.index)) =>
+            {
+                self.add(Sender::Server, Action::Cluster(ClusterAction::Elected))
+            }
             LogType::Configuration => self.configuration(record),
             _ => {}
         }
@@ -42,7 +46,10 @@ impl History<'_> {
             return;
         }
         self.events.extend(self.in_gaps.extract_if(.., |event| event.index <= index));
-        if self.evidence.as_ref().is_some_and(|evidence| evidence.restored_at(index)) {
+        if let Some(evidence) = self.evidence.as_ref().filter(|evidence| evidence.restored_at(index)) {
+            if let Some((_, last)) = evidence.missed_before_restore(index) {
+                self.skip_to(last, term, None);
+            }
             return self.restored(index, term, RestoreStates { before: None, after: state });
         }
         let (first, spans_election) = (self.at.index.next(), term > self.at.term);

@@ -210,7 +210,8 @@ impl LogTally {
             self.chosen = Some(chosen).filter(|chosen| chosen.from != RulesFrom::Default);
         }
         self.skipped.extend(self.damage.extract_if(.., |gap| evidence.is_restore(gap)));
-        self.restores.extend(self.skipped.iter().filter_map(|gap| gap.last));
+        let ends = self.skipped.iter().chain(&self.damage).filter_map(|gap| gap.last);
+        self.restores.extend(ends.filter(|last| evidence.restored_at(*last)));
         // A restore right before the first entry leaves no gap.
         self.restores.extend(evidence.window.first_index.map(Index::prev).filter(|index| evidence.restored_at(*index)));
         if let Some(info) = usable().rfind(|info| !info.servers.is_empty())

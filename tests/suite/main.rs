@@ -83,6 +83,7 @@ mod restored_snapshots;
 mod salvage;
 mod secrets_hidden;
 mod state_rows;
+mod stores;
 mod support;
 mod synth;
 mod ten_mistakes;

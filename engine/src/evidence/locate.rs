@@ -7,17 +7,20 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use super::backend::{self, RAFT_DB, RaftStores, stores_of};
 use super::describe::{GIVE, describe};
 use super::file::File;
+use super::joined::{GapFill, JoinedLog};
 use super::json::{self, JsonLog, TypeNumber};
-use super::log::{EvidenceError, Remarks};
+use super::log::{EvidenceError, Log, NoLog, Remarks};
 use super::loose::LooseFile;
 use super::parcel::{self, Packing};
 use super::place::Dir;
 use super::product::Product;
 use super::search::{CLOSED, SearchResult, search};
 use super::snapshot::{self, Snapshot, stream};
-use super::store::{Store, is_bolt, log_of_raft_dir, open_raft_db, open_wal};
+use super::store::{Store, is_bolt, open_raft_db, open_wal};
+use super::window::{self, Window};
 use super::{pipe, wal};
 
 /// A backup in a compressed tar in a zip is as deep as anybody packs.
@@ -29,12 +32,39 @@ const HEAD: usize = 4096;
 #[derive(Debug)]
 pub struct Located {
     pub store: Store,
+    /// The store beside it that the server no longer uses.
+    pub retired: Option<Store>,
     /// By index.
     pub snapshots: Vec<Snapshot>,
     pub remarks: Remarks,
 }
 
 impl Located {
+    pub fn new(stores: impl Into<RaftStores>, snapshots: Vec<Snapshot>, remarks: Remarks) -> Self {
+        let RaftStores { live, retired } = stores.into();
+        Located { store: live, retired, snapshots, remarks }
+    }
+
+    /// What the retired store adds to the log.
+    pub(super) fn fills(&self) -> Vec<GapFill> {
+        let logs = self.store.log().zip(self.retired.as_ref().and_then(Store::log));
+        logs.map(|(live, retired)| GapFill::all(live, retired, &self.snapshots)).unwrap_or_default()
+    }
+
+    pub(super) fn joined(&self, fills: Vec<GapFill>) -> JoinedLog<&dyn Log> {
+        let retired = self.retired.as_ref().and_then(Store::log);
+        JoinedLog { live: self.store.log().unwrap_or(&NoLog), retired: retired.unwrap_or(&NoLog), fills }
+    }
+
+    /// As [`window::of`], for the log with these fills.
+    pub(super) fn window(&self, fills: &[GapFill]) -> (Window, Vec<String>) {
+        let (mut window, doubts) = window::of(&self.store, self.remarks.clone());
+        if let Some(retired) = &self.retired {
+            fills.iter().for_each(|fill| fill.add_to(&mut window, retired.path()));
+        }
+        (window, doubts)
+    }
+
     /// Refuses the files of Vault and Consul.
     pub fn only_nomads(self) -> Result<Self, EvidenceError> {
         let refusal = match self.store.product() {
@@ -104,9 +134,12 @@ pub fn locate(path: &Path, numbers: TypeNumber) -> LocateResult {
         return located.map_err(|failure| LocateFailure { error: refused(failure.error), ..failure });
     }
     let file = File::open(path).map_err(refused)?;
-    // The parent of a bare name is the current directory.
-    let parent = path.parent().map(|parent| if parent.as_os_str().is_empty() { Path::new(".") } else { parent });
-    in_file(file, parent.map(|parent| Dir::Disk(parent.to_path_buf())), 0, numbers, Remarks::default())
+    in_file(file, Dir::Disk(path.to_path_buf()).parent(), 0, numbers, Remarks::default())
+}
+
+/// The directories that Nomad would keep its stores in, if `dir` is its data dir or a part of that.
+pub(super) fn raft_dirs(dir: &Dir) -> impl Iterator<Item = Dir> {
+    [dir.dir("server").and_then(|dir| dir.dir("raft")), dir.dir("raft"), Some(dir.clone())].into_iter().flatten()
 }
 
 /// A sentence for a path that the system refuses.
@@ -145,48 +178,52 @@ fn in_file(file: File, beside: Option<Dir>, layer: usize, numbers: TypeNumber, m
     }
     if is_bolt(&file) {
         let store = open_raft_db(file.clone()).map_err(|error| LocateFailure { error, file: Some(file) })?;
-        let snapshots = beside.map(|dir| snapshot::beside(&dir)).unwrap_or_default();
-        return Ok(Located { store, snapshots, remarks });
+        return Ok(named_store(store, beside, remarks));
     }
     if stream::looks_like(&head) {
         // In its own directory the description beside it belongs to it.
         let described = beside.filter(|dir| dir.file("meta.json").is_some()).and_then(|dir| snapshot::in_dir(&dir));
         let described = described.filter(|found| found.info().size == file.len());
         let snapshot = described.map_or_else(|| snapshot::bare(file), Ok)?;
-        return Ok(Located { store: Store::None(path), snapshots: vec![snapshot], remarks });
+        return Ok(Located::new(Store::None(path), vec![snapshot], remarks));
     }
     if json::looks_like(&head)
         && let Some(log) = JsonLog::open(file.clone(), numbers).map_err(io)?
     {
-        return Ok(Located { store: Store::Json(log), snapshots: Vec::new(), remarks });
+        return Ok(Located::new(Store::Json(log), Vec::new(), remarks));
     }
     let error = EvidenceError::NotEvidence { path, detail: describe(&head, Some(file.len())) };
     Err(LocateFailure { error, file: Some(file) })
 }
 
+/// A store that was named by itself, and lies in `raft`.
+fn named_store(store: Store, raft: Option<Dir>, mut remarks: Remarks) -> Located {
+    let Some(raft) = raft else { return Located::new(store, Vec::new(), remarks) };
+    backend::note_if_retired(&store, &raft, &mut remarks);
+    Located::new(store, snapshot::beside(&raft), remarks)
+}
+
 /// The evidence below a directory, which may be one in a parcel.
 pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks) -> LocateResult {
-    let raft_dirs = [dir.dir("server").and_then(|dir| dir.dir("raft")), dir.dir("raft"), Some(dir.clone())];
-    for raft in raft_dirs.iter().flatten() {
-        if let Some(store) = log_of_raft_dir(raft, &mut remarks) {
-            let snapshots = snapshot::beside(raft);
-            let store = store.map_err(|error| LocateFailure {
-                error: with_snapshots(error, raft, &snapshots),
-                file: raft.file("raft.db").and_then(|file| file.open().ok()),
+    for raft in raft_dirs(dir) {
+        if let Some(stores) = stores_of(&raft, None, &mut remarks) {
+            let snapshots = snapshot::beside(&raft);
+            let stores = stores.map_err(|error| LocateFailure {
+                error: with_snapshots(error, &raft, &snapshots),
+                file: raft.file(RAFT_DB).and_then(|file| file.open().ok()),
             })?;
-            return Ok(Located { store, snapshots, remarks });
+            return Ok(Located::new(stores, snapshots, remarks));
         }
     }
     if wal::is_wal(dir) {
-        let snapshots = dir.parent().map(|raft| snapshot::beside(&raft)).unwrap_or_default();
-        return Ok(Located { store: open_wal(dir)?, snapshots, remarks });
+        return Ok(named_store(open_wal(dir)?, dir.parent(), remarks));
     }
     if let Some(snapshot) = snapshot::in_dir(dir) {
-        return Ok(Located { store: Store::None(dir.shown()), snapshots: vec![snapshot], remarks });
+        return Ok(Located::new(Store::None(dir.shown()), vec![snapshot], remarks));
     }
     let snapshots = snapshot::list(dir);
     if !snapshots.is_empty() {
-        return Ok(Located { store: Store::None(dir.shown()), snapshots, remarks });
+        return Ok(Located::new(Store::None(dir.shown()), snapshots, remarks));
     }
     match search(dir, remarks)? {
         SearchResult::Opened(located) => Ok(located),

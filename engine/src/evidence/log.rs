@@ -84,6 +84,17 @@ impl Damage {
     pub fn somewhere(detail: String) -> Self {
         Damage { kind: DamageKind::Gap, first: None, last: None, offset: None, detail }
     }
+
+    pub(super) fn missing(first: Option<Index>, last: Option<Index>) -> Self {
+        let detail = match (first, last) {
+            (Some(a), Some(b)) if a == b => format!("entry {a} is missing"),
+            (Some(a), Some(b)) => format!("entries {a} to {b} are missing"),
+            (Some(a), None) => format!("entries from {a} on are missing"),
+            (None, Some(b)) => format!("entries up to {b} are missing"),
+            (None, None) => "entries are missing".into(),
+        };
+        Damage { first, last, ..Damage::somewhere(detail) }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

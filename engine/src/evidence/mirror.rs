@@ -1,24 +1,18 @@
 //! Evidence that keeps up with a running server. Each refresh reads only the new entries. Entries and snapshots stay
 //! readable after the server has deleted them, until their reader releases them.
 
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 use super::json::TypeNumber;
-use super::locate::{Located, locate};
-use super::place::Dir;
-use super::snapshot::{self, Snapshot};
+use super::locate::Located;
+use super::relocate::Relocator;
+use super::snapshot::{Snapshot, SnapshotInfo};
 use super::spool::{EntryMark, Spool, SpoolView};
 use super::store::Store;
-use super::wal::Wal;
 use super::window::{self, StoreKind, Window};
 use super::{Damage, Evidence, EvidenceError, Log, NoLog, Remarks, at_or_after, last_entry_of};
 use crate::types::{Index, IndexSpan, Position};
-
-/// File systems round modification times, so a younger one does not prove that a file is unchanged.
-const TIME_RESOLUTION: Duration = Duration::from_secs(3);
 
 /// Reading ahead stops after so many bytes, so that a reader that hangs does not fill the disk.
 const MOST_READ_AHEAD: u64 = 1 << 30;
@@ -28,7 +22,7 @@ const MOST_READ_AHEAD: u64 = 1 << 30;
 pub(crate) enum Departure {
     /// It is an unrelated log.
     Replaced,
-    /// A new leader overwrote this entry and all later ones.
+    /// A new leader overwrote this entry and all later ones, or the server went on without them in another store.
     Overwritten(Index),
     /// A recovery by peers.json put everything up to this entry into a snapshot (storage.md 7, 7).
     Recovered(Index),
@@ -41,19 +35,17 @@ struct MirroredSnapshot {
 }
 
 pub(crate) struct Mirror {
-    path: PathBuf,
-    numbers: TypeNumber,
+    files: Relocator,
     spool: Arc<Spool>,
     snapshots: Vec<MirroredSnapshot>,
     /// Snapshots that bridge the gaps which reading ahead has met.
     bridges: Vec<Snapshot>,
     /// The size of the spool after the last refresh.
     refreshed_bytes: u64,
+    /// Of the store that the last entry came from.
     window: Window,
-    /// As of the last refresh; it knows which batches are verified.
-    wal: Option<Box<Wal>>,
-    /// Of a path that names a file. An archive is too costly to open for nothing.
-    modified: Option<SystemTime>,
+    /// The store that the server has changed to, until the reader takes note.
+    pub new_store: Option<String>,
     pub departure: Option<Departure>,
     /// What was wrong with the log at the last refresh, a sentence each.
     pub doubts: Vec<String>,
@@ -62,15 +54,13 @@ pub(crate) struct Mirror {
 impl Mirror {
     pub fn new(path: &Path, numbers: TypeNumber) -> Self {
         Mirror {
-            path: path.to_path_buf(),
-            numbers,
+            files: Relocator::new(path, numbers),
             spool: Arc::default(),
             snapshots: Vec::new(),
             bridges: Vec::new(),
             refreshed_bytes: 0,
             window: Window::default(),
-            wal: None,
-            modified: None,
+            new_store: None,
             departure: None,
             doubts: Vec::new(),
         }
@@ -91,7 +81,7 @@ impl Mirror {
         let log = Box::new(SpoolView { spool: self.spool.clone(), last });
         let (first_index, last_index) = log.bounds().unzip();
         let window = Window { first_index, last_index, terms: self.spool.terms(last), ..self.window.clone() };
-        Evidence { log, snapshots: self.snapshots().cloned().collect(), window }
+        Evidence { log, snapshots: self.snapshots().cloned().collect(), window }.with_lost_entries()
     }
 
     pub fn hold_snapshots_from(&mut self, first: Index) {
@@ -106,78 +96,59 @@ impl Mirror {
 
     /// After an error, the next refresh continues where this one ended.
     pub fn refresh(&mut self) -> Result<(), EvidenceError> {
-        if self.is_unchanged() {
+        if self.files.is_unchanged() {
             return Ok(());
         }
-        let modified = self.modified().filter(|time| time.elapsed().is_ok_and(|age| age > TIME_RESOLUTION));
-        let earlier = self.wal.take();
-        let mut found = self.open(earlier.as_deref())?;
+        let modified = self.files.settled_time();
+        let mut found = self.files.open()?;
         if found.has_snapshot_after_log() {
-            found = self.open(earlier.as_deref())?;
+            found = self.files.open()?;
         }
         self.doubts.clear();
-        self.align(found.store.log().unwrap_or(&NoLog))?;
+        self.align(&found)?;
         if self.spool.bounds().is_none() {
             found = found.only_nomads()?;
             self.copy_all(&mut found)?;
         } else {
-            self.copy_new(&found, earlier.as_deref())?;
+            self.copy_new(&found)?;
         }
-        self.merge_snapshots(found.snapshots);
-        let doubts = self.remember(found.store);
-        self.doubts.extend(doubts);
-        (self.modified, self.refreshed_bytes) = (modified, self.spool.bytes());
+        self.merge_snapshots(std::mem::take(&mut found.snapshots));
+        self.doubts.extend_from_slice(found.store.doubts());
+        self.files.remember(found, self.window.store);
+        (self.files.last_read, self.refreshed_bytes) = (modified, self.spool.bytes());
         Ok(())
     }
 
     /// Copies new entries while the reader is busy. Changes nothing that the reader has seen; a refresh does the rest.
     pub fn read_ahead(&mut self) -> Result<(), EvidenceError> {
-        let is_live = matches!(self.window.store, StoreKind::Boltdb | StoreKind::Wal) && !self.is_unchanged();
+        let is_live = matches!(self.window.store, StoreKind::Boltdb | StoreKind::Wal) && !self.files.is_unchanged();
         let has_room = self.spool.bytes() < self.refreshed_bytes + MOST_READ_AHEAD;
         let Some(ours) = last_entry_of(&self.spool).filter(|_| is_live && has_room) else { return Ok(()) };
-        let found = self.open(self.wal.as_deref())?;
-        let log = found.store.log().unwrap_or(&NoLog);
-        let Some(theirs) = last_entry_of(log) else { return Ok(()) };
-        if self.compare(log, ours, theirs)?.is_some() {
+        let mut found = self.files.open()?;
+        let Some(theirs) = found.store.last_entry() else { return Ok(()) };
+        if self.compare(&found, ours, theirs)?.is_some() {
             return Ok(());
         }
-        let earlier = self.wal.take();
-        self.copy_new(&found, earlier.as_deref())?;
+        self.copy_new(&found)?;
         let lacks = |index| self.spool.at_or_before(index).is_some_and(|before| before.index < index);
         let is_bridge = |index| ours.0 < index && index < theirs.0 && lacks(index);
-        self.bridges.extend(found.snapshots.into_iter().filter(|snapshot| is_bridge(snapshot.info().index)));
-        self.remember(found.store);
+        self.bridges.extend(found.snapshots.drain(..).filter(|snapshot| is_bridge(snapshot.info().index)));
+        self.files.remember(found, self.window.store);
         Ok(())
     }
 
-    fn modified(&self) -> Option<SystemTime> {
-        fs::metadata(&self.path).ok().filter(fs::Metadata::is_file)?.modified().ok()
-    }
-
-    fn is_unchanged(&self) -> bool {
-        self.modified.is_some() && self.modified == self.modified()
-    }
-
-    /// Keeps a write-ahead log for the next reading, and returns the doubts about any log.
-    fn remember(&mut self, store: Store) -> Vec<String> {
-        match store {
-            Store::RaftDb(db) => db.remarks.doubts,
-            Store::Wal(wal) if matches!(wal.dir, Dir::Disk(_)) => self.wal.insert(wal).remarks.doubts.clone(),
-            _ => Vec::new(),
-        }
-    }
-
-    fn open(&self, earlier: Option<&Wal>) -> Result<Located, EvidenceError> {
-        let Some(earlier) = earlier else { return Ok(locate(&self.path, self.numbers)?) };
-        let store = Store::Wal(Box::new(earlier.reopen()?));
-        let snapshots = earlier.dir.parent().map(|raft| snapshot::beside(&raft)).unwrap_or_default();
-        Ok(Located { store, snapshots, remarks: Remarks::default() })
+    /// Whether the server has gone from `raft.db` to the write-ahead log or back since the last entry.
+    fn has_changed_store(&self, found: &Located) -> bool {
+        matches!(
+            (self.window.store, &found.store),
+            (StoreKind::Boltdb, Store::Wal(_)) | (StoreKind::Wal, Store::RaftDb(_))
+        )
     }
 
     /// Drops the entries in whose place the server has others.
-    fn align(&mut self, log: &dyn Log) -> Result<(), EvidenceError> {
-        let Some((ours, theirs)) = last_entry_of(&self.spool).zip(last_entry_of(log)) else { return Ok(()) };
-        let departure = self.compare(log, ours, theirs)?;
+    fn align(&mut self, found: &Located) -> Result<(), EvidenceError> {
+        let Some((ours, theirs)) = last_entry_of(&self.spool).zip(found.store.last_entry()) else { return Ok(()) };
+        let departure = self.compare(found, ours, theirs)?;
         match departure {
             Some(Departure::Overwritten(first)) => self.spool.retain(Index(0)..=first.prev()),
             Some(_) => (self.spool, self.snapshots, self.bridges) = Default::default(),
@@ -193,17 +164,19 @@ impl Mirror {
     }
 
     /// Logs that share an entry share all earlier ones (storage.md 7, 4), so this nearly always reads one entry.
-    fn compare(&self, log: &dyn Log, ours: Position, theirs: Position) -> Result<Option<Departure>, EvidenceError> {
+    fn compare(&self, found: &Located, ours: Position, theirs: Position) -> Result<Option<Departure>, EvidenceError> {
+        let log = found.store.log().unwrap_or(&NoLog);
         let first_of = |bounds: IndexSpan| bounds.unwrap_or_default().0;
         let (our_first, their_first) = (first_of(self.spool.bounds()), first_of(log.bounds()));
-        let (mut next, mut overwritten) = (theirs.0, None);
-        let mut is_related = their_first > our_first && theirs.1 >= ours.1;
+        // Each store keeps its own term, so the terms of two stores can fall, or repeat with other entries.
+        let is_other_store = self.has_changed_store(found) || found.retired.is_some();
+        let (mut next, mut overwritten, mut shares_entry) = (theirs.0, None, None);
         while let Some(own) = self.spool.at_or_before(next).filter(|own| own.index >= their_first.max(Index(1))) {
             let mut other = None;
             log.entries(own.index..=own.index, &mut |record| other = Some(EntryMark::of(&record)))?;
             match other {
-                Some(other) if other.term == own.term => {
-                    is_related = other == own;
+                Some(other) if other == own || other.term == own.term && !is_other_store => {
+                    shares_entry = Some(other == own);
                     break;
                 }
                 Some(_) => overwritten = Some(own.index),
@@ -211,6 +184,17 @@ impl Mirror {
             }
             next = own.index.prev();
         }
+        let is_related = shares_entry.unwrap_or_else(|| {
+            let mut snapshots = found.snapshots.iter().map(Snapshot::info);
+            match overwritten {
+                // On another store, a server goes on from its newest snapshot.
+                Some(first) if is_other_store => {
+                    snapshots.any(|info| info.index.next() == first && self.leads_to(info))
+                }
+                None if is_other_store && snapshots.any(|info| info.index > ours.0 || self.leads_to(info)) => true,
+                _ => their_first > our_first && theirs.1 >= ours.1,
+            }
+        });
         let was_committed = |first| self.snapshots().any(|snapshot| snapshot.info().index >= first);
         if !is_related || overwritten.is_some_and(was_committed) {
             return Ok(Some(Departure::Replaced));
@@ -218,30 +202,37 @@ impl Mirror {
         Ok(overwritten.map(Departure::Overwritten))
     }
 
+    /// Whether a snapshot is of the copied log.
+    fn leads_to(&self, info: &SnapshotInfo) -> bool {
+        self.snapshots().any(|known| known.info() == info)
+            || self.spool.at_or_before(info.index).is_some_and(|own| (own.index, own.term) == (info.index, info.term))
+    }
+
     fn copy_all(&mut self, found: &mut Located) -> Result<(), EvidenceError> {
         found.check_log_reaches_snapshots();
-        let spool = Spool::default();
-        spool.extend(found.store.log().unwrap_or(&NoLog), Index(u64::MAX), None)?;
-        let (window, doubts) = window::of(&found.store, found.remarks.clone());
+        let (spool, fills) = (Spool::default(), found.fills());
+        let (window, doubts) = found.window(&fills);
+        spool.extend(&found.joined(fills), Index(u64::MAX), None)?;
         spool.doubt(doubts);
         (self.spool, self.window) = (Arc::new(spool), window);
         Ok(())
     }
 
-    fn copy_new(&mut self, found: &Located, earlier: Option<&Wal>) -> Result<(), EvidenceError> {
-        let log = found.store.log().unwrap_or(&NoLog);
-        if let Some(deleted) = earlier.filter(|_| log.bounds().is_none_or(|(first, _)| first > self.last().next())) {
-            // A restore deletes the whole write-ahead log, but its last segment is still open here. Entries of the
-            // same leader as the snapshot's cannot have been overwritten.
-            let deleted = deleted.read_on();
-            let covers = |(last, term): &Position| {
-                found.snapshots.iter().any(|snapshot| snapshot.info().term == *term && snapshot.info().index >= *last)
-            };
-            if let Some((last, _)) = last_entry_of(&deleted).filter(covers) {
-                self.spool.extend(&deleted, last, None)?;
-            }
+    fn copy_new(&mut self, found: &Located) -> Result<(), EvidenceError> {
+        let next = self.last().next();
+        let lacks_next = |log: &dyn Log| match log.bounds() {
+            Some((_, last)) => last > next && EntryMark::at(log, next).is_none(),
+            None => true,
+        };
+        let log = &found.joined(if lacks_next(&found.joined(Vec::new())) { found.fills() } else { Vec::new() });
+        if lacks_next(log) {
+            self.copy_deleted(&found.snapshots)?;
         }
         let Some((first, last)) = log.bounds() else { return Ok(()) };
+        if last >= next && self.has_changed_store(found) {
+            (self.window, _) = window::of(&found.store, Remarks::default());
+            self.new_store = Some(self.window.path.clone());
+        }
         let (end, mut lost) = (self.last(), None);
         if let Some(snapshot) = found.snapshots.iter().find(|s| first > end && s.info().index.next() == first) {
             let info = snapshot.info();
@@ -258,6 +249,22 @@ impl Mirror {
             }
         }
         self.spool.extend(log, last, lost)
+    }
+
+    /// A restore deletes the whole write-ahead log, and an operator can move it away, but its last segment is still open
+    /// here. Entries of the same leader as a snapshot's cannot have been overwritten.
+    fn copy_deleted(&self, snapshots: &[Snapshot]) -> Result<(), EvidenceError> {
+        let Some(deleted) = self.files.earlier_wal().filter(|_| self.window.store == StoreKind::Wal) else {
+            return Ok(());
+        };
+        let end = deleted.bounds().unwrap_or_default().1;
+        let covered = |info: &SnapshotInfo| {
+            EntryMark::at(&deleted, end.min(info.index)).filter(|last| last.term == info.term).map(|last| last.index)
+        };
+        match snapshots.iter().map(Snapshot::info).filter_map(covered).max() {
+            Some(last) => self.spool.extend(&deleted, last, None),
+            None => Ok(()),
+        }
     }
 
     fn merge_snapshots(&mut self, mut listed: Vec<Snapshot>) {

@@ -3,10 +3,12 @@
 //! Knows bytes, pages and raft's envelope, and of Nomad only how to recognise its files. It distrusts every byte,
 //! opens read-only, takes no lock and writes nothing but temporary files.
 
+mod backend;
 pub mod bolt;
 pub mod configuration;
 mod describe;
 pub mod file;
+mod joined;
 pub mod json;
 mod locate;
 mod log;
@@ -20,6 +22,7 @@ pub mod place;
 mod product;
 pub mod raft_log;
 mod raftdb;
+mod relocate;
 mod restores;
 pub mod salvage;
 mod search;
@@ -35,10 +38,10 @@ pub mod window;
 use std::path::Path;
 
 use crate::types::{Index, Term};
+use joined::JoinedLog;
 use json::TypeNumber;
 use locate::{Located, locate};
 use log::DoubtfulLog;
-use store::Store;
 
 pub use log::{
     Damage, DamageKind, EvidenceError, Log, LogSink, LogType, NoLog, Record, Remarks, Scanned, at_or_after,
@@ -57,15 +60,14 @@ pub struct Evidence {
 impl From<Located> for Evidence {
     fn from(mut found: Located) -> Self {
         found.check_log_reaches_snapshots();
-        let (window, doubts) = window::of(&found.store, found.remarks);
-        let log: Box<dyn Log> = match found.store {
-            Store::RaftDb(db) => Box::new(pinned::PinnedLog::new(db, !found.snapshots.is_empty())),
-            Store::Wal(wal) => wal,
-            Store::Json(json) => Box::new(json),
-            Store::None(_) | Store::Missing(_) | Store::Lost(_) => Box::new(NoLog),
-        };
+        let fills = found.fills();
+        let (window, doubts) = found.window(&fills);
+        let mut log = found.store.into_log(!found.snapshots.is_empty());
+        if let Some(retired) = found.retired.filter(|_| !fills.is_empty()) {
+            log = Box::new(JoinedLog { live: log, retired: retired.into_log(false), fills });
+        }
         let log = if doubts.is_empty() { log } else { Box::new(DoubtfulLog { log, doubts }) };
-        Evidence { log, snapshots: found.snapshots, window }
+        Evidence { log, snapshots: found.snapshots, window }.with_lost_entries()
     }
 }
 

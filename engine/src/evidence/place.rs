@@ -81,7 +81,10 @@ impl Dir {
 
     pub fn parent(&self) -> Option<Dir> {
         match self {
-            Dir::Disk(path) => path.parent().map(|path| Dir::Disk(path.to_path_buf())),
+            // The parent of a bare name is the current directory.
+            Dir::Disk(path) => {
+                path.parent().map(|path| Dir::Disk(if path.as_os_str().is_empty() { ".".into() } else { path.into() }))
+            }
             Dir::Parcel(parcel, path) => {
                 let parent = path.rsplit_once('/').map_or("", |(parent, _)| parent);
                 (!path.is_empty()).then(|| Dir::Parcel(Arc::clone(parcel), parent.into()))

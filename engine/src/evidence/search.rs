@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use super::backend::{RaftStores, stores_of};
 use super::describe::no_log_in;
 use super::locate::Located;
 use super::log::{EvidenceError, Remarks};
@@ -9,7 +10,7 @@ use super::loose::{self, LooseFile};
 use super::place::{Dir, DirEntry};
 use super::product::Product;
 use super::snapshot::{self, Snapshot};
-use super::store::{Store, is_bolt, log_of_raft_dir, open_raft_db, open_wal};
+use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::wal;
 
 pub const CLOSED: &str = "permission denied; run as a user who may read it, or give a copy";
@@ -28,7 +29,7 @@ pub(super) enum SearchResult {
 #[derive(Default)]
 struct Findings {
     /// Logs, with the directory whose snapshots belong to them.
-    logs: Vec<(Store, Dir)>,
+    logs: Vec<(RaftStores, Dir)>,
     snapshots: Vec<Snapshot>,
     /// All other files, which matter only if there is no log.
     files: Vec<LooseFile>,
@@ -82,8 +83,8 @@ pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, Evide
 impl Findings {
     /// True when the directory is a raft dir, a write-ahead log or a snapshot, and needs no further look.
     fn take_raft_dir(&mut self, dir: &Dir) -> bool {
-        if let Some(store) = log_of_raft_dir(dir, &mut self.remarks) {
-            self.take(store, dir);
+        if let Some(stores) = stores_of(dir, None, &mut self.remarks) {
+            self.take(stores, dir);
         } else if wal::is_wal(dir) {
             self.take(open_wal(dir), dir);
         } else if let Some(snapshot) = snapshot::in_dir(dir) {
@@ -97,9 +98,9 @@ impl Findings {
         true
     }
 
-    fn take(&mut self, store: Result<Store, EvidenceError>, raft: &Dir) {
-        match store {
-            Ok(store) => self.logs.push((store, raft.clone())),
+    fn take(&mut self, stores: Result<impl Into<RaftStores>, EvidenceError>, raft: &Dir) {
+        match stores {
+            Ok(stores) => self.logs.push((stores.into(), raft.clone())),
             Err(error) => self.refusal = self.refusal.take().or(Some(error)),
         }
     }
@@ -116,7 +117,7 @@ impl Findings {
             }
         }
         // Consul and Vault often run on the same machine.
-        let is_foreign = |(store, _): &(Store, Dir)| store.product().is_some_and(Product::is_foreign);
+        let is_foreign = |(stores, _): &(RaftStores, Dir)| stores.live.product().is_some_and(Product::is_foreign);
         if !self.logs.iter().all(is_foreign) {
             self.logs.retain(|log| !is_foreign(log));
         }
@@ -126,7 +127,8 @@ impl Findings {
     /// Of several logs the one that knows most: the highest last term, then the highest last index, then the first found.
     fn choose(mut self, root: &Dir) -> Result<Located, EvidenceError> {
         let reach = |store: &Store| store.last_entry().map(|(index, term)| (term, index));
-        let ranked = self.logs.iter().enumerate().map(|(n, (store, _))| ((reach(store), std::cmp::Reverse(n)), n));
+        let ranked =
+            self.logs.iter().enumerate().map(|(n, (stores, _))| ((reach(&stores.live), std::cmp::Reverse(n)), n));
         let Some((_, best)) = ranked.max() else {
             if self.snapshots.is_empty() {
                 return Err(self.nothing_in(root));
@@ -142,20 +144,20 @@ impl Findings {
                 }
                 None => Store::None(root.shown()),
             };
-            return Ok(Located { store, snapshots: self.snapshots, remarks: self.remarks });
+            return Ok(Located::new(store, self.snapshots, self.remarks));
         };
-        let (store, raft) = self.logs.remove(best);
+        let (stores, raft) = self.logs.remove(best);
         if !self.logs.is_empty() {
-            let names: Vec<&str> = self.logs.iter().map(|(store, _)| store.path()).collect();
+            let names: Vec<&str> = self.logs.iter().map(|(stores, _)| stores.live.path()).collect();
             self.remarks.notes.push(format!(
                 "{} logs were found; reading {}, which has the newest entry, and ignoring {}",
                 names.len() + 1,
-                store.path(),
+                stores.live.path(),
                 names.join(", ")
             ));
         }
         let snapshots = snapshot::beside(&raft);
-        Ok(Located { store, snapshots, remarks: self.remarks })
+        Ok(Located::new(stores, snapshots, self.remarks))
     }
 
     fn nothing_in(self, root: &Dir) -> EvidenceError {

@@ -124,13 +124,7 @@ impl<'s> Sequence<'s> {
             // Where keys are damaged, they say nothing of the entries that are lost.
             here = holes.iter().collect();
         }
-        let mut detail = match (first, last) {
-            (Some(a), Some(b)) if a == b => format!("entry {a} is missing"),
-            (Some(a), Some(b)) => format!("entries {a} to {b} are missing"),
-            (Some(a), None) => format!("entries from {a} on are missing"),
-            (None, Some(b)) => format!("entries up to {b} are missing"),
-            (None, None) => "entries are missing".into(),
-        };
+        let mut detail = Damage::missing(first, last).detail;
         for (n, hole) in here.iter().take(3).enumerate() {
             detail.push_str(if n == 0 { ": " } else { "; " });
             detail.push_str(&hole.detail);

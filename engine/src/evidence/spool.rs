@@ -12,7 +12,7 @@ use jiff::Timestamp;
 
 use super::file::read_exact_at;
 use super::sequence::Sequence;
-use super::window::TermSpan;
+use super::window::{TermSpan, extend_terms};
 use super::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Record, Scanned};
 use crate::types::{Index, IndexSpan, Term};
 
@@ -24,7 +24,7 @@ const SMALLEST_FILE: u64 = 1 << 20;
 pub(super) struct EntryMark {
     pub index: Index,
     pub term: Term,
-    kind: LogType,
+    pub kind: LogType,
     appended_at: Option<Timestamp>,
     hash: u64,
 }
@@ -33,6 +33,18 @@ impl EntryMark {
     pub fn of(record: &Record<'_>) -> Self {
         let Record { index, term, kind, appended_at, .. } = *record;
         EntryMark { index, term, kind, appended_at, hash: record.hash() }
+    }
+
+    /// `None` if the log has no readable entry there.
+    pub fn at(log: &dyn Log, index: Index) -> Option<Self> {
+        let mut mark = None;
+        log.entries(index..=index, &mut |record| mark = Some(EntryMark::of(&record))).ok()?;
+        mark
+    }
+
+    /// Whether it was appended no later than `other`; `None` if either has no time.
+    pub fn precedes(&self, other: &EntryMark) -> Option<bool> {
+        Some(self.appended_at? <= other.appended_at?)
     }
 }
 
@@ -59,6 +71,8 @@ impl SpooledEntry {
 struct Content {
     entries: VecDeque<SpooledEntry>,
     bytes: u64,
+    /// A server that changes its store can fall back to an earlier term.
+    terms: Vec<TermSpan>,
     /// Damage after the last entry, or without a place.
     doubts: Vec<Damage>,
 }
@@ -82,6 +96,7 @@ impl Content {
             damage,
         });
         self.bytes += record.data.len() as u64;
+        extend_terms(&mut self.terms, record.index, record.term);
         Ok(())
     }
 }
@@ -131,7 +146,10 @@ impl Spool {
     pub fn retain(&self, range: RangeInclusive<Index>) {
         let mut content = self.content_mut();
         content.entries.retain(|entry| range.contains(&entry.mark.index));
-        content.bytes = content.entries.iter().map(|entry| entry.len as u64).sum();
+        let Content { entries, bytes, terms, .. } = &mut *content;
+        *bytes = entries.iter().map(|entry| entry.len as u64).sum();
+        terms.clear();
+        entries.iter().for_each(|entry| extend_terms(terms, entry.mark.index, entry.mark.term));
     }
 
     pub fn bytes(&self) -> u64 {
@@ -177,13 +195,9 @@ impl Spool {
 
     /// Of the entries up to `last`.
     pub fn terms(&self, last: Index) -> Vec<TermSpan> {
-        let (content, mut spans, mut next) = (self.content(), Vec::new(), 0);
-        while let Some(first) = content.entries.get(next).map(|entry| entry.mark).filter(|first| first.index <= last) {
-            next = content.entries.partition_point(|entry| entry.mark.term <= first.term).max(next + 1);
-            let last_index = content.entries.get(next - 1).map_or(first.index, |entry| entry.mark.index.min(last));
-            spans.push(TermSpan { term: first.term, first_index: first.index, last_index });
-        }
-        spans
+        let content = self.content();
+        let begun = content.terms.iter().take_while(|span| span.first_index <= last);
+        begun.map(|span| TermSpan { last_index: span.last_index.min(last), ..*span }).collect()
     }
 }
 

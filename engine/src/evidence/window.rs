@@ -110,6 +110,14 @@ pub fn of(store: &Store, mut remarks: Remarks) -> (Window, Vec<String>) {
     (window, doubts)
 }
 
+/// Adds the next entry of a log to its runs of one term.
+pub(super) fn extend_terms(spans: &mut Vec<TermSpan>, index: Index, term: Term) {
+    match spans.last_mut() {
+        Some(span) if span.term == term => span.last_index = index,
+        _ => spans.push(TermSpan { term, first_index: index, last_index: index }),
+    }
+}
+
 /// Runs of entries of one term. Terms never go down in a healthy log, so each run's end is bisected.
 fn term_spans(log: &dyn Log, notes: &mut Vec<String>) -> Vec<TermSpan> {
     let mut spans = Vec::new();

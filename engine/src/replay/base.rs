@@ -96,7 +96,7 @@ impl Holdings {
 
     /// The same for a replay that continues through the restores in the log.
     pub fn oldest_in(&self, evidence: &Evidence) -> Option<Base> {
-        let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restored_at(hole.last);
+        let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restore_explains_gap(hole.last);
         self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>())
     }
 

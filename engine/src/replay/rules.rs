@@ -123,6 +123,21 @@ pub struct VersionStretch {
     pub fitting: Vec<Version>,
     pub(super) from: RulesFrom,
     pub(super) dissents: Vec<Dissent>,
+    pub(super) too_old: Option<OldWriter>,
+}
+
+/// A writer that is older than the oldest known rules.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OldWriter {
+    /// The highest version among its clients.
+    pub client: Option<Version>,
+}
+
+impl fmt::Display for OldWriter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "the log is older than Nomad {}", Version::OLDEST)?;
+        self.client.map_or(Ok(()), |client| write!(f, "; a node reports {client}"))
+    }
 }
 
 impl VersionStretch {
@@ -163,8 +178,9 @@ impl VersionStretch {
 /// `1.7.7 (1.7.3 to 1.7.7 fit)`, or the version alone if no other fits.
 impl fmt::Display for VersionStretch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.fitting.len() {
-            0 | 1 => write!(f, "{}", self.version),
+        match (self.too_old, self.fitting.len()) {
+            (Some(writer), _) => write!(f, "{} (the oldest known rules; {writer})", self.version),
+            (None, 0 | 1) => write!(f, "{}", self.version),
             _ => write!(f, "{} ({} fit)", self.version, ranges(&self.fitting)),
         }
     }
@@ -213,7 +229,8 @@ pub struct Chosen {
 impl Chosen {
     pub fn new(rules: Rules, from: RulesFrom) -> Self {
         let version = rules.version;
-        let all = VersionStretch { first_index: Index(0), version, fitting: vec![version], from, dissents: Vec::new() };
+        let (fitting, dissents) = (vec![version], Vec::new());
+        let all = VersionStretch { first_index: Index(0), version, fitting, from, dissents, too_old: None };
         Chosen { rules, from, also_possible: Vec::new(), stretches: vec![all], foreign_snapshots: Vec::new() }
     }
 
@@ -266,6 +283,9 @@ impl Chosen {
     }
 
     pub(super) fn explain(&self, mut notes: impl Notes) {
+        if let Some(writer) = self.stretches.iter().find_map(|stretch| stretch.too_old) {
+            notes.warn(format!("{writer}; replaying it as {}, whose rules may differ", Version::OLDEST));
+        }
         if self.stretches.len() > 1 {
             notes.note(format!("the servers changed their version: Nomad {}", self.versions()));
         }

@@ -102,8 +102,8 @@ fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<Strin
         return Some(format!("this is the log of another cluster now: its ID was {before} and is {now}"));
     }
     let place = |end: LogEnd| (end.term, end.index);
-    // A new leader may take entries back, and adds others of a higher term.
-    let is_older = now.map(place) <= before.map(place);
+    // A new leader may take entries back, and adds others of a higher term. Another store can have a lower term.
+    let is_older = now.map(place) <= before.map(place) && now.map(|end| end.index) <= before.map(|end| end.index);
     let end =
         |end: Option<LogEnd>| end.map_or("no entry".into(), |end| format!("entry {} of term {}", end.index, end.term));
     is_older.then(|| format!("the log was replaced: it ended with {} and ends with {}", end(before), end(now)))

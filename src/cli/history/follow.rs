@@ -165,12 +165,14 @@ impl Feed<'_> {
         lines.try_for_each(|(id, event)| self.write(&FeedLine { id: id.to_string(), event, retraction: None }, ""))
     }
 
-    /// Retracts the last line of the earlier run if a later term has taken its place.
+    /// Retracts the last line of the earlier run if another term has taken its place.
     fn check_resumed(&mut self, replay: &Replay) -> Result<(), Error> {
         // The term of a compacted entry is unknown.
         let Some(id) = self.after.filter(|id| id.term.0 > 0) else { return Ok(()) };
-        let later = replay.evidence.window.terms.iter().find(|span| span.term > id.term);
-        let Some(first) = later.map(|span| span.first_index).filter(|first| *first <= id.index) else { return Ok(()) };
+        // A server that changes its store can fall back to an earlier term.
+        let begun = replay.evidence.window.terms.iter().rev().skip_while(|span| span.first_index > id.index);
+        let others = begun.take_while(|span| span.term > id.term || span.term < id.term && span.last_index >= id.index);
+        let Some(first) = others.last().map(|span| span.first_index) else { return Ok(()) };
         (self.since, self.after) = (first, None);
         self.retract(id, Event { index: id.index, term: id.term, text: id.to_string(), ..Event::default() }, first)
     }

@@ -46,6 +46,7 @@ struct KeptEntry {
     hash: String,
     appended_at: Option<Timestamp>,
     is_replayed: bool,
+    is_noop: bool,
 }
 
 /// How an entry of the log relates to the ledger.
@@ -145,6 +146,14 @@ impl LedgerWriter<'_> {
             self.cluster.is_likely = true;
             self.cluster.is_certain |= is_same_time.is_some();
         }
+        if is_same_time == Some(false) && self.is_store_change(row, &kept)? {
+            if row.appended_at < kept.appended_at {
+                return Ok(Match::Stale);
+            }
+            let sql = "SELECT min(idx) - 1 FROM entry WHERE idx > ? AND appended_at > ?";
+            let last = self.ledger.conn.value(sql, params![row.idx, row.appended_at.map(time_text)])?;
+            return self.overwrite(row.idx, last.unwrap_or(self.last));
+        }
         // Each server writes the first configuration by itself.
         if is_same || row.idx == 1 {
             return Ok(Match::Same { is_replayed: kept.is_replayed });
@@ -164,13 +173,31 @@ impl LedgerWriter<'_> {
         if last_term <= kept.term || conn.has(later_leader, [last, last_term])? {
             return Ok(Match::Stale);
         }
+        self.overwrite(row.idx, last)
+    }
+
+    /// Whether the later of two entries at one index is the election of a server that went back to an older log store.
+    /// It has forgotten its term, so only the times tell which entry replaced the other (`docs/nomad/storage.md` 1).
+    fn is_store_change(&self, row: &EntryRow, kept: &KeptEntry) -> Sqlite<bool> {
+        let is_later = row.appended_at > kept.appended_at;
+        let (is_noop, term) = if is_later { (row.kind == LogType::Noop, row.term) } else { (kept.is_noop, kept.term) };
+        // The empty entry after a restore can repeat a term too.
+        let follows_restore = || self.evidence.as_ref().is_none_or(|log| log.ends_restore(index(row.idx)));
+        if !is_noop || !self.cluster.is_certain || follows_restore() {
+            return Ok(false);
+        }
+        let repeats_term = "SELECT 1 FROM entry WHERE idx = ? - 1 AND term >= ?";
+        Ok(row.term == kept.term || self.ledger.conn.has(repeats_term, [row.idx, term])?)
+    }
+
+    fn overwrite(&mut self, first: i64, last: i64) -> Result<Match, LedgerProblem> {
         // A snapshot holds only committed entries, and no leader overwrites those.
         let committed =
             "SELECT 1 FROM snapshot JOIN entry USING (idx, term) WHERE idx BETWEEN ? AND ? AND role != 'rules'";
-        if conn.has(committed, [row.idx, last])? {
-            return self.refuse(row.idx);
+        if self.ledger.conn.has(committed, [first, last])? {
+            return self.refuse(first);
         }
-        self.remove_entries(row.idx, last)?;
+        self.remove_entries(first, last)?;
         Ok(Match::New)
     }
 
@@ -178,13 +205,14 @@ impl LedgerWriter<'_> {
         if idx > self.last {
             return Ok(None);
         }
-        let sql = "SELECT term, hash, appended_at, outcome != 'unknown' FROM entry WHERE idx = ?";
+        let sql = "SELECT term, hash, appended_at, outcome != 'unknown', log_type = 'LogNoop' FROM entry WHERE idx = ?";
         let mut kept = self.ledger.conn.rows(sql, [idx], |row| {
             Ok(KeptEntry {
                 term: row.get(0)?,
                 hash: row.get(1)?,
                 appended_at: time_at(row, 2)?,
                 is_replayed: row.get(3)?,
+                is_noop: row.get(4)?,
             })
         })?;
         Ok(kept.pop())

@@ -16,12 +16,13 @@ mod stretches;
 mod tokens;
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use super::retention::{Pruner, Retention};
 use super::sql::{CachedQueries, int};
 use super::{Ledger, LedgerError, LedgerGap, LedgerProblem, coverage};
 use crate::entry::message_type::MessageTypes;
-use crate::evidence::{Damage, Record};
+use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::questions::spec::JobPasts;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -45,6 +46,7 @@ pub struct LedgerWriter<'b> {
     problems: Option<SavedProblems>,
     /// Those of the log; without them, no tokens are saved.
     bodies: Option<&'b dyn Bodies>,
+    evidence: Option<Arc<Evidence>>,
     keeps_specs: bool,
     pruner: Option<Pruner>,
     /// The last entry or snapshot that the ledger had before this run; -1 for a new one.
@@ -93,6 +95,7 @@ impl Ledger {
             stretches: SavedStretches::default(),
             problems: None,
             bodies: None,
+            evidence: None,
             keeps_specs: false,
             pruner: None,
             last: last.unwrap_or(-1),
@@ -126,7 +129,7 @@ impl Ledger {
         let mut writer = self.writer([&[replay.chosen.rules.name()], &*replay.altered].concat().join(", "), types)?;
         writer.rules.allow_for_inference(&replay.chosen);
         writer.last_term = replay.evidence.window.terms.last().map(|span| span.term).unwrap_or_default();
-        writer.bodies = Some(bodies);
+        (writer.bodies, writer.evidence) = (Some(bodies), Some(replay.evidence.clone()));
         Ok(writer)
     }
 }
@@ -216,6 +219,10 @@ impl Subscriber for LedgerWriter<'_> {
             writer.is_rewriting = false;
             Ok(())
         });
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.evidence = Some(evidence.clone());
     }
 
     fn is_done(&self) -> bool {

@@ -54,7 +54,8 @@ impl Part {
 pub(super) struct KeyChange {
     pub part: Part,
     pub key: &'static str,
-    pub is_removal: bool,
+    /// For a removal, a younger key of the same struct. Without it, the writer may be older than the removed key.
+    pub removed_beside: Option<&'static str>,
     /// No older release has the change.
     pub earliest: Version,
     /// This release has it, and all newer ones.
@@ -63,11 +64,11 @@ pub(super) struct KeyChange {
 
 const fn added(part: Part, key: &'static str, (major, minor, patch): (u16, u16, u16)) -> KeyChange {
     let version = Version::new(major, minor, patch);
-    KeyChange { part, key, is_removal: false, earliest: version, latest: version }
+    KeyChange { part, key, removed_beside: None, earliest: version, latest: version }
 }
 
-const fn removed(part: Part, key: &'static str, version: (u16, u16, u16)) -> KeyChange {
-    KeyChange { is_removal: true, ..added(part, key, version) }
+const fn removed(part: Part, key: &'static str, version: (u16, u16, u16), younger: &'static str) -> KeyChange {
+    KeyChange { removed_beside: Some(younger), ..added(part, key, version) }
 }
 
 impl KeyChange {
@@ -86,12 +87,15 @@ pub(super) const MAIN_KEYS: &[KeyChange] = &[
     added(Part::Job, "NodePool", (1, 6, 0)),
     added(Part::Job, "UI", (1, 8, 0)),
     added(Part::Job, "VersionTag", (1, 9, 0)),
-    removed(Part::Job, "VaultToken", (1, 10, 0)),
+    removed(Part::Job, "VaultToken", (1, 10, 0), "VersionTag"),
     added(Part::Request(JOB_REGISTER), "PreserveResources", (1, 11, 0)),
 ];
 
 /// From docs/nomad/fsm.md 3 and the logs of real servers in `fixtures/`.
 pub(super) const OTHER_KEYS: &[KeyChange] = &[
+    added(Part::Job, "Namespace", (0, 7, 0)),
+    added(Part::Group, "ReschedulePolicy", (0, 8, 0)),
+    added(Part::Node, "SchedulingEligibility", (0, 8, 0)),
     added(Part::Node, "LastDrain", (1, 1, 0)),
     added(Part::Request(EVAL_UPDATE), "IdempotencyToken", (1, 1, 3)),
     added(Part::Request(JOB_DEREGISTER), "NoShutdownDelay", (1, 2, 4)),
@@ -114,8 +118,8 @@ pub(super) const OTHER_KEYS: &[KeyChange] = &[
     added(Part::Node, "IdentitySigningKeyID", (1, 11, 0)),
     added(Part::Request(NODE_STATUS), "IdentitySigningKeyID", (1, 11, 0)),
     added(Part::Task, "Secrets", (1, 11, 0)).at_the_latest(1, 11, 2),
-    removed(Part::Request(PLAN), "NodePreemptions", (1, 11, 1)),
-    removed(Part::Request(CLIENT_UPDATE), "AllocsStopped", (1, 11, 1)),
+    removed(Part::Request(PLAN), "NodePreemptions", (1, 11, 1), "AllocsStopped"),
+    removed(Part::Request(CLIENT_UPDATE), "AllocsStopped", (1, 11, 1), "IdempotencyToken"),
     added(Part::Group, "MaxRunDuration", (2, 0, 0)).at_the_latest(2, 0, 5),
     added(Part::SchedulerConfig, "NodeLimitForFeasibilityChecks", (2, 0, 0)).at_the_latest(2, 0, 5),
     added(Part::Namespace, "RequiredExtraClaims", (2, 0, 0)).at_the_latest(2, 0, 5),

@@ -143,7 +143,14 @@ impl WriterSigns {
         self.range(|change| change.latest)
     }
 
-    /// The same without releases that may already have a key that is missing here.
+    /// Whether the writer is older than [`Version::OLDEST`]. A client can show that where no key says otherwise.
+    pub fn predate_known_rules(&self) -> bool {
+        let writer = self.possible();
+        writer.before.is_some_and(|before| before <= Version::OLDEST)
+            || self.newest_client.is_some_and(|client| client < Version::OLDEST && writer.contains(client))
+    }
+
+    /// [`Self::possible`] without releases that may already have a key that is missing here.
     pub fn known(&self) -> WriterRelease {
         let known = self.range(|change| change.earliest);
         let keyring = WriterRelease { at_least: None, before: self.uses_old_keyring.then_some(WRAPPED_KEYS) };
@@ -176,9 +183,15 @@ impl WriterSigns {
         if has_nothing || !matches!(r.clone().token()?, Token::Map(1..)) {
             return r.skip();
         }
-        let mut present: KeySet = 0;
+        let (mut present, mut datable): (KeySet, KeySet) = (0, 0);
         r.fields(|key, r| {
-            present |= own.iter().find(|(_, change)| change.key.as_bytes() == key).map_or(0, |(bit, _)| *bit);
+            for (bit, change) in &own {
+                if change.key.as_bytes() == key {
+                    present |= bit;
+                } else if change.removed_beside.is_some_and(|younger| younger.as_bytes() == key) {
+                    datable |= bit;
+                }
+            }
             let Some(child) = part.child(key) else { return r.skip() };
             match r.clone().token()? {
                 Token::Array(_) => r.items(|r| self.read_part(child, r, wanted)).map(drop),
@@ -186,8 +199,11 @@ impl WriterSigns {
             }
         })?;
         for (bit, change) in own {
-            let set = if (present & bit != 0) == change.is_removal { &mut self.lacks } else { &mut self.has };
-            *set |= bit;
+            match (change.removed_beside.is_some(), present & bit != 0) {
+                (false, true) => self.has |= bit,
+                (true, false) => self.has |= bit & datable,
+                (false, false) | (true, true) => self.lacks |= bit,
+            }
         }
         Ok(())
     }
@@ -222,6 +238,7 @@ mod tests {
     use serde_json::Value;
 
     use super::*;
+    use crate::entry::message_type::numbers::{CLIENT_UPDATE, PLAN};
     use crate::evidence::json::encode::encoded;
 
     fn v(major: u16, minor: u16, patch: u16) -> Option<Version> {
@@ -246,6 +263,21 @@ mod tests {
         assert_eq!(newest, WriterRelease { at_least: v(1, 11, 0), before: None });
         let oldest = of(&[], &["VaultToken"]);
         assert_eq!(oldest, WriterRelease { at_least: None, before: v(0, 12, 0) });
+    }
+
+    #[test]
+    fn a_missing_key_shows_its_removal_only_beside_a_younger_one() {
+        let ancient = of_register(&register(&[], &["ID"])).unwrap();
+        assert_eq!(ancient, WriterRelease { at_least: None, before: v(0, 12, 0) });
+        let oldest_writer = |kind: u8, keys: &[&str]| {
+            let mut signs = WriterSigns::default();
+            signs.read_whole(Part::Request(kind), &encoded(&keys.iter().map(|key| (*key, Value::Null)).collect()));
+            signs.possible().at_least
+        };
+        assert_eq!(oldest_writer(PLAN, &["Alloc", "Job"]), None);
+        assert_eq!(oldest_writer(PLAN, &["AllocsStopped", "Job"]), v(1, 11, 1));
+        assert_eq!(oldest_writer(CLIENT_UPDATE, &["Alloc", "Evals"]), None);
+        assert_eq!(oldest_writer(CLIENT_UPDATE, &["Alloc", "Evals", "IdempotencyToken"]), v(1, 11, 1));
     }
 
     #[test]

@@ -9,8 +9,8 @@
 //!  16  u64  root bucket: page id      56  u64  FNV-1a of the 56 bytes before
 //! ```
 //!
-//! Transaction T writes page T % 2, so a torn write leaves the other one. The valid one with
-//! the higher transaction id is the active one.
+//! Transaction T writes page T % 2, so a torn write leaves the other one. A copy that bolt makes has T on page 0,
+//! whatever T is. The valid one with the higher transaction id is the active one.
 
 use super::super::file::File;
 use super::page::{ByteOrder, HEADER_SIZE};
@@ -116,8 +116,11 @@ impl MetaReader<'_> {
 }
 
 fn parse_at(file: &MetaReader<'_>, page_offset: u64, order: ByteOrder) -> Result<Meta, String> {
-    let mut body = [0; BODY_SIZE];
-    file.read_at(page_offset + HEADER_SIZE, &mut body).map_err(|_| "it cannot be read")?;
+    let (mut page_id, mut body) = ([0; 8], [0; BODY_SIZE]);
+    file.read_at(page_offset + HEADER_SIZE, &mut body)
+        .and_then(|()| file.read_at(page_offset, &mut page_id))
+        .map_err(|_| "it cannot be read")?;
+    let number = u64::from(page_offset > 0);
     let u32_at = |at| order.u32(&body, at).unwrap_or_default();
     let u64_at = |at| order.u64(&body, at).unwrap_or_default();
     let (version, sum, page_size) = (u32_at(VERSION_AT), u64_at(CHECKSUM_AT), u32_at(PAGE_SIZE_AT));
@@ -135,7 +138,7 @@ fn parse_at(file: &MetaReader<'_>, page_offset: u64, order: ByteOrder) -> Result
     // Files of the first bolt releases have no sum.
     } else if sum != 0 && sum != fnv1a(&body[..CHECKSUM_AT]) {
         Err("its checksum does not fit".into())
-    } else if meta.txid % 2 != u64::from(page_offset > 0) {
+    } else if order.u64(&page_id, 0) == Some(1 - number) {
         Err("it is a copy of the other one".into())
     } else if !page_size.is_power_of_two() || !(512..=1 << 24).contains(&page_size) {
         Err(format!("its page size of {page_size} bytes cannot be"))

@@ -58,7 +58,7 @@ fn with_carver(located: LocateResult) -> Result<(Evidence, Option<Carver>), Evid
             };
             let notes = vec![format!("there is no live log, only carved entries can be had: {error}")];
             let remarks = Remarks { notes, ..Remarks::default() };
-            let located = Located { store: Store::Lost(file), snapshots: Vec::new(), remarks };
+            let located = Located::new(Store::Lost(file), Vec::new(), remarks);
             (located, Some(Box::new(pages) as _))
         }
     };

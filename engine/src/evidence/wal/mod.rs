@@ -164,6 +164,9 @@ impl Wal {
         }
         wal.parts.iter_mut().for_each(|part| part.read_on_from(earlier));
         wal.find_bounds();
+        if let Some(part) = wal.parts.last().filter(|part| part.is_unwritten()) {
+            wal.remarks.notes.push(format!("the newest segment, {}, has no entries yet", part.name()));
+        }
         // A closed segment holds entries, and one of the newest segment's always counts.
         let has_entries =
             |part: &&SegmentPart| part.last.is_some() || part.content().is_ok_and(|found| !found.entries.is_empty());
@@ -215,6 +218,9 @@ impl Wal {
         start: Index,
         sequence: &mut Sequence<'_>,
     ) -> Result<ControlFlow<()>, EvidenceError> {
+        if part.is_unwritten() {
+            return Ok(ControlFlow::Continue(()));
+        }
         let name = part.name();
         let (table, mut segment) = match part.content().and_then(|table| Ok((table, part.open()?))) {
             Ok(both) => both,

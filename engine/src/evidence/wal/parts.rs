@@ -58,6 +58,7 @@ pub struct SegmentPart {
     /// The last index that counts; open in the tail.
     pub last: Option<Index>,
     content: OnceLock<Result<SegmentContent, String>>,
+    is_unwritten: OnceLock<bool>,
 }
 
 impl SegmentPart {
@@ -69,8 +70,12 @@ impl SegmentPart {
 
     /// Reads the file, if it was read as one of the `earlier` parts, from where that reading ended.
     pub(super) fn read_on_from(&mut self, earlier: &[SegmentPart]) {
-        self.content.take();
+        (self.content, self.is_unwritten) = Default::default();
         let same = earlier.iter().find(|part| (part.id, part.base) == (self.id, self.base));
+        if same.is_some_and(|part| part.is_unwritten.get() == Some(&true)) {
+            // The first batch brings the header.
+            self.is_unwritten = self.is_tail_of_zeros(segment::HEADER_SIZE).into();
+        }
         if let Some(Ok(known)) = same.and_then(|part| part.content.get())
             && known.broken.is_empty()
         {
@@ -79,9 +84,23 @@ impl SegmentPart {
         }
     }
 
+    /// True for a newest segment before its first batch: it is all zeros, without a header (storage.md 5.2).
+    pub(super) fn is_unwritten(&self) -> bool {
+        *self.is_unwritten.get_or_init(|| self.is_tail_of_zeros(u64::MAX))
+    }
+
+    fn is_tail_of_zeros(&self, len: u64) -> bool {
+        // A segment that has been compacted had entries.
+        let tail = self.file.as_ref().filter(|_| self.last.is_none() && self.first == Index(self.base));
+        tail.and_then(|file| file.raw().ok()).is_some_and(|file| segment::begins_with_zeros(file, len))
+    }
+
     fn content_after(&self, known: &[EntrySpan]) -> Result<&SegmentContent, String> {
         let read = || self.open().map(|mut segment| segment.content_after(known));
         let settled = || {
+            if self.is_unwritten() {
+                return Ok(SegmentContent::default());
+            }
             let mut content = read()?;
             patiently(|| {
                 if self.last.is_none() && (!content.broken.is_empty() || content.rest.is_some()) {
@@ -142,7 +161,8 @@ fn add(parts: &mut Vec<SegmentPart>, base: u64, id: u64, file: Option<SegmentFil
     if let Some(before) = parts.last_mut() {
         before.last = base.checked_sub(1).map(Index);
     }
-    parts.push(SegmentPart { base, id, file, first: Index(first), last: None, content: OnceLock::new() });
+    let (content, is_unwritten) = Default::default();
+    parts.push(SegmentPart { base, id, file, first: Index(first), last: None, content, is_unwritten });
 }
 
 /// The parts as the metadata lists them, and the files that it does not list.

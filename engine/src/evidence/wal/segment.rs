@@ -304,6 +304,20 @@ pub fn is_blank(pieces: &mut Pieces, at: u64) -> bool {
     at.is_multiple_of(ZEROS) && pieces.read(at, ZEROS as usize).is_ok_and(|bytes| bytes == [0; ZEROS as usize])
 }
 
+/// True if the first `len` bytes of a file are zeros, or all of a shorter one.
+pub(super) fn begins_with_zeros(file: File, len: u64) -> bool {
+    let (end, mut at) = (len.min(file.len()), 0);
+    let mut buffer = vec![0; end.min(16 * ZEROS) as usize];
+    while at < end {
+        buffer.truncate(usize::try_from(end - at).unwrap_or(usize::MAX));
+        if file.read_at(at, &mut buffer).is_err() || buffer.iter().fold(0, |any, byte| any | byte) != 0 {
+            return false;
+        }
+        at += buffer.len() as u64;
+    }
+    true
+}
+
 /// The entry whose payload begins at `offset`, and where the next frame would begin, if this one looks in every part
 /// like a frame of a segment that begins at index `base`: no sum vouches for it.
 pub fn carve_at(pieces: &mut Pieces, base: u64, offset: u64) -> Option<(Record<'_>, u64)> {

@@ -80,6 +80,9 @@ impl LogTail {
             Err(error) => return Err(error),
         };
         let (departure, log) = (mirror.departure, mirror.evidence(mirror.last()).log);
+        if let Some(store) = mirror.new_store.take() {
+            notes.note(format!("the server has changed its log store; now reading {store}"));
+        }
         drop(mirror);
         self.has_begun = true;
         self.troubled_reads = if trouble.is_some() { self.troubled_reads + 1 } else { 0 };

@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 
 use super::ahead;
 use super::base::{Base, Holdings};
-use super::rules::{Chosen, RulesFrom, VersionStretch, distinct, releases};
+use super::rules::{Chosen, OldWriter, RulesFrom, VersionStretch, distinct, releases};
 use super::snapshots::SnapshotCache;
 use crate::entry::body::restart;
 use crate::entry::message_type::MessageTypes;
@@ -51,6 +51,9 @@ pub(super) fn writers_at(evidence: &Evidence, index: Index) -> Result<Vec<Versio
 
 /// The clients' version counts too, since Enterprise continues lines after their last community release.
 fn candidates(signs: &WriterSigns) -> Vec<Version> {
+    if signs.predate_known_rules() {
+        return vec![Version::OLDEST];
+    }
     let client = signs.newest_client.filter(|client| (Version::OLDEST..=Version::NEWEST).contains(client));
     let writer = signs.possible();
     let mut versions: Vec<Version> = releases().chain(client).filter(|version| writer.contains(*version)).collect();
@@ -124,8 +127,11 @@ impl Inference<'_> {
             RulesFrom::Default
         };
         let is_between = |index: &Index| probe.narrowed_at < Some(*index) && Some(*index) <= probe.conflict;
+        let client = era.signs.newest_client.filter(|client| *client < Version::OLDEST);
+        let too_old = era.signs.predate_known_rules().then_some(OldWriter { client });
+        let dissents = probe.dissents(version);
         Ok(Fit {
-            stretch: VersionStretch { first_index: first, version, fitting, from, dissents: probe.dissents(version) },
+            stretch: VersionStretch { first_index: first, version, fitting, from, dissents, too_old },
             conflict: probe.conflict,
             election: era.elections.iter().copied().rfind(is_between),
         })

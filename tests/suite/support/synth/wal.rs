@@ -105,7 +105,6 @@ impl Wal {
         self.tail = File::options().write(true).create_new(true).open(self.name(segment))?;
         // A server allots the whole segment at once.
         self.tail.set_len(self.limit.next_multiple_of(4096))?;
-        self.tail.write_all(&self.header)?;
         (self.length, self.offsets) = (self.header.len() as u64, Vec::new());
         Ok(())
     }
@@ -134,8 +133,13 @@ impl Wal {
     pub fn tear(&mut self, entries: &[Entry]) -> Result<()> {
         let mut frames = Vec::new();
         entries.iter().for_each(|entry| push(&mut frames, ENTRY, &payload(entry)));
-        self.tail.seek(SeekFrom::Start(self.length))?;
-        self.tail.write_all(&frames)
+        self.put(&frames)
+    }
+
+    /// A segment gets its header with its first batch.
+    fn put(&mut self, frames: &[u8]) -> Result<()> {
+        self.tail.seek(SeekFrom::Start(self.length - self.header.len() as u64))?;
+        self.tail.write_all(&[&self.header, frames].concat())
     }
 
     fn write(&mut self, entries: &[Entry], seal: bool) -> Result<()> {
@@ -152,11 +156,11 @@ impl Wal {
             let index: Vec<u8> = self.offsets.iter().flat_map(|at| at.to_le_bytes()).collect();
             push(&mut frames, INDEX, &index);
         }
-        let sum = crc32c::crc32c_append(crc32c::crc32c(&std::mem::take(&mut self.header)), &frames);
+        let sum = crc32c::crc32c_append(crc32c::crc32c(&self.header), &frames);
         frames.extend([COMMIT, 0, 0, 0]);
         frames.extend(sum.to_le_bytes());
-        self.tail.seek(SeekFrom::Start(self.length))?;
-        self.tail.write_all(&frames)?;
+        self.put(&frames)?;
+        self.header.clear();
         self.length += frames.len() as u64;
         Ok(())
     }
