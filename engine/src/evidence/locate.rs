@@ -226,7 +226,7 @@ pub fn in_dir(dir: &Dir, layer: usize, numbers: TypeNumber, mut remarks: Remarks
         return Ok(Located::new(Store::None(dir.shown()), snapshots, remarks));
     }
     match search(dir, remarks)? {
-        SearchResult::Opened(located) => Ok(located),
+        SearchResult::Opened(located) => Ok(*located),
         SearchResult::File(LooseFile { file, dir }, remarks) => {
             let mut located = in_file(file.open()?, None, layer, numbers, remarks)?;
             if located.snapshots.is_empty() {

@@ -152,6 +152,12 @@ impl Mirror {
         match departure {
             Some(Departure::Overwritten(first)) => self.spool.retain(Index(0)..=first.prev()),
             Some(_) => (self.spool, self.snapshots, self.bridges) = Default::default(),
+            None if theirs.0 < ours.0 && self.has_changed_store(found) => self.doubts.push(format!(
+                "{} ends at entry {}, and the store before it ended at {}; waiting for the server to go on",
+                found.store.path(),
+                theirs.0,
+                ours.0
+            )),
             // Only the next entries can show whether ours were overwritten, or whether the server is catching up.
             None if theirs.0 < ours.0 => self.doubts.push(format!(
                 "the log was replaced: it ended with entry {} of term {} and ends with entry {} of term {}",

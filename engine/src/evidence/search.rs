@@ -21,7 +21,7 @@ const MAX_ENTRIES: usize = 20_000;
 const MAX_CANDIDATES: usize = 32;
 
 pub(super) enum SearchResult {
-    Opened(Located),
+    Opened(Box<Located>),
     /// A file that still has to be unpacked or parsed.
     File(LooseFile, Remarks),
 }
@@ -121,7 +121,7 @@ impl Findings {
         if !self.logs.iter().all(is_foreign) {
             self.logs.retain(|log| !is_foreign(log));
         }
-        self.choose(root).map(SearchResult::Opened)
+        Ok(SearchResult::Opened(Box::new(self.choose(root)?)))
     }
 
     /// Of several logs the one that knows most: the highest last term, then the highest last index, then the first found.

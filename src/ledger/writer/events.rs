@@ -42,11 +42,8 @@ impl LedgerWriter<'_> {
         let is_restore = events.iter().any(|event| event.kind == kind::RESTORED);
         if is_restore && !conn.has("SELECT 1 FROM snapshot WHERE idx = ? AND role = 'restored'", [idx])? {
             let missed = self.evidence.as_ref().and_then(|evidence| evidence.missed_before_restore(index(idx)));
-            sources::add_restore(
-                conn,
-                entry_before.filter(|_| missed.is_none()).map_or(idx, |before| before + 1),
-                idx,
-            )?;
+            let before = entry_before.filter(|_| missed.is_none());
+            sources::add_restore(conn, before.map_or(idx, |before| before + 1), idx)?;
         }
         let events: Vec<&Event> = events.iter().filter(|event| is_restore || event.kind != kind::GAP).collect();
         if conn.has("SELECT 1 FROM entry WHERE idx = ?", [idx])? {

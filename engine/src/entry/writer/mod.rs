@@ -183,13 +183,13 @@ impl WriterSigns {
         if has_nothing || !matches!(r.clone().token()?, Token::Map(1..)) {
             return r.skip();
         }
-        let (mut present, mut datable): (KeySet, KeySet) = (0, 0);
+        let (mut present, mut has_younger): (KeySet, KeySet) = (0, 0);
         r.fields(|key, r| {
             for (bit, change) in &own {
                 if change.key.as_bytes() == key {
                     present |= bit;
                 } else if change.removed_beside.is_some_and(|younger| younger.as_bytes() == key) {
-                    datable |= bit;
+                    has_younger |= bit;
                 }
             }
             let Some(child) = part.child(key) else { return r.skip() };
@@ -201,7 +201,7 @@ impl WriterSigns {
         for (bit, change) in own {
             match (change.removed_beside.is_some(), present & bit != 0) {
                 (false, true) => self.has |= bit,
-                (true, false) => self.has |= bit & datable,
+                (true, false) => self.has |= bit & has_younger,
                 (false, false) | (true, true) => self.lacks |= bit,
             }
         }
