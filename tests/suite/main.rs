@@ -85,6 +85,7 @@ mod salvage;
 mod secrets_hidden;
 mod snapshot_mismatch;
 mod state_rows;
+mod stores;
 mod support;
 mod synth;
 mod ten_mistakes;
