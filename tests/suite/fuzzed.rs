@@ -13,8 +13,8 @@ use lzma_rust2::XzReader;
 use crate::fuzz_targets::TARGETS;
 use crate::support::dice::{Dice, seed};
 
-/// As long as fuzzing itself lets one input take, in a build that is slower.
-const TIME: Duration = Duration::from_secs(10);
+/// Only a guard against hangs; fuzzing itself has a tight limit.
+const TIME: Duration = Duration::from_secs(120);
 
 /// Runs a target on each kept input, and on `changed` inputs made of them, or a sample.
 fn run(target: &str, changed: u64) {

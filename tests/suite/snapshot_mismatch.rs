@@ -87,7 +87,7 @@ fn another_index_in_a_row_is_named_by_every_command_that_passes_the_snapshot() {
     });
     for command in [&["history"][..], &["doctor"], &["timeline"], &["why", &server.index]] {
         let output = run(&[command, &[&server.path()]].concat());
-        assert!(output.code < 2, "{}", output.stderr);
+        assert!(output.code < 2 && !output.stderr.is_empty(), "{}\n{}", output.line, output.stderr);
         assert_eq!(named_tables(&output.stderr), ["ACLPolicies"]);
     }
 }

@@ -150,6 +150,10 @@ fn every_table_agrees(version: &str, usual_seed: u64) {
 
     let log = agent.copy_raft("log");
     fs::rename(format!("{log}/snapshots"), agent.path("snapshots")).unwrap();
+    let entries = raftscope(&["logs", &log]);
+    let entries = entries.as_array().unwrap();
+    assert!(entries.iter().any(|entry| ["down", "disconnected"].contains(&text(&entry["Body"], "Status"))));
+    assert!(entries.iter().any(|entry| entry["CommandType"] == "NodeBatchDeregisterRequestType"));
     let filled = judge(&agent, &log, &operator.backups);
     // Only clients with Vault or Consul make accessors, and Nomad 1.7 has no host volumes.
     let may_be_empty = |table: &TableName| match table {

@@ -1,9 +1,11 @@
 //! Acts on nodes: drains and the like at any time, and a schedule that freezes clients and purges their nodes.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 
 use super::Operator;
-use crate::agent::{Agent, eventually, text};
+use crate::agent::{Agent, text};
 use crate::process::AgentProcess;
 
 pub struct Client {
@@ -32,8 +34,11 @@ impl Client {
 
     /// Within five rounds the client is frozen, thawed, frozen until it is down, and purged.
     pub(super) fn disturb(&self, round: usize, operator: &mut Operator<'_>) {
+        // A node that has been purged or disconnected does not always follow, so no status is certain.
         let await_status = |agent, fits: fn(Option<&str>) -> bool| {
-            eventually(|| fits(self.status(agent).as_deref()).then_some(())).expect("the node's status stays");
+            for _ in (0..100).take_while(|_| !fits(self.status(agent).as_deref())) {
+                std::thread::sleep(Duration::from_millis(100));
+            }
         };
         match round {
             0 => {

@@ -44,18 +44,16 @@ impl Txn<'_> {
         self.applied("host_volumes")
     }
 
-    /// When a node registers: its volumes become ready.
+    /// When a node registers, its volumes follow what it reports (docs/nomad/state-rows.md 6.9).
     pub(super) fn update_host_volumes_of(&mut self, node: &Node) {
-        let waits = |volume: &HostVolume| {
-            volume.node_id == node.id
-                && has_volume(node, &volume.name)
-                && !matches!(volume.state.as_str(), "ready" | "deleted")
-        };
-        let waiting = self.state.rows(TABLE).filter_map(|(key, row)| {
-            let volume = row.host_volume().filter(|volume| waits(volume))?;
-            Some((key.clone(), HostVolume { state: Word::new("ready"), ..volume.clone() }))
+        if node.host_volumes.is_empty() {
+            return;
+        }
+        let changed = self.state.rows(TABLE).filter_map(|(key, row)| {
+            let volume = row.host_volume().filter(|volume| volume.node_id == node.id)?;
+            Some((key.clone(), as_reported(volume, node)?))
         });
-        for (key, volume) in waiting.collect::<Vec<_>>() {
+        for (key, volume) in changed.collect::<Vec<_>>() {
             self.change_row(TABLE, &key, Detail::HostVolume(volume));
             self.bump("host_volumes");
         }
@@ -138,6 +136,18 @@ pub(in crate::fsm) fn host_volume_of(body: &HostVolumeBody<'_>) -> HostVolume {
         node_pool: (*body.node_pool).into(),
         state: Word::new(&body.state),
     }
+}
+
+/// The volume after its node has registered; `None` if Nomad does not write it.
+fn as_reported(volume: &HostVolume, node: &Node) -> Option<HostVolume> {
+    let state = match (has_volume(node, &volume.name), node.status.as_str()) {
+        (false, _) if volume.state != "ready" => return None,
+        (false, _) | (true, "down") => Word::new("unavailable"),
+        (true, "ready") => Word::new("ready"),
+        (true, _) => volume.state.clone(),
+    };
+    let updated = HostVolume { state, node_pool: node.node_pool.clone(), ..volume.clone() };
+    (updated != *volume || node.status == "down").then_some(updated)
 }
 
 fn has_volume(node: &Node, name: &str) -> bool {
