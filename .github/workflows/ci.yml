@@ -15,5 +15,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
+      # .ci/api knows the rustdoc JSON of this release; raise both together.
+      - run: rustup toolchain install 1.95.0 --profile minimal -c clippy -c rustfmt && rustup default 1.95.0
       # Nomad's clients need root.
       - run: sudo -E env "PATH=$PATH" .ci/run

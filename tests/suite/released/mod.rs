@@ -1,5 +1,6 @@
 //! What earlier releases offered keeps working.
 
+mod api;
 mod commands;
 mod ledgers;
 mod library;
