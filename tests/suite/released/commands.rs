@@ -10,7 +10,7 @@ use std::thread;
 
 use serde_json::Value;
 
-use crate::common::{Output, fixture};
+use crate::common::{Output, fixture, run_to};
 use crate::support::full;
 use crate::support::run::interrupt;
 
@@ -24,8 +24,9 @@ type Keys = BTreeSet<String>;
 struct Promise {
     line: String,
     exit: i32,
+    newest_exit: i32,
     keys: Keys,
-    /// The keys of db9b751. Only a wrong answer excuses their loss.
+    /// The keys of every release but the first. Only a wrong answer excuses their loss.
     standing: Keys,
     /// Beginnings of the keys that a deviation gives up.
     given_up: Vec<String>,
@@ -42,15 +43,19 @@ fn rows<const N: usize>(table: &str) -> impl Iterator<Item = [&str; N]> {
 fn promises() -> Vec<Promise> {
     let key_sets: BTreeMap<String, Keys> = serde_json::from_str(&read("keys.json")).unwrap();
     let mut promises = Vec::new();
-    for [line, first_exit, first_keys, second_exit, second_keys] in rows(&read("commands.tsv")) {
-        let [first, second] = [first_exit, second_exit].map(|exit| exit.parse().unwrap());
-        let exit = if second == REFUSED { first } else { second };
-        let keys = &key_sets[first_keys] | &key_sets[second_keys];
+    for row in read("commands.tsv").lines().skip(1) {
+        let (line, answers) = row.split_once('\t').expect(row);
+        let answers: Vec<&str> = answers.split('\t').collect();
+        let exits: Vec<i32> = answers.iter().step_by(2).filter_map(|exit| exit.parse().ok()).collect();
+        let keys = |releases_to_skip: usize| {
+            answers.chunks(2).skip(releases_to_skip).flat_map(|answer| key_sets[answer[1]].clone()).collect()
+        };
         promises.push(Promise {
             line: line.into(),
-            exit,
-            keys,
-            standing: key_sets[second_keys].clone(),
+            exit: exits.iter().copied().rfind(|exit| *exit != REFUSED).unwrap_or(REFUSED),
+            newest_exit: *exits.last().expect(row),
+            keys: keys(0),
+            standing: keys(1),
             given_up: Vec::new(),
         });
     }
@@ -62,7 +67,10 @@ fn promises() -> Vec<Promise> {
             promise.standing.clear();
         }
         match change.split_once(' ') {
-            Some(("exit", exit)) if exit != promise.exit.to_string() => promise.exit = exit.parse().unwrap(),
+            Some(("exit", exit)) if exit != promise.exit.to_string() => {
+                promise.exit = exit.parse().unwrap();
+                assert!(was_wrong || promise.exit == promise.newest_exit, "{line}: no release exits with {exit}");
+            }
             Some(("lacks", keys)) => promise.given_up.extend(keys.split(' ').map(String::from)),
             _ => panic!("{line}: `{change}` is not a deviation"),
         }
@@ -155,4 +163,20 @@ fn released_command_lines_keep_their_exit_codes_and_keys() {
     });
     breaches.sort();
     assert!(breaches.is_empty(), "{} command lines changed:\n{}", breaches.len(), breaches.join("\n"));
+}
+
+#[test]
+fn every_released_option_and_value_is_still_offered() {
+    let table = read("options.tsv");
+    let mut helps = BTreeMap::new();
+    for [command, option, value] in rows(&table) {
+        let help = helps.entry(command).or_insert_with(|| run_to(0, &[command, "--help"]).stdout);
+        let is_heading = |line: &str| line.starts_with("  -") || line.starts_with("      --");
+        let has_word = |line: &str, word| line.split([' ', ',', ':', ']']).any(|other| other == word);
+        let mut lines = help.lines().skip_while(|line| !(is_heading(line) && has_word(line, option)));
+        assert!(lines.next().is_some(), "{command} has lost {option}");
+        let mut description = lines.take_while(|line| !is_heading(line));
+        assert!(value == "-" || description.any(|line| has_word(line, value)), "{command} {option} has lost {value}");
+    }
+    assert!(helps.len() > 20);
 }

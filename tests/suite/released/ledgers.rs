@@ -24,6 +24,9 @@ const LEDGERS: [(i64, &str, &str); 4] = [
 /// It lacks neither events nor accessors.
 const SCHEMA_8: (i64, &str, &str) = (8, "real-2.0.5-s1", "real-2.0.5/s1");
 
+const SCHEMA_9: [(i64, &str, &str); 2] =
+    [(9, "horizontal_hey", "horizontal_hey"), (9, "real-2.0.5-s1", "real-2.0.5/s1")];
+
 fn ask(db: &str, sql: &str) -> String {
     rows(&Connection::open(db).unwrap(), sql)
 }
@@ -68,12 +71,12 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 
 #[test]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9) {
         let (_dir, db) = released(schema, name);
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
         let queries = queries(&db);
         let before = answers(&db, &queries);
-        assert_eq!(before.len(), if schema == 8 { 14 } else { 13 });
+        assert_eq!(before.len(), if schema >= 8 { 14 } else { 13 });
         audit(&db, &fixture(log));
         assert!(answers(&db, &queries) == before, "{schema} {name}");
         let faults = "SELECT job, idx, time, until_idx, counters, cause_rule, cause_idx FROM fault";
@@ -85,7 +88,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 
 #[test]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9) {
         let (dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
@@ -111,8 +114,31 @@ fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
 }
 
 #[test]
+fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
+    let (_dir, db) = released(9, "real-2.0.5-s1");
+    let bytes = fs::read(&db).unwrap();
+    let history = run_to(0, &["history", "--json", &db]);
+    assert_eq!((history.json().as_array().unwrap().len(), &*history.stderr), (39, ""));
+    let doctor = run_to(0, &["doctor", "--all", "--json", &db]).json();
+    assert_eq!(doctor["problems"].as_array().unwrap().len(), 7);
+    assert!(run_to(0, &["spec", "web", &db]).stdout.contains(r#""ID": "web""#));
+    assert!(fs::read(&db).unwrap() == bytes);
+
+    let queries = ask(
+        &db,
+        "SELECT format('SELECT %s FROM %s ORDER BY %s', group_concat(c.name), t.name, group_concat(c.name))
+           FROM sqlite_schema t, pragma_table_info(t.name) c
+          WHERE t.name IN ('event', 'spec', 'token', 'problem') GROUP BY t.name",
+    );
+    let before = answers(&db, &queries);
+    assert_eq!(before.iter().filter(|rows| !rows.is_empty()).count(), 4);
+    audit(&db, &fixture("real-2.0.5/s1"));
+    assert!(answers(&db, &queries) == before);
+}
+
+#[test]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
-    for schema in [4, 7] {
+    for schema in [4, 7, 9] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
