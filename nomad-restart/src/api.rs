@@ -11,7 +11,9 @@ use serde_json::{Value, json};
 
 use crate::connect::{self, Tls, given, variable};
 use crate::http::{Answer, Client, Error, TIMEOUT, escape, with_query};
-use crate::model::{Alloc, AllocJob, Check, Deployment, Evaluation, Job, JobName, VariableName, elapsed};
+use crate::model::{
+    Alloc, AllocJob, Check, Deployment, Evaluation, Job, JobName, RegisteredService, VariableName, elapsed,
+};
 use crate::record::{self, Record};
 
 /// A restart answers when the old process has ended, which can take its whole `kill_timeout`.
@@ -152,6 +154,11 @@ impl Api {
 
     pub fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error> {
         self.get(&format!("job/{}/evaluations", escape(job)))
+    }
+
+    /// What a job has in Nomad's own catalog.
+    pub fn services(&self, job: &str) -> Result<Vec<RegisteredService>, Error> {
+        self.find::<Option<_>>(&format!("job/{}/services", escape(job))).map(|all| all.flatten().unwrap_or_default())
     }
 
     /// The last results of the checks that Nomad itself makes. The client that runs the allocation answers.

@@ -1,20 +1,17 @@
 //! What other machines do with a restart: look at it, pause, cancel or resume it, and take over a dead driver's work.
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use crate::api::{Api, Write};
 use crate::health::up_word;
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
-use crate::record::{self, DEAD, HEARTBEAT, Record, Status};
+use crate::record::{self, DEAD, HEARTBEAT, REACTION, Record, Status};
 use crate::run::{End, TICK};
 use crate::say::Say;
 use crate::settings::Options;
 use crate::start;
-
-/// How long a live driver may take to act on a pause, or to write a heartbeat that is due.
-const REACTION: Duration = Duration::from_secs(5);
 
 /// Tells the driver, wherever it is, to pause or to give up.
 pub fn order(api: &Api, say: &Say, mut stored: StoredRecord, status: Status) -> Result<(), Error> {

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 
 use crate::checks::{CheckKeys, CheckResult, Verdict};
 use crate::model::{Alloc, Group, TaskState};
+use crate::registration::Registration;
 use crate::settings::Scope;
 
 /// One failed check can be a hiccup, or out of date. It has to fail for its next run and this much longer.
@@ -51,6 +52,7 @@ pub struct Observation {
     pub passed: CheckKeys,
     /// It has checks in Consul, and no Consul is configured.
     pub has_unseen_checks: bool,
+    pub registration: Registration,
     /// How long its tasks have run.
     pub age: Duration,
     /// How long all of its checks have been seen to fail.
@@ -81,7 +83,13 @@ impl Observation {
         if let Some((name, _)) = alloc.tasks().find(|(_, task)| task.is_running() && task.is_signalled()) {
             return Health::Unproven(format!("task {name} is restarting"));
         }
-        let mut health = Health::Up;
+        let mut health = match self.registration {
+            Registration::Withdrawn => {
+                return Health::Unproven("its services are deregistered, so a restart may be under way".into());
+            }
+            Registration::Missing => Health::Degraded("its services are not registered".into()),
+            Registration::InOrder | Registration::Invisible => Health::Up,
+        };
         for check in self.gates(excused) {
             match &check.verdict {
                 Verdict::Passing => {}
@@ -91,6 +99,11 @@ impl Observation {
             }
         }
         health
+    }
+
+    /// For how long a requested restart would leave no trace.
+    pub fn hidden_delay(&self) -> Duration {
+        if self.registration == Registration::Invisible { self.group.shutdown_delay() } else { Duration::ZERO }
     }
 
     /// Whether checks stand behind [`Health::Up`].
@@ -167,6 +180,7 @@ mod tests {
             checks,
             passed: CheckKeys::new(),
             has_unseen_checks: false,
+            registration: Registration::InOrder,
             age: Duration::ZERO,
             failing_for: CONFIRMATION,
         }
@@ -186,6 +200,15 @@ mod tests {
     fn one_failure_does_not_prove_it_down() {
         let seen = Observation { failing_for: Duration::ZERO, ..observation("healthiness", "failure", 1) };
         assert_eq!(seen.health(&CheckKeys::new()), Health::Degraded("alive is failure".into()));
+    }
+
+    #[test]
+    fn passing_checks_do_not_outweigh_a_missing_registration() {
+        let health = |registration| {
+            Observation { registration, ..observation("healthiness", "success", 1) }.health(&CheckKeys::new())
+        };
+        assert!(matches!(health(Registration::Withdrawn), Health::Unproven(_)));
+        assert!(matches!(health(Registration::Missing), Health::Degraded(_)));
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::api::Api;
 use crate::http::Error;
 use crate::model::JobName;
-use crate::record::{self, DEAD, FOLDER, Record};
+use crate::record::{self, DEAD, FOLDER, REACTION, Record};
 use crate::run::TICK;
 
 /// How long a single command tries through an election.
@@ -45,6 +45,19 @@ pub fn record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
             }
             stored => return stored,
         }
+    }
+}
+
+/// Like [`record_of`], but gives a cancelled driver time for its last write, which would conflict with the next run's first.
+pub fn closed_record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
+    let since = Instant::now();
+    loop {
+        let stored = record_of(api, job)?;
+        let is_closing = stored.as_ref().is_some_and(|stored| stored.record.is_over() && stored.looks_driven());
+        if !is_closing || since.elapsed() >= REACTION {
+            return Ok(stored);
+        }
+        thread::sleep(TICK);
     }
 }
 

@@ -9,11 +9,8 @@ use crate::http::Error;
 use crate::model::{Alloc, Group};
 use crate::observe::{JobNow, Observer};
 use crate::record::{HEARTBEAT, Intent, Record};
+use crate::registration::LOOK;
 use crate::settings::Scope;
-
-/// Nomad's servers learn of a restart less than a second after it began, which is after the group's `shutdown_delay`. If
-/// nothing is visible for this long after that, it did not happen.
-const LOOK: Duration = Duration::from_secs(5);
 
 pub struct Member {
     pub intent: Intent,
@@ -79,6 +76,10 @@ impl Member {
 
     pub fn is_untouched(&self) -> bool {
         matches!(self.call, Call::Planned(_) | Call::Denied)
+    }
+
+    pub fn is_up(&self) -> bool {
+        self.up.is_some()
     }
 
     pub fn is_calling(&self) -> bool {

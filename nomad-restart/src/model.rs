@@ -21,6 +21,8 @@ answers! {
         #[serde(rename = "ID")]
         pub id: String,
         pub name: String,
+        #[serde(rename = "JobID")]
+        pub job: String,
         pub task_group: String,
         #[serde(rename = "NodeID")]
         pub node_id: String,
@@ -46,6 +48,10 @@ answers! {
     pub struct VariableName {
         pub path: String,
         pub namespace: String,
+    }
+    pub struct RegisteredService {
+        #[serde(rename = "ID")]
+        pub id: String,
     }
     pub struct DeploymentStatus {
         pub canary: bool,
@@ -215,9 +221,11 @@ impl Alloc {
 
     /// Whether somebody stopped it, or its node is drained.
     pub fn is_leaving(&self) -> bool {
-        self.desired_status != "run"
-            || self.next().is_some()
-            || self.desired_transition.as_ref().is_some_and(|transition| transition.migrate == Some(true))
+        self.desired_status != "run" || self.next().is_some() || self.is_migrating()
+    }
+
+    pub fn is_migrating(&self) -> bool {
+        self.desired_transition.as_ref().is_some_and(|transition| transition.migrate == Some(true))
     }
 
     pub fn tasks(&self) -> impl Iterator<Item = (&str, &TaskState)> {
@@ -323,6 +331,11 @@ impl Group {
 
     pub fn has_any_checks(&self) -> bool {
         self.has_checks(Provider::Nomad) || self.has_checks(Provider::Consul)
+    }
+
+    /// Whether the group itself, not one of its tasks, has a service in Nomad's catalog.
+    pub fn has_own_nomad_service(&self) -> bool {
+        self.services.iter().flatten().any(|service| service.provider() == Provider::Nomad)
     }
 
     pub fn has_unchecked_service(&self) -> bool {

@@ -10,12 +10,15 @@ use crate::checks::{self, CheckKeys, Verdict};
 use crate::consul::Consul;
 use crate::health::Observation;
 use crate::http::Error;
-use crate::model::{Alloc, Check, ConsulCheck, Group, Job, Provider, elapsed};
+use crate::model::{Alloc, Check, ConsulCheck, Group, Job, Provider, RegisteredService, elapsed};
+use crate::registration::{Absence, Registration, is_group_service};
 
 /// A job with all of its allocations.
 pub struct JobNow {
     pub job: Job,
     pub allocs: Vec<Alloc>,
+    /// How long after this program's first look the allocations were read.
+    pub watched_for: Duration,
 }
 
 impl JobNow {
@@ -55,6 +58,7 @@ struct TaskStart {
     was_critical: BTreeSet<String>,
     passed: CheckKeys,
     failing_since: Option<Instant>,
+    absence: Absence,
 }
 
 impl TaskStart {
@@ -66,6 +70,7 @@ impl TaskStart {
             was_critical: BTreeSet::new(),
             passed: CheckKeys::new(),
             failing_since: None,
+            absence: Absence::default(),
         }
     }
 }
@@ -78,11 +83,22 @@ pub struct Observer<'a> {
     starts: HashMap<String, TaskStart>,
     /// Nodes that have already cost a timeout in this round.
     silent_nodes: HashSet<String>,
+    /// The job's services in Nomad's catalog, read at most once in a round.
+    services: Option<Vec<RegisteredService>>,
+    first_look: Instant,
 }
 
 impl<'a> Observer<'a> {
     pub fn new(api: &'a Api) -> Observer<'a> {
-        Observer { api, consul: None, versions: HashMap::new(), starts: HashMap::new(), silent_nodes: HashSet::new() }
+        Observer {
+            api,
+            consul: None,
+            versions: HashMap::new(),
+            starts: HashMap::new(),
+            silent_nodes: HashSet::new(),
+            services: None,
+            first_look: Instant::now(),
+        }
     }
 
     pub fn uses_consul(&self) -> bool {
@@ -93,9 +109,11 @@ impl<'a> Observer<'a> {
     pub fn job(&mut self, id: &str) -> Result<Option<JobNow>, Error> {
         self.consul.iter_mut().for_each(Consul::forget);
         self.silent_nodes.clear();
+        self.services = None;
+        let watched_for = self.first_look.elapsed();
         // In this order, so that the job explains why an allocation was stopped.
         let allocs = self.api.allocs(id)?;
-        Ok(self.api.job(id)?.map(|job| JobNow { job, allocs }))
+        Ok(self.api.job(id)?.map(|job| JobNow { job, allocs, watched_for }))
     }
 
     pub fn group(&mut self, now: &JobNow, group: &Group) -> Result<Vec<Observation>, Error> {
@@ -129,8 +147,15 @@ impl<'a> Observer<'a> {
             checks = checks::of_nomad(&group, &self.nomad_checks(alloc)?.unwrap_or_default(), start.time);
         }
         let has_unseen_checks = group.has_checks(Provider::Consul) && !Consul::is_configured();
+        let mut is_registered = None;
+        if !group.shutdown_delay().is_zero() && group.has_own_nomad_service() {
+            is_registered = Some(self.has_nomad_service(alloc)?);
+        }
         if group.has_checks(Provider::Consul) && !has_unseen_checks {
             let results = self.consul_checks(alloc, &group).map_err(|e| Error::Consul(Box::new(e)))?;
+            if group.checks(Provider::Consul).any(|spec| spec.task.is_none()) {
+                is_registered = Some(results.iter().any(|check| is_group_service(&check.service_id, &alloc.id)));
+            }
             checks.extend(checks::of_consul(&group, &results, age, &start.was_critical));
             start
                 .was_critical
@@ -141,12 +166,18 @@ impl<'a> Observer<'a> {
         let all_fail = checks.iter().all(|check| matches!(check.verdict, Verdict::Failing(_)));
         start.failing_since = all_fail.then(|| start.failing_since.unwrap_or_else(Instant::now));
         let failing_for = start.failing_since.map(|since| since.elapsed()).unwrap_or_default();
+        let registration = match is_registered {
+            _ if group.shutdown_delay().is_zero() => Registration::InOrder,
+            Some(is_registered) => start.absence.observe(is_registered, group.shutdown_delay(), Instant::now()),
+            None => Registration::Invisible,
+        };
         Ok(Observation {
             alloc: alloc.clone(),
             group,
             checks,
             passed: start.passed.clone(),
             has_unseen_checks,
+            registration,
             age,
             failing_for,
         })
@@ -174,6 +205,11 @@ impl<'a> Observer<'a> {
             Err(Error::Refused { status: 404 | 500.., .. }) => Ok(None),
             checks => checks.map(Some),
         }
+    }
+
+    fn has_nomad_service(&mut self, alloc: &Alloc) -> Result<bool, Error> {
+        let services = self.services.take().map_or_else(|| self.api.services(&alloc.job), Ok)?;
+        Ok(self.services.insert(services).iter().any(|service| is_group_service(&service.id, &alloc.id)))
     }
 
     fn consul_checks(&mut self, alloc: &Alloc, group: &Group) -> Result<Vec<ConsulCheck>, Error> {

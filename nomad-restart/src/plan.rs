@@ -79,6 +79,13 @@ impl<'a> GroupNow<'a> {
         (floor >= want).then(|| format!("{name}: --min-running {floor} of {want} leaves nothing to restart"))
     }
 
+    /// How many are up, and whether that is too few.
+    pub fn balance(&self) -> String {
+        let (name, up, want, floor) = (self.name, self.up(), self.want, self.settings.floor(self.want));
+        let shortfall = if up < floor { format!(", below --min-running {floor}") } else { String::new() };
+        format!("{name} had {up} of {want} up{shortfall}")
+    }
+
     fn shortage(&self, floor: usize) -> String {
         let down = self.allocs.iter().filter_map(|(seen, health)| {
             let idle = (!self.settings.scope.can_restart(&seen.alloc)).then_some("a task to restart is not running");

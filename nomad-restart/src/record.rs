@@ -21,6 +21,8 @@ pub const FOLDER: &str = "nomad-restart/";
 
 /// A driver writes at least this often.
 pub const HEARTBEAT: Duration = Duration::from_secs(15);
+/// How long a live driver may take to act on a pause, or to write a heartbeat that is due.
+pub const REACTION: Duration = Duration::from_secs(5);
 /// A driver that wrote nothing for so long is dead.
 pub const DEAD: Duration = Duration::from_secs(45);
 

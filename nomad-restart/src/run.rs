@@ -10,22 +10,26 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
-use crate::health::up_word;
+use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::lease::{Hold, Lease};
 use crate::member::{Member, Origin, Progress};
 use crate::model::{Alloc, Deployment, Group, elapsed, short};
 use crate::observe::{JobNow, Observer};
+use crate::overlap::{self, Bystanders};
 use crate::plan::{GroupNow, Step};
 use crate::record::{Intent, Record, Status};
+use crate::risk::Risk;
 use crate::say::{Say, is_yes, prompt, quoted};
-use crate::settings::{BatchWait, OnError};
+use crate::settings::{BatchWait, OnError, Period};
 
 pub const TICK: Duration = Duration::from_millis(500);
 /// The least time between two lines on the wait for one allocation.
 const QUIET: Duration = Duration::from_secs(5);
 /// How long a driver that has ended waits for its open requests.
 const LAST_CALLS: Duration = Duration::from_secs(3);
+/// How long to watch a job before the first batch, so that the servers have heard of restarts that began just before.
+const REPORT_LAG: Duration = Duration::from_secs(2);
 /// How often to send a request that has no effect.
 const ATTEMPTS: usize = 3;
 const STOPPED: &str = "somebody stopped the job";
@@ -79,6 +83,11 @@ pub struct Driver<'a> {
     reasons: HashMap<String, (String, Instant)>,
     /// How many members ended without coming back.
     gone: usize,
+    bystanders: Option<Bystanders>,
+    /// Those of groups that no batch has touched yet.
+    risks: Vec<Risk>,
+    /// What the last lines repeat.
+    warnings: Vec<String>,
     stall: Option<Stall>,
     next_look: Instant,
 }
@@ -119,13 +128,17 @@ impl<'a> Driver<'a> {
             attempts: HashMap::new(),
             reasons: HashMap::new(),
             gone: 0,
+            bystanders: None,
+            risks: Vec::new(),
+            warnings: Vec::new(),
             stall: None,
             next_look: Instant::now(),
         })
     }
 
     /// Restarts what is due, and says at the end how to go on and how to check what happened.
-    pub fn drive(mut self) -> Result<End, Error> {
+    pub fn drive(mut self, risks: Vec<Risk>) -> Result<End, Error> {
+        self.risks = risks;
         let end = match self.run() {
             Halt::Ended(end) => Ok(end),
             Halt::Error(e) => Err(e),
@@ -143,6 +156,7 @@ impl<'a> Driver<'a> {
         while self.members.iter().any(Member::is_calling) && since.elapsed() < LAST_CALLS {
             thread::sleep(TICK / 10);
         }
+        self.repeat_warnings();
         if matches!(end, Ok(End::Paused | End::Failed) | Err(_)) && !self.record.is_over() {
             self.say.how_to_go_on();
         }
@@ -255,29 +269,52 @@ impl<'a> Driver<'a> {
         }
         if let Some(deployment) = self.observer.api.deployment(&self.record.job)?.filter(Deployment::is_active) {
             let text = format!("waiting for deployment {}, which is {}", short(&deployment.id), deployment.status);
-            return self.stall(&text, Milestone::Deployment(deployment.modify_index));
+            return self.stall(&text, Milestone::Deployment(deployment.modify_index), Duration::ZERO);
         }
         let seen = self.observer.group(now, group)?;
         self.record.expect_readiness(&seen);
         let survey = GroupNow::new(&group.name, now.want(group), &seen, &self.record.settings, self.record.excused());
         match survey.next(|alloc| self.record.is_due(alloc)) {
-            Step::Wait(why) => self.stall(&format!("waiting: {why}"), Milestone::AllocationsUp(survey.up())),
+            Step::Wait(why) => {
+                self.stall(&format!("waiting: {why}"), Milestone::AllocationsUp(survey.up()), group.shutdown())
+            }
             Step::Stop(why) => {
                 Err(self.fail(&format!("{why}; scale the group up, or resume with a lower --min-running")))
             }
             Step::Restart(batch) => {
-                self.record.restarting =
-                    batch.into_iter().map(|seen| Intent::new(seen, self.record.excused())).collect();
+                let intents = batch.into_iter().map(|seen| Intent::new(seen, self.record.excused())).collect();
+                if self.watches_first(now, group, &seen) {
+                    return Ok(());
+                }
+                self.record.restarting = intents;
                 self.members =
                     self.record.restarting.iter().map(|intent| Member::new(intent.clone(), self.origin)).collect();
                 self.record.note.clear();
                 self.stall = None;
+                self.bystanders = None;
+                let risks = self.risks.extract_if(.., |risk| risk.group == group.name);
+                self.warnings.extend(risks.map(|risk| risk.at_end()));
                 // The intents are in the cluster before the first call.
                 self.sync()?;
                 self.sleep(Duration::ZERO)?;
                 self.watch_batch(now)
             }
         }
+    }
+
+    /// Whether a restart that somebody requested before this driver began could still be invisible.
+    fn watches_first(&mut self, now: &JobNow, group: &Group, seen: &[Observation]) -> bool {
+        let delay = seen.iter().map(Observation::hidden_delay).max().unwrap_or_default();
+        if self.record.settings.floor(now.want(group)) == 0 || now.watched_for >= delay.saturating_add(REPORT_LAG) {
+            return false;
+        }
+        if delay.is_zero() {
+            self.next_look = Instant::now() + REPORT_LAG.saturating_sub(now.watched_for);
+        } else {
+            let (name, delay) = (&group.name, Period(delay));
+            self.wait(&format!("waiting: {name}: its shutdown_delay of {delay} could hide an earlier restart"));
+        }
+        true
     }
 
     /// Whether this tick goes to `--batch-wait`.
@@ -332,14 +369,15 @@ impl<'a> Driver<'a> {
         self.next_look = Instant::now() + 2 * TICK;
     }
 
-    fn stall(&mut self, why: &str, reached: Milestone) -> Result<(), Halt> {
+    /// `grace` extends the limit.
+    fn stall(&mut self, why: &str, reached: Milestone, grace: Duration) -> Result<(), Halt> {
         self.stall.take_if(|stall| match (stall.best, reached) {
             (Milestone::Deployment(old), Milestone::Deployment(new)) => new > old,
             (Milestone::AllocationsUp(old), Milestone::AllocationsUp(new)) => new > old,
             _ => true,
         });
         let waited = self.stall.get_or_insert(Stall { since: Instant::now(), best: reached }).since.elapsed();
-        if waited <= self.deadline() + self.record.settings.min_healthy_time.0 {
+        if waited <= self.deadline() + self.record.settings.min_healthy_time.0 + grace {
             self.wait(why);
             return Ok(());
         }
@@ -351,6 +389,7 @@ impl<'a> Driver<'a> {
     }
 
     fn watch_batch(&mut self, now: &JobNow) -> Result<(), Halt> {
+        self.report_overlaps(now)?;
         for id in self.batch() {
             let Some(member) = self.members.iter_mut().find(|member| member.intent.alloc == id) else { continue };
             let progress = member.advance(&mut self.observer, now, &self.record)?;
@@ -382,6 +421,34 @@ impl<'a> Driver<'a> {
             }
         }
         Ok(())
+    }
+
+    fn report_overlaps(&mut self, now: &JobNow) -> Result<(), Error> {
+        let batch = &self.record.restarting;
+        self.bystanders = self.bystanders.take().or_else(|| Bystanders::new(now, batch));
+        let Some(bystanders) = &mut self.bystanders else { return Ok(()) };
+        let disrupted = bystanders.disrupted(now);
+        let group = now.job.group(&bystanders.group).filter(|group| !disrupted.is_empty() && now.want(group) > 0);
+        if let Some(group) = group {
+            let deployment = self.observer.api.deployment(&self.record.job)?.filter(Deployment::is_active);
+            let mut seen = self.observer.group(now, group)?;
+            // The servers may not show a member's restart yet.
+            seen.retain(|seen| self.members.iter().all(|m| m.intent.alloc != seen.alloc.id || m.is_up()));
+            let survey =
+                GroupNow::new(&group.name, now.want(group), &seen, &self.record.settings, self.record.excused());
+            for alloc in disrupted {
+                let cause = overlap::cause(alloc, deployment.as_ref());
+                let text = format!("{cause} during a batch; {}", survey.balance());
+                self.say.fact("overlap", &[&alloc.id], &text);
+                self.warnings.push(format!("{} {text}", self.say.id(&alloc.id)));
+            }
+        }
+        bystanders.remember(now, batch);
+        Ok(())
+    }
+
+    fn repeat_warnings(&mut self) {
+        self.warnings.drain(..).for_each(|text| self.say.fact("warning", &[], &format!("warning: {text}")));
     }
 
     fn batch(&self) -> Vec<String> {
@@ -431,8 +498,11 @@ impl<'a> Driver<'a> {
             0 => String::new(),
             others => format!("; {others} ended or replaced by others in between"),
         };
+        // For those who attach.
+        let note = self.warnings.join("; ");
+        self.repeat_warnings();
         self.say.fact("complete", &[], &format!("done: {}{others}", self.record.progress()));
-        self.close(Status::Complete, "")
+        self.close(Status::Complete, &note)
     }
 
     /// `culprit` is the member's allocation or its replacement.
@@ -465,6 +535,7 @@ impl<'a> Driver<'a> {
     }
 
     fn stop(&mut self, note: &str) -> Halt {
+        self.repeat_warnings();
         let Record { total, restarted, restarting, skipped, .. } = &self.record;
         let untouched = total.saturating_sub(restarted.len() + restarting.len() + skipped.len() + self.gone);
         self.say.fact("stopped", &[], &format!("stopped: {}, {untouched} untouched", self.record.progress()));

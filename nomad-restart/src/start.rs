@@ -13,6 +13,7 @@ use crate::model::{Alloc, Group, Job};
 use crate::observe::{JobNow, Observer};
 use crate::plan::GroupNow;
 use crate::record::{self, Record, Status};
+use crate::risk::{Risk, RiskKind};
 use crate::run::{Driver, End};
 use crate::say::{Say, has_terminal};
 use crate::settings::{BatchWait, OnError, Options, Scope, Settings};
@@ -24,13 +25,13 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     let mut observer = Observer::new(api);
     let now = observer.job(id)?.ok_or_else(|| Error::Other(format!("no job {id:?} in this namespace")))?;
     check_scope(&now, &settings.scope).map_err(Error::Other)?;
-    let earlier = lookup::record_of(api, id)?;
+    let earlier = lookup::closed_record_of(api, id)?;
     if let Some(text) = earlier.as_ref().and_then(|earlier| obstacle(earlier, &now.job)) {
         return Err(Error::Other(text));
     }
     let last_index = now.allocs.iter().map(|alloc| alloc.create_index).max().unwrap_or(0);
     let mut record = Record::new(id, settings, last_index.max(now.job.create_index));
-    let total = plan(&mut observer, say, &now, &mut record)?;
+    let Plan { total, risks } = plan(&mut observer, say, &now, &mut record)?;
     if total == 0 {
         say.fact("complete", &[], "nothing to restart: no allocation is running");
         return Ok(End::Complete);
@@ -49,7 +50,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     record.total = total;
     say.restart_is(&record.id);
     say.fact("started", &[], &format!("restart {} of {id}", record.id));
-    Driver::new(observer, say, earlier.map_or(0, |earlier| earlier.index), record, Origin::FirstDriver)?.drive()
+    Driver::new(observer, say, earlier.map_or(0, |earlier| earlier.index), record, Origin::FirstDriver)?.drive(risks)
 }
 
 /// Continues a restart that nobody drives.
@@ -65,13 +66,14 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     // The last driver's clock may be ahead.
     record.batch_ended = record.batch_ended.map(|ended| ended.min(Timestamp::now()));
     let mut observer = Observer::new(api);
+    let mut risks = Vec::new();
     // If the job is gone, the driver ends the record.
     if let Some(now) = observer.job(&record.job)?.filter(|now| record.is_of(&now.job) && !now.job.stop) {
-        plan(&mut observer, say, &now, &mut record)?;
+        risks = plan(&mut observer, say, &now, &mut record)?.risks;
         check_evaluation(api, &now.job, &record)?;
     }
     say.fact("resumed", &[], &format!("going on: {}", record.progress()));
-    Driver::new(observer, say, stored.index, record, Origin::LaterDriver)?.drive()
+    Driver::new(observer, say, stored.index, record, Origin::LaterDriver)?.drive(risks)
 }
 
 /// Why an earlier restart has to end first.
@@ -140,8 +142,15 @@ fn check_evaluation(api: &Api, job: &Job, record: &Record) -> Result<(), Error> 
     })
 }
 
-/// Notes in the record which checks gate the restart, prints the plan, and returns the number of allocations.
-fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -> Result<usize, Error> {
+#[derive(Default)]
+struct Plan {
+    /// The number of allocations to restart.
+    total: usize,
+    risks: Vec<Risk>,
+}
+
+/// Notes in the record which checks gate the restart, and prints the plan.
+fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -> Result<Plan, Error> {
     let mut groups = Vec::new();
     for group in &now.job.task_groups {
         if now.want(group) > 0 && now.live(&group.name).any(|alloc| record.settings.scope.covers(alloc)) {
@@ -153,23 +162,25 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     record.consul |= observer.uses_consul();
     let unready = groups.iter().flat_map(|(_, seen)| seen).flat_map(Observation::unready);
     record.never_ready.get_or_insert_with(|| unready.cloned().collect::<CheckKeys>());
-    let mut total = 0;
+    let mut plan = Plan::default();
     for (group, seen) in &groups {
         record.expect_readiness(seen);
-        total += plan_group(say, now, record, group, seen)?;
+        let Plan { total, risks } = plan_group(say, now, record, group, seen)?;
+        plan.total += total;
+        plan.risks.extend(risks);
     }
     for key in record.excused() {
         say.fact("warning", &[], &format!("readiness check {key} passes nowhere; it gates nothing until it does"));
     }
-    Ok(total)
+    Ok(plan)
 }
 
-fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[Observation]) -> Result<usize, Error> {
+fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[Observation]) -> Result<Plan, Error> {
     let is_ahead =
         |alloc: &&Alloc| record.is_due(alloc) && record.restarting.iter().all(|intent| intent.alloc != alloc.id);
     let ids: Vec<_> = now.live(&group.name).filter(is_ahead).map(|alloc| &*alloc.id).collect();
     if ids.is_empty() {
-        return Ok(0);
+        return Ok(Plan::default());
     }
     let (settings, name, want) = (&record.settings, &group.name, now.want(group));
     let survey = GroupNow::new(name, want, seen, settings, record.excused());
@@ -184,22 +195,17 @@ fn plan_group(say: &Say, now: &JobNow, record: &Record, group: &Group, seen: &[O
         "{name}: {how} {count} allocation{plural}, {batch} at a time, keeping {floor} of {want} {word} ({up} now)"
     );
     say.fact("plan", if say.json { &ids } else { &[] }, &text);
-    let warn = |text: &str| say.fact("warning", &[], &format!("{name}: {text}"));
-    if floor == 0 && !now.job.is_batch() {
-        warn("all of its allocations may be down at once");
-    }
-    if seen.iter().any(|seen| seen.has_unseen_checks) {
-        warn(
-            "its checks in Consul cannot be seen through Nomad; set CONSUL_HTTP_ADDR, or give it time with --min-healthy-time",
-        );
-    } else if !survey.is_checked {
-        warn(&format!(
-            "no check gates it; an allocation counts after running for {}, serving or not",
-            settings.min_healthy_time
-        ));
-    }
+    let has_unseen_checks = seen.iter().any(|seen| seen.has_unseen_checks);
+    let kinds = [
+        (floor == 0 && !now.job.is_batch()).then_some(RiskKind::NoFloor),
+        has_unseen_checks.then_some(RiskKind::ConsulUnseen),
+        (!has_unseen_checks && !survey.is_checked).then_some(RiskKind::NoCheck(settings.min_healthy_time)),
+    ];
+    let risks: Vec<_> = kinds.into_iter().flatten().map(|kind| Risk { group: name.clone(), kind }).collect();
+    risks.iter().for_each(|risk| say.fact("warning", &[], &risk.in_plan()));
     if !group.shutdown_delay().is_zero() && !settings.scope.replace {
-        warn("despite its shutdown_delay, Nomad registers its services while they restart; --replace avoids that");
+        let text = "despite its shutdown_delay, Nomad registers its services while they restart; --replace avoids that";
+        say.fact("warning", &[], &format!("{name}: {text}"));
     }
-    Ok(count)
+    Ok(Plan { total: count, risks })
 }

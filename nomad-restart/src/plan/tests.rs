@@ -8,6 +8,7 @@ use serde_json::{from_value, json};
 
 use super::*;
 use crate::checks;
+use crate::registration::Registration;
 use crate::settings::tests::settings;
 
 /// An allocation as Nomad and Consul report it. A check's status can also be `stale` or `missing`.
@@ -66,6 +67,7 @@ impl Report {
             checks,
             passed: CheckKeys::new(),
             has_unseen_checks: false,
+            registration: Registration::InOrder,
             age,
             failing_for: age,
         }

@@ -4,6 +4,7 @@
 
 mod live;
 mod options;
+mod overlaps;
 mod program;
 mod scenarios;
 mod stand_in;

@@ -15,11 +15,11 @@ fn with_variable(cluster: &Cluster, args: &str, variable: Option<(&str, &str)>) 
     Running::new(command)
 }
 
-fn run(cluster: &Cluster, args: &str) -> Running {
+pub fn run(cluster: &Cluster, args: &str) -> Running {
     with_variable(cluster, args, None)
 }
 
-fn start(cluster: &Cluster, args: &str) -> Running {
+pub fn start(cluster: &Cluster, args: &str) -> Running {
     run(cluster, &format!("-yes=true -min-healthy-time=0 {args} web"))
 }
 
@@ -137,6 +137,19 @@ fn passwords_are_sent_and_never_printed() {
         lacks(&help, "secret-token");
         with_variable(&cluster, "-attach web", Some(variable)).exits(2);
         assert_eq!(cluster.state().login.take().unwrap(), "Basic bWU6aHVudGVyMg==");
+    }
+}
+
+#[test]
+fn every_released_option_is_still_offered() {
+    let help = run(&Cluster::new("service", 1), "--help").exits(0);
+    let words: Vec<_> = help.split([' ', ',', ']', '\n']).collect();
+    let released = "--batch-size --batch-wait --min-running --min-healthy-time --healthy-deadline --on-error
+        --group --task --all-tasks --replace --no-shutdown-delay --attach --pause --resume --cancel
+        --yes --json --verbose --help --version --address --namespace --region --token --ca-cert --ca-
+        path --client-cert --client-key --tls-server-name --tls-skip-verify --reschedule";
+    for option in released.split_whitespace() {
+        assert!(words.contains(&option), "{option} is gone");
     }
 }
 

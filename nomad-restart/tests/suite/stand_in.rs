@@ -2,6 +2,7 @@
 //!
 //! - a restart in place answers when the old process has ended, and the API shows the new one later
 //! - checks fail at first, and their last result outlives the process that gave it
+//! - during a group's `shutdown_delay`, only the missing registration of its own services shows a restart
 //! - a stopped allocation gets a replacement, which becomes healthy later
 //! - variables have check-and-set and blocking reads
 //! - errors are plain text
@@ -38,9 +39,28 @@ pub struct Alloc {
     pub is_unreachable: bool,
     /// Its tasks end by themselves just before the next restart arrives, as in a batch job.
     pub ends_first: bool,
+    /// The catalog lacks its service until the next restart.
+    pub is_unregistered: bool,
     is_complete: bool,
     next: Option<String>,
     is_stopped: bool,
+    is_migrating: bool,
+}
+
+/// Where the job has its service with a check.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Service {
+    OfGroup,
+    OfTask,
+    InConsul,
+    None,
+}
+
+#[derive(PartialEq)]
+pub enum Stop {
+    /// By a drain or `nomad alloc stop`.
+    Migration,
+    Update,
 }
 
 pub struct Variable {
@@ -77,9 +97,10 @@ pub struct State {
     /// The last `Authorization` header.
     pub login: Option<String>,
     pub deployment: Option<&'static str>,
-    /// How long a restart waits before it ends the old process, without a trace in the API.
+    pub service: Service,
+    /// How long a restart waits before it ends the old process.
     pub shutdown_delay: Duration,
-    /// Every allocation that was restarted or stopped, in order.
+    /// Every allocation that the program restarted or stopped, in order.
     pub calls: Vec<String>,
     /// The fewest allocations that ever served at once.
     pub lowest: usize,
@@ -107,9 +128,11 @@ impl Alloc {
             is_down: false,
             is_unreachable: false,
             ends_first: false,
+            is_unregistered: false,
             is_complete: false,
             next: None,
             is_stopped: false,
+            is_migrating: false,
         }
     }
 
@@ -143,12 +166,13 @@ impl Alloc {
         let is_new = self.starts.len() == 1 && self.create_index > 100;
         let healthy = (kind == "service" && (!is_new || self.serves())).then_some(true);
         json!({
-            "ID": self.id, "Name": self.name, "TaskGroup": "front", "NodeName": "n1", "CreateIndex": self.create_index,
+            "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front", "NodeName": "n1",
+            "CreateIndex": self.create_index,
             "ClientStatus": if is_over { "complete" } else { "running" },
             "DesiredStatus": if self.is_stopped { "stop" } else { "run" },
             "NextAllocation": self.next.as_deref().unwrap_or(""),
             "DeploymentStatus": healthy.map(|healthy| json!({ "Healthy": healthy, "Canary": false })),
-            "DesiredTransition": { "Migrate": null },
+            "DesiredTransition": { "Migrate": self.is_migrating.then_some(true) },
             "TaskStates": { "srv": {
                 "State": state, "Failed": false, "Restarts": self.starts.len() - 1, "StartedAt": self.shown(),
                 "Events": events,
@@ -177,6 +201,48 @@ impl Alloc {
 impl State {
     fn measure(&mut self) {
         self.lowest = self.lowest.min(self.allocs.iter().filter(|alloc| alloc.serves()).count());
+    }
+
+    /// Restarts an allocation in place, after the `shutdown_delay`.
+    pub fn restart(&mut self, i: usize) {
+        self.allocs[i].starts.push(Timestamp::now() + self.shutdown_delay + KILL);
+        self.allocs[i].is_unregistered = false;
+        self.measure();
+    }
+
+    /// Stops an allocation, and places its replacement.
+    pub fn stop(&mut self, i: usize, why: Stop) {
+        self.index += 1;
+        let old = &mut self.allocs[i];
+        let new = Alloc { name: old.name.clone(), ..Alloc::new(i, self.index, Timestamp::now()) };
+        (old.is_stopped, old.is_migrating, old.next) = (true, why == Stop::Migration, Some(new.id.clone()));
+        self.allocs.push(new);
+        self.measure();
+    }
+
+    fn group(&self) -> Value {
+        let provider = if self.service == Service::InConsul { "consul" } else { "nomad" };
+        let services = json!([{ "Provider": provider, "Checks": [{ "OnUpdate": "require_healthy" }] }]);
+        json!({
+            "Name": "front", "Count": self.allocs.iter().filter(|alloc| !alloc.is_stopped).count(),
+            "Services": matches!(self.service, Service::OfGroup | Service::InConsul).then_some(&services),
+            "ShutdownDelay": self.shutdown_delay.as_nanos() as u64,
+            "Tasks": [{
+                "Name": "srv", "KillTimeout": 0, "Lifecycle": null,
+                "Services": (self.service == Service::OfTask).then_some(&services),
+            }],
+        })
+    }
+
+    fn registrations(&self) -> Value {
+        let is_waiting = |alloc: &Alloc| Timestamp::now() + KILL < alloc.started();
+        let live = self.allocs.iter().filter(|alloc| !alloc.is_stopped && !alloc.is_unregistered);
+        let ids = live.filter_map(|alloc| match self.service {
+            Service::OfGroup if !is_waiting(alloc) => Some(format!("_nomad-task-{}-group-front-web-http", alloc.id)),
+            Service::OfTask => Some(format!("_nomad-task-{}-srv-web-http", alloc.id)),
+            _ => None,
+        });
+        ids.map(|id| json!({ "ID": id })).collect()
     }
 
     pub fn put(&mut self, path: &str, items: BTreeMap<String, String>) -> u64 {
@@ -259,6 +325,7 @@ impl Cluster {
             clock_ahead: Duration::ZERO,
             login: None,
             deployment: None,
+            service: if kind == "service" { Service::OfGroup } else { Service::None },
             shutdown_delay: Duration::ZERO,
             calls: Vec::new(),
             lowest: count,
@@ -365,11 +432,7 @@ impl Cluster {
         state.measure();
         match (method, &parts[..]) {
             ("GET", ["job", "web"]) => {
-                let check = json!({ "Provider": "nomad", "Checks": [{ "OnUpdate": "require_healthy" }] });
-                let group = json!({ "Name": "front", "Count": state.allocs.iter().filter(|a| !a.is_stopped).count(),
-                    "Services": if state.kind == "service" { json!([check]) } else { json!(null) },
-                    "ShutdownDelay": state.shutdown_delay.as_nanos() as u64, "Tasks": [{ "Name": "srv", "KillTimeout": 0, "Lifecycle": null }] });
-                found(json!({ "ID": "web", "Type": state.kind, "Stop": false, "TaskGroups": [group] }))
+                found(json!({ "ID": "web", "Type": state.kind, "Stop": false, "TaskGroups": [state.group()] }))
             }
             ("GET", ["job", ..]) if parts[1] != "web" => refused(404, "job not found"),
             ("GET", ["job", _, "allocations"]) => {
@@ -378,6 +441,7 @@ impl Cluster {
             ("GET", ["job", _, "deployment"]) => {
                 found(state.deployment.map_or(Value::Null, |status| json!({ "ID": "3be8f164-16e6", "Status": status })))
             }
+            ("GET", ["job", _, "services"]) => found(state.registrations()),
             ("GET", ["job", _, "evaluations"]) => found(json!([])),
             ("GET", ["client", "allocation", id, "checks"]) => {
                 match state.allocs.iter().find(|alloc| alloc.id == *id)? {
@@ -387,9 +451,10 @@ impl Cluster {
             }
             ("PUT", ["client", "allocation", id, "restart"]) => {
                 let delay = state.shutdown_delay;
-                let Some(alloc) = state.allocs.iter_mut().find(|alloc| alloc.id == *id) else {
+                let Some(i) = state.allocs.iter().position(|alloc| alloc.id == *id) else {
                     return refused(404, &format!("Unknown allocation {id:?}"));
                 };
+                let alloc = &mut state.allocs[i];
                 if alloc.is_unreachable {
                     return refused(404, "No path to node");
                 }
@@ -397,25 +462,17 @@ impl Cluster {
                 if alloc.is_stopped || alloc.is_complete {
                     return refused(500, "restart of an alloc that should not run");
                 }
-                let kill = delay + KILL;
-                alloc.starts.push(Timestamp::now() + kill);
+                state.restart(i);
                 state.calls.push((*id).to_owned());
-                state.measure();
                 drop(state);
-                thread::sleep(kill);
+                thread::sleep(delay + KILL);
                 found(json!({ "Index": 0 }))
             }
             ("PUT", ["allocation", id, "stop"]) => {
-                state.index += 1;
-                let index = state.index;
                 let i = state.allocs.iter().position(|alloc| alloc.id == *id)?;
-                let mut new = Alloc::new(i, index, Timestamp::now());
-                new.name = state.allocs[i].name.clone();
-                (state.allocs[i].is_stopped, state.allocs[i].next) = (true, Some(new.id.clone()));
-                state.allocs.push(new);
+                state.stop(i, Stop::Migration);
                 state.calls.push((*id).to_owned());
-                state.measure();
-                found(json!({ "EvalID": "2dbf554a", "Index": index }))
+                found(json!({ "EvalID": "2dbf554a", "Index": state.index }))
             }
             ("GET", ["vars"]) => {
                 found(state.variables.keys().map(|path| json!({ "Namespace": "default", "Path": path })).collect())
