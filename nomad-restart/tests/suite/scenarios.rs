@@ -62,8 +62,8 @@ fn batches_and_options_with_one_dash() {
     assert_eq!(cluster.state().lowest, 2);
 }
 
-#[test]
-fn killed_and_attached_from_elsewhere() {
+/// A cluster whose driver was killed at the second of four allocations.
+fn abandoned() -> Cluster {
     let cluster = Cluster::new("service", 4);
     let mut child = start(&cluster, &[]);
     cluster.until("the second restart", |state| state.calls.len() == 2);
@@ -72,9 +72,21 @@ fn killed_and_attached_from_elsewhere() {
     has(&run(&cluster, &["--yes", "web"]).1, "use --attach to follow it");
     cluster.state().age(50);
     has(&run(&cluster, &["--yes", "web"]).1, "lost its driver (1 of 4 restarted); use --resume or --cancel");
+    cluster
+}
+
+#[test]
+fn killed_and_not_taken_over_without_consent() {
+    let cluster = abandoned();
     let (code, text) = run(&cluster, &["--attach", "web"]);
     assert_eq!(code, 2);
     has(&text, "Take over and go on? Nobody can answer here; use --yes");
+    assert_eq!(cluster.state().calls.len(), 2);
+}
+
+#[test]
+fn killed_and_attached_from_elsewhere() {
+    let cluster = abandoned();
     let (code, text) = run(&cluster, &["--attach", "--yes", "web"]);
     assert_eq!(code, 0, "{text}");
     has(&text, "going on: 1 of 4 restarted");
@@ -173,24 +185,29 @@ fn with_fault(number: usize, fault: Fault, args: &[&str]) {
     assert_eq!(cluster.state().lowest, 1, "{number} {fault:?}: {text}");
 }
 
-#[test]
-fn any_request_can_fail() {
+fn with_each_fault(args: &[&str]) {
     let faults = [Fault::LoseAnswer, Fault::LoseRequest, Fault::Refuse];
     let is_full = std::env::var_os("RAFTSCOPE_FULL").is_some();
-    for args in [&[][..], &["--replace"]] {
-        let cluster = Cluster::new("service", 2);
-        assert_eq!(end(start(&cluster, args)).0, 0);
-        let requests = cluster.state().requests;
-        std::thread::scope(|scope| {
-            for number in 1..=requests {
-                scope.spawn(move || {
-                    for (_, fault) in faults.iter().enumerate().filter(|(i, _)| is_full || number % 3 == *i) {
-                        with_fault(number, *fault, args);
-                    }
-                });
+    let cluster = Cluster::new("service", 2);
+    assert_eq!(end(start(&cluster, args)).0, 0);
+    let requests = cluster.state().requests;
+    std::thread::scope(|scope| {
+        for number in 1..=requests {
+            for (_, fault) in faults.into_iter().enumerate().filter(|(i, _)| is_full || number % 3 == *i) {
+                scope.spawn(move || with_fault(number, fault, args));
             }
-        });
-    }
+        }
+    });
+}
+
+#[test]
+fn any_request_can_fail_in_place() {
+    with_each_fault(&[]);
+}
+
+#[test]
+fn any_request_can_fail_while_replacing() {
+    with_each_fault(&["--replace"]);
 }
 
 #[test]

@@ -21,19 +21,15 @@ fn login(lab: &Lab, name: &str, policy: &str) -> String {
 fn mtls_and_acls() {
     let mut lab = Lab::new(NOMAD).secure();
     lab.start_server(LONG_GRACE);
-    // A client that restarts together with its server can be denied too, and then fails its allocations.
-    let node = lab.list("nodes")[0]["ID"].take();
-    lab.put(
-        &format!("node/{}/eligibility", node.as_str().unwrap()),
-        &json!({ "NodeID": node, "Eligibility": "ineligible" }),
-    );
-    lab.start_client();
+    lab.start_client(1);
     lab.deploy(&job_file("web"));
     let least = login(&lab, "least", LEAST_POLICY);
-    missing_capabilities(&lab, &least);
+    std::thread::scope(|threads| {
+        threads.spawn(|| other_namespace(&lab));
+        missing_capabilities(&lab, &least);
+    });
     server_restart(&mut lab, &least);
     connections(&lab, &least);
-    other_namespace(&lab);
 }
 
 fn missing_capabilities(lab: &Lab, least: &str) {
@@ -47,7 +43,7 @@ fn missing_capabilities(lab: &Lab, least: &str) {
 
 fn server_restart(lab: &mut Lab, least: &str) {
     let lowest = Probe::new(lab, "web", 3).lowest(None, || {
-        let driver = lab.restart(&format!("{least} -batch-wait=10s web")).until("between batches");
+        let driver = lab.restart(&format!("{least} -batch-wait=4s web")).until("between batches");
         lab.agents[0].kill().unwrap();
         lab.agents[0].wait().unwrap();
         let driver = driver.until("trying again");

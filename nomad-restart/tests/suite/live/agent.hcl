@@ -1,5 +1,5 @@
 # With its defaults, an agent contacts cloud metadata addresses, an update server and a local Consul.
-# The tests add ports, Consul's address and the server block.
+# The tests add ports, Consul's address, and the role of server or client.
 bind_addr            = "127.0.0.1"
 disable_update_check = true
 advertise {
@@ -14,7 +14,6 @@ consul {
   client_auto_join = false
 }
 client {
-  enabled                  = true
   network_interface        = "lo"
   cpu_total_compute        = 20000
   memory_total_mb          = 20000

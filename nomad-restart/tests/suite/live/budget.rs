@@ -4,20 +4,21 @@ use serde_json::json;
 
 use super::lab::{Lab, job_file, until};
 use super::probe::keeps;
-use super::{LONG_GRACE, NOMAD, side_by_side, web};
+use super::web;
 use crate::program::{PROGRAM, Running, has, lacks};
 
-#[test]
-#[ignore = "needs Nomad, Consul and python3"]
-fn services_keep_serving() {
-    let mut lab = Lab::new(NOMAD);
-    lab.start_consul();
-    lab.start_server(LONG_GRACE);
-    side_by_side(
-        &lab,
-        &[plain, sidecar_down, readiness, never_ready, consul, one_task_in_consul, small_jobs, failed_canary],
-    );
-}
+pub const SCENARIOS: &[fn(&Lab)] = &[
+    plain,
+    sidecar_down,
+    readiness,
+    never_ready,
+    consul,
+    one_task_in_consul,
+    same_check,
+    group_delay,
+    odd_ids,
+    failed_canary,
+];
 
 fn plain(lab: &Lab) {
     lab.deploy(&job_file("side-by-side"));
@@ -25,13 +26,19 @@ fn plain(lab: &Lab) {
 }
 
 fn sidecar_down(lab: &Lab) {
-    lab.submit(&job_file("sidecar-down"));
+    lab.deploy(&job_file("sidecar-down"));
+    for alloc in lab.list("job/sidecar-down/allocations") {
+        let path = format!("client/allocation/{}/signal", alloc["ID"].as_str().unwrap());
+        lab.put(&path, &json!({ "Task": "logs", "Signal": "SIGKILL" }));
+    }
     until("the sidecars crash", || {
         let allocs = lab.list("job/sidecar-down/allocations");
         allocs.iter().filter(|alloc| alloc["TaskStates"]["logs"]["Restarts"] == 1).count() == 3
     });
     keeps(lab, "sidecar-down", 2, 3, || {
-        has(&lab.restart("--batch-size 3 --min-running 2 sidecar-down").exits(0), "done: 3 of 3")
+        let text = lab.restart("--batch-size 3 --min-running 2 sidecar-down").exits(0);
+        has(&text, "task logs is pending");
+        has(&text, "done: 3 of 3");
     });
 }
 
@@ -85,17 +92,23 @@ fn one_task_in_consul(lab: &Lab) {
     let file = job_file("consul").replace("job \"consul\"", "job \"stale\"").replace("= 3", "= 2");
     let file =
         file.replace("\"web\"", "\"web-${NOMAD_ALLOC_INDEX}\"").replace("interval = \"1s\"", "interval = \"8s\"");
-    lab.deploy(&file.replace("sleep 30", "sleep 12"));
+    lab.deploy(&file.replace("sleep 6", "sleep 12"));
     keeps(lab, "stale", 1, 2, || {
         has(&with_consul(lab, &lab.consul_address(), "-task=srv stale").exits(0), "done: 2 of 2")
     });
 }
 
-fn small_jobs(lab: &Lab) {
+fn same_check(lab: &Lab) {
     lab.deploy(&job_file("same-check"));
     keeps(lab, "same-check", 1, 2, || has(&lab.restart("same-check").exits(0), "done: 2 of 2"));
+}
+
+fn group_delay(lab: &Lab) {
     lab.deploy(&job_file("group-delay"));
     keeps(lab, "gdelay", 0, 1, || has(&lab.restart("gdelay").exits(0), "despite its shutdown_delay"));
+}
+
+fn odd_ids(lab: &Lab) {
     for name in ["long-id", "double-slash"] {
         let id = lab.deploy(&job_file(name));
         let text = lab.restart(&id).exits(0);

@@ -4,16 +4,11 @@ use serde_json::{Value, json};
 
 use super::lab::{Lab, job_file, until};
 use super::probe::{Probe, keeps};
-use super::{LONG_GRACE, NOMAD, side_by_side, system_job, web};
+use super::{system_job, web};
 use crate::program::{Running, has, lacks, signal};
 
-#[test]
-#[ignore = "needs Nomad and python3"]
-fn every_restart_comes_to_an_end() {
-    let mut lab = Lab::new(NOMAD);
-    lab.start_server(LONG_GRACE);
-    side_by_side(&lab, &[resumed_after_failure, unhealthy_replacement, scaled, stopped_and_purged, parts, system]);
-}
+pub const SCENARIOS: &[fn(&Lab)] =
+    &[resumed_after_failure, unhealthy_replacement, scaled, stopped_and_purged, parts, system];
 
 fn resumed_after_failure(lab: &Lab) {
     lab.deploy(&job_file("resume-failed"));
@@ -99,18 +94,19 @@ fn system(lab: &Lab) {
 #[ignore = "needs Nomad and python3"]
 fn two_nodes_of_which_one_is_lost() {
     let mut lab = Lab::new("1.7.7");
-    lab.start_server("30s");
-    lab.start_client();
+    lab.start_server("20s");
+    lab.start_client(1);
+    lab.start_client(2);
     lab.deploy(&job_file("lost"));
     system(&lab);
     assert_eq!(lab.list("job/lost/allocations")[0]["NodeName"], "b2");
     let mut probe = Probe::new(&lab, "lost", 1);
     let driver = held(&lab, "lost");
-    signal(&lab.agents[1], "-STOP");
+    signal(&lab.agents[2], "-STOP");
     signal(&driver.child, "-INT");
     driver.exits(4);
     lab.restart("-resume -healthy-deadline=1s -min-healthy-time=5m lost").exits(1);
     has(&lab.restart("-resume -healthy-deadline=5m lost").exits(0), "replaced by");
     assert_eq!(probe.recount(&lab), 1);
-    signal(&lab.agents[1], "-CONT");
+    signal(&lab.agents[2], "-CONT");
 }

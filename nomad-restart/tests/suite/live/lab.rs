@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use std::{env, fs, thread};
+use std::{fs, thread};
 
 use serde_json::{Value, json};
 use ureq::tls::{Certificate, ClientCert, PrivateKey, RootCerts, TlsConfig};
@@ -24,6 +24,8 @@ const MANAGEMENT_TOKEN: &str = "2b778dd9-f5f1-6f29-b4b4-9a5fa948757a";
 pub struct Lab {
     directory: PathBuf,
     nomad: PathBuf,
+    /// With the real python3 first. A version manager's wrapper costs every task a second on a busy machine.
+    path: String,
     /// Holding the first port of a block keeps other tests out of it.
     ports: TcpListener,
     http: ureq::Agent,
@@ -45,20 +47,22 @@ fn free_ports() -> TcpListener {
     (10_000..20_000).step_by(usize::from(2 * AGENT_PORTS)).find_map(block).expect("no free ports")
 }
 
-fn within(seconds: u64, mut is_so: impl FnMut() -> bool) -> bool {
-    let since = Instant::now();
-    while !is_so() {
-        if since.elapsed().as_secs() > seconds {
-            return false;
-        }
-        thread::sleep(Duration::from_millis(500));
-    }
-    true
+fn path_for_tasks() -> String {
+    let script = "import os, sys; print(os.path.dirname(sys.executable), os.environ['PATH'], sep=':', end='')";
+    String::from_utf8(Command::new("python3").args(["-c", script]).output().expect("python3").stdout).unwrap()
 }
 
+/// Runs the words after it in a mount namespace without cgroups, where a client cannot disturb the tasks of another.
+const WITHOUT_CGROUPS: [&str; 6] =
+    ["unshare", "--mount", "sh", "-c", "umount --recursive /sys/fs/cgroup && exec \"$@\"", "sh"];
+
 #[track_caller]
-pub fn until(what: &str, is_so: impl FnMut() -> bool) {
-    assert!(within(300, is_so), "never happened: {what}");
+pub fn until(what: &str, mut is_so: impl FnMut() -> bool) {
+    let since = Instant::now();
+    while !is_so() {
+        assert!(since.elapsed().as_secs() < 300, "never happened: {what}");
+        thread::sleep(Duration::from_millis(300));
+    }
 }
 
 pub fn job_file(name: &str) -> String {
@@ -78,7 +82,16 @@ impl Lab {
         let mut sweeper = Command::new("python3");
         sweeper.args(["-c", include_str!("sweep.py")]).arg(&directory).stdin(Stdio::piped()).process_group(0);
         let (sweeper, http) = (sweeper.spawn().expect("python3"), http_agent(TlsConfig::default()));
-        let lab = Lab { directory, nomad, ports, http, is_secure: false, agents: Vec::new(), sweeper };
+        let lab = Lab {
+            directory,
+            nomad,
+            path: path_for_tasks(),
+            ports,
+            http,
+            is_secure: false,
+            agents: Vec::new(),
+            sweeper,
+        };
         lab.write("agent.hcl", &include_str!("agent.hcl").replace("CONSUL_ADDRESS", &lab.consul_address()));
         lab
     }
@@ -124,10 +137,7 @@ impl Lab {
     pub fn command(&self, program: impl AsRef<OsStr>, args: &str) -> Command {
         let mut command = Command::new(program);
         command.args(args.split_whitespace()).current_dir(&self.directory).env_clear();
-        command
-            .env("PATH", env::var_os("PATH").unwrap())
-            .env("TMPDIR", &self.directory)
-            .env("NOMAD_ADDR", self.address());
+        command.env("PATH", &self.path).env("TMPDIR", &self.directory).env("NOMAD_ADDR", self.address());
         command
     }
 
@@ -150,36 +160,51 @@ impl Lab {
         until("Consul answers", || self.http.get(&url).call().is_ok());
     }
 
-    /// Starts the server, which is also the client `b1`. It gives up on a client that is silent for `grace`.
+    /// Starts the server. It gives up on a client that is silent for `grace`.
     pub fn start_server(&mut self, grace: &str) {
-        self.start_agent(0, &json!({ "enabled": true, "bootstrap_expect": 1, "heartbeat_grace": grace }));
-    }
-
-    /// Starts the client `b2`.
-    pub fn start_client(&mut self) {
-        self.start_agent(1, &json!({ "enabled": false }));
-    }
-
-    fn start_agent(&mut self, number: u16, server: &Value) {
-        let (name, first) = (format!("b{}", number + 1), self.port(number * AGENT_PORTS));
         let config = json!({
-            "name": name, "data_dir": self.directory.join(&name), "server": server,
-            "ports": { "http": first + 1, "rpc": first + 2, "serf": first + 3 },
+            "ports": { "http": self.port(1), "rpc": self.port(2), "serf": self.port(3) },
+            "server": { "enabled": true, "bootstrap_expect": 1, "heartbeat_grace": grace, "min_heartbeat_ttl": "2s" },
+        });
+        // The leader generates its first key in the background. Until then it refuses variables, and a client that
+        // registers too early waits up to 30 s before it tries again.
+        self.start_agent("server", config, |lab| {
+            if lab.is_secure {
+                // Only the first one succeeds.
+                let _ = lab.request("PUT", "acl/bootstrap", &json!({ "BootstrapSecret": MANAGEMENT_TOKEN }));
+            }
+            lab.get("operator/keyring/keys")[0]["State"] == "active"
+        });
+    }
+
+    /// Starts the client `b1` or `b2`.
+    pub fn start_client(&mut self, number: u16) {
+        let (name, first) = (format!("b{number}"), self.port((number - 1) * AGENT_PORTS));
+        let config = json!({
+            "ports": { "http": first + 8 },
             "client": {
-                "servers": [format!("127.0.0.1:{}", self.port(2))],
+                "enabled": true, "servers": [format!("127.0.0.1:{}", self.port(2))],
                 "min_dynamic_port": first + 10, "max_dynamic_port": first + AGENT_PORTS - 1,
             },
         });
+        let is_ready = |node: &Value| node["Name"] == name && node["Status"] == "ready";
+        self.start_agent(&name, config, |lab| lab.list("nodes").iter().any(is_ready));
+    }
+
+    fn start_agent(&mut self, name: &str, mut config: Value, is_ready: impl Fn(&Lab) -> bool) {
+        (config["name"], config["data_dir"]) = (json!(name), json!(self.directory.join(name)));
         self.write(&format!("{name}.json"), &config.to_string());
+        let mut agent = self.command("env", "");
+        // Whoever may not create a mount namespace can hardly write to the cgroups either.
+        if self.command("env", "").args(WITHOUT_CGROUPS).arg("true").output().unwrap().status.success() {
+            agent.args(WITHOUT_CGROUPS);
+        }
         let secure = if self.is_secure { "-config tls-acl.hcl" } else { "" };
-        self.spawn(self.command(&self.nomad, &format!("agent -config {name}.json {secure} -config agent.hcl")));
-        until("the node is ready", || {
+        agent.arg(&self.nomad).args(format!("agent -config {name}.json {secure} -config agent.hcl").split_whitespace());
+        self.spawn(agent);
+        until(&format!("{name} is ready"), || {
             assert_eq!(self.agents.last_mut().unwrap().try_wait().unwrap(), None, "the agent ended");
-            if self.is_secure {
-                // Only the first one succeeds.
-                let _ = self.request("PUT", "acl/bootstrap", &json!({ "BootstrapSecret": MANAGEMENT_TOKEN }));
-            }
-            self.list("nodes").iter().any(|node| node["Name"] == name && node["Status"] == "ready")
+            is_ready(self)
         });
     }
 
@@ -229,12 +254,6 @@ impl Lab {
     pub fn restart(&self, args: &str) -> Running {
         Running::new(self.command(PROGRAM, &format!("-yes -min-healthy-time=1s {args}")))
     }
-
-    fn stop_job(&self, job: &Value) {
-        let [id, namespace] = ["ID", "Namespace"].map(|key| job[key].as_str().unwrap_or_default());
-        let path = format!("job/{}?namespace={namespace}&no_shutdown_delay=true", id.replace('/', "%2F"));
-        let _ = self.request("DELETE", &path, &Value::Null);
-    }
 }
 
 impl Drop for Lab {
@@ -243,9 +262,6 @@ impl Drop for Lab {
             let log = fs::read_to_string(self.directory.join("log")).unwrap_or_default();
             log.lines().filter(|line| !line.contains("[INFO]")).for_each(|line| eprintln!("{line}"));
         }
-        // An orderly stop lets the agents remove their tasks' cgroups.
-        self.list("jobs?namespace=*").iter().for_each(|job| self.stop_job(job));
-        within(20, || self.list("allocations?namespace=*").iter().all(|alloc| alloc["ClientStatus"] != "running"));
         drop(self.sweeper.stdin.take());
         let _ = self.sweeper.wait();
         for agent in &mut self.agents {

@@ -4,6 +4,7 @@ mod access;
 mod budget;
 mod changes;
 mod lab;
+mod overlaps;
 mod probe;
 
 use lab::{Lab, job_file};
@@ -13,10 +14,17 @@ const NOMAD: &str = "1.11.3";
 const LONG_GRACE: &str = "10m";
 
 /// Scenarios mostly wait, so they share a cluster and run at once.
-fn side_by_side(lab: &Lab, scenarios: &[fn(&Lab)]) {
+#[test]
+#[ignore = "needs Nomad, Consul and python3"]
+fn scenarios_on_one_cluster() {
+    let mut lab = Lab::new(NOMAD);
+    lab.start_consul();
+    lab.start_server(LONG_GRACE);
+    lab.start_client(1);
     std::thread::scope(|threads| {
-        for scenario in scenarios {
-            threads.spawn(|| scenario(lab));
+        for scenario in [overlaps::SCENARIOS, budget::SCENARIOS, changes::SCENARIOS].concat() {
+            let lab = &lab;
+            threads.spawn(move || scenario(lab));
         }
     });
 }

@@ -7,7 +7,6 @@ import contextlib
 import os
 import shutil
 import signal
-import subprocess
 import sys
 import time
 from pathlib import Path
@@ -26,10 +25,6 @@ def kill_members(directory: str) -> bool:
 def sweep(directory: str) -> None:
     while kill_members(directory):
         time.sleep(0.1)
-    # An agent that runs as root mounts a file system for each task's secrets.
-    for mount in Path("/proc/mounts").read_text().splitlines():
-        if (path := mount.split()[1]).startswith(f"{directory}/"):
-            subprocess.run(["umount", path], check=False)
     shutil.rmtree(directory, ignore_errors=True)
 
 
