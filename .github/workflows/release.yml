@@ -32,9 +32,14 @@ jobs:
           path: raftscope-*.tar.gz
 
   debian:
-    # The package needs the C library that it was built with, or a newer one.
-    runs-on: ubuntu-22.04
+    runs-on: ubuntu-latest
+    # The package needs the C library that it was built with, or a newer one. An image outlasts a hosted runner.
+    container: ubuntu:22.04
     steps:
+      - run: apt-get update && apt-get install -y --no-install-recommends build-essential ca-certificates curl git
+      - run: |
+          curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y --profile minimal
+          echo "$HOME/.cargo/bin" >> "$GITHUB_PATH"
       - uses: actions/checkout@v4
       - run: cargo install --locked cargo-deb cargo-cyclonedx
       - run: .ci/deb

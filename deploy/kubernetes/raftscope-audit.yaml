@@ -41,7 +41,7 @@ spec:
                     matchLabels:
                       statefulset.kubernetes.io/pod-name: nomad-server-0 # server
           securityContext:
-            # The owner of raft.db, whom the file admits alone.
+            # Only root keeps an added capability.
             runAsUser: 0
             seccompProfile:
               type: RuntimeDefault
@@ -54,6 +54,9 @@ spec:
                 readOnlyRootFilesystem: true
                 capabilities:
                   drop: ["ALL"]
+                  # To read the data of a server that runs as another user; the mount keeps it read-only.
+                  # The baseline Pod Security Standard allows this capability, unlike DAC_READ_SEARCH.
+                  add: ["DAC_OVERRIDE"]
               resources:
                 requests:
                   cpu: 200m

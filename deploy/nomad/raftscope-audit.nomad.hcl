@@ -1,4 +1,4 @@
-# Audits the raft log beside each Nomad server, on Nomad itself, once an hour.
+# Audits the raft log beside each Nomad server, on Nomad itself, once an hour. Needs Nomad 1.6.2 or newer.
 #
 # For agents that are server and client at once, or a client on each server's machine. Such a client offers the log
 # as a host volume, read-only, and says that it is beside a server:
@@ -30,7 +30,7 @@ job "raftscope-audit" {
   type        = "sysbatch"
 
   periodic {
-    cron             = "17 * * * *"
+    crons            = ["17 * * * *"]
     time_zone        = "UTC"
     prohibit_overlap = true
   }
@@ -56,14 +56,15 @@ job "raftscope-audit" {
     task "audit" {
       driver = "docker"
 
-      # Without capabilities, root reads what belongs to root, and nobody else's. Where Nomad runs as another user, add
-      # `user` with its number.
+      # dac_override lets root read the data of a server that runs as another user; the mount keeps it read-only.
+      # Clients allow this capability by default, unlike dac_read_search.
       config {
         image           = var.image
         args            = ["audit", "--quiet", "--allow-incomplete", "/raft"]
         network_mode    = "none"
         readonly_rootfs = true
         cap_drop        = ["all"]
+        cap_add         = ["dac_override"]
       }
 
       volume_mount {

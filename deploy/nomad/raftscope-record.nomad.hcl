@@ -56,13 +56,15 @@ job "raftscope-record" {
       kill_signal  = "SIGTERM"
       kill_timeout = "30s"
 
-      # Without capabilities, root reads only root's files. If Nomad runs as another user, add `user` with its number.
+      # dac_override lets root read the data of a server that runs as another user; the mount keeps it read-only.
+      # Clients allow this capability by default, unlike dac_read_search.
       config {
         image           = var.image
         args            = ["audit", "--follow", "--db", "/var/lib/raftscope/ledger.db", "/raft"]
         network_mode    = "none"
         readonly_rootfs = true
         cap_drop        = ["all"]
+        cap_add         = ["dac_override"]
       }
 
       # For copies of entries that the server compacts away.
