@@ -48,7 +48,7 @@ pub fn record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
     }
 }
 
-/// Like [`record_of`], but gives a cancelled driver time for its last write, which would conflict with the next run's first.
+/// Like [`record_of`], but waits for a cancelled driver's last write, which would conflict with the next run's first.
 pub fn closed_record_of(api: &Api, job: &str) -> Result<Option<StoredRecord>, Error> {
     let since = Instant::now();
     loop {

@@ -57,6 +57,6 @@ pub fn cause(alloc: &Alloc, deployment: Option<&Deployment>) -> String {
         _ if alloc.is_migrating() => "was stopped by a drain or by `nomad alloc stop`".into(),
         Some(deployment) if alloc.is_leaving() => format!("was stopped by deployment {}", short(&deployment.id)),
         None if alloc.is_leaving() => "was stopped by the scheduler".into(),
-        _ => "was restarted by something else".into(),
+        _ => "crashed or was restarted by somebody else".into(),
     }
 }

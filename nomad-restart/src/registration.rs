@@ -5,8 +5,8 @@
 
 use std::time::{Duration, Instant};
 
-/// Nomad's servers learn of a restart less than a second after it began, which is after the group's `shutdown_delay`. If
-/// nothing is visible for this long after that, it did not happen.
+/// Nomad's servers learn of a restart less than a second after it began, which is after the group's `shutdown_delay`.
+/// If nothing is visible for this long after that, it did not happen.
 pub const LOOK: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq)]

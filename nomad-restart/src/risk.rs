@@ -1,4 +1,4 @@
-//! Ways in which a plan can take a whole group down. Nobody reads the plan under `--yes`, so the last lines repeat them.
+//! How a plan can take a whole group down. Nobody reads the plan under `--yes`, so the last lines repeat it.
 
 use crate::settings::Period;
 

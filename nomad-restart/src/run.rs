@@ -440,7 +440,11 @@ impl<'a> Driver<'a> {
                 let cause = overlap::cause(alloc, deployment.as_ref());
                 let text = format!("{cause} during a batch; {}", survey.balance());
                 self.say.fact("overlap", &[&alloc.id], &text);
-                self.warnings.push(format!("{} {text}", self.say.id(&alloc.id)));
+                let warning = format!("{} {text}", self.say.id(&alloc.id));
+                // A task in a crash loop goes down again and again.
+                if !self.warnings.contains(&warning) {
+                    self.warnings.push(warning);
+                }
             }
         }
         bystanders.remember(now, batch);

@@ -146,8 +146,8 @@ fn every_released_option_is_still_offered() {
     let words: Vec<_> = help.split([' ', ',', ']', '\n']).collect();
     let released = "--batch-size --batch-wait --min-running --min-healthy-time --healthy-deadline --on-error
         --group --task --all-tasks --replace --no-shutdown-delay --attach --pause --resume --cancel
-        --yes --json --verbose --help --version --address --namespace --region --token --ca-cert --ca-
-        path --client-cert --client-key --tls-server-name --tls-skip-verify --reschedule";
+        --yes --json --verbose --help --version --address --namespace --region --token --ca-cert
+        --ca-path --client-cert --client-key --tls-server-name --tls-skip-verify --reschedule";
     for option in released.split_whitespace() {
         assert!(words.contains(&option), "{option} is gone");
     }

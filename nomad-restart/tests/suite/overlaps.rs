@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
+
 use crate::options::{run, start};
 use crate::program::{has, lacks};
 use crate::stand_in::{Cluster, Service, State, Stop};
@@ -22,6 +24,8 @@ fn last_warnings(text: &str) -> String {
 /// The next run begins with the allocation that the cancelled one had finished.
 fn cancel_and_start_again(service: Service) -> String {
     let cluster = with_delay(service);
+    // Neither run can end before it is cancelled.
+    cluster.state().allocs[1].is_broken = true;
     let first = start(&cluster, "-batch-size=1");
     cluster.until("the second restart", |state| state.calls.len() == 2);
     run(&cluster, "-cancel web").exits(0);
@@ -54,16 +58,18 @@ fn a_restart_by_hand_just_before_is_not_up() {
 }
 
 #[test]
-fn a_restart_by_hand_between_batches_is_not_up() {
+fn a_restart_by_hand_holds_up_the_next_batch() {
     let cluster = Cluster::new("service", 3);
-    cluster.state().shutdown_delay = Duration::from_secs(3);
-    let driver = start(&cluster, "-batch-wait=3s").until("between batches");
-    // It stays hidden until well after that wait.
-    cluster.state().shutdown_delay = Duration::from_secs(10);
-    cluster.state().restart(0);
-    let _driver = driver.until("00000000: its services are deregistered, so a restart may be under way");
+    cluster.state().allocs[0].is_broken = true;
+    let driver = start(&cluster, "-batch-size=1");
+    cluster.until("the first restart", |state| state.calls.len() == 1);
+    cluster.state().shutdown_delay = Duration::from_secs(3600);
+    cluster.state().restart(2);
+    cluster.state().allocs[0].is_broken = false;
+    let _driver = driver.until("00000002: its services are deregistered, so a restart may be under way");
+    assert_eq!(cluster.state().calls.len(), 1);
+    cluster.state().allocs[2].starts[1] = Timestamp::now();
     cluster.until("the second restart", |state| state.calls.len() == 2);
-    assert_eq!(cluster.state().lowest, 2);
 }
 
 #[test]
@@ -109,7 +115,7 @@ fn a_drain_during_a_batch_is_reported() {
 
 #[test]
 fn a_restart_by_hand_during_a_batch_is_reported() {
-    has(&during_a_batch(2, |state| state.restart(0)).1, "00000000 was restarted by something else during a batch");
+    has(&during_a_batch(2, |state| state.restart(0)).1, "00000000 crashed or was restarted by somebody else");
 }
 
 #[test]

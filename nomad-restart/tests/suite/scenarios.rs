@@ -193,9 +193,11 @@ fn with_each_fault(args: &[&str]) {
     let requests = cluster.state().requests;
     std::thread::scope(|scope| {
         for number in 1..=requests {
-            for (_, fault) in faults.into_iter().enumerate().filter(|(i, _)| is_full || number % 3 == *i) {
-                scope.spawn(move || with_fault(number, fault, args));
-            }
+            scope.spawn(move || {
+                for (_, fault) in faults.iter().enumerate().filter(|(i, _)| is_full || number % 3 == *i) {
+                    with_fault(number, *fault, args);
+                }
+            });
         }
     });
 }

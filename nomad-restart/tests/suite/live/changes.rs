@@ -27,7 +27,7 @@ fn unhealthy_replacement(lab: &Lab) {
 }
 
 /// A restart that stays in its first batch.
-fn held(lab: &Lab, args: &str) -> Running {
+pub fn held(lab: &Lab, args: &str) -> Running {
     lab.restart(&format!("-verbose -min-healthy-time=5m {args}")).until("it has to stay up")
 }
 
