@@ -76,7 +76,14 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
         let queries = queries(&db);
         let before = answers(&db, &queries);
-        assert_eq!(before.len(), if schema >= 8 { 14 } else { 13 });
+        assert_eq!(
+            before.len(),
+            match schema {
+                9 => 15,
+                8 => 14,
+                _ => 13,
+            }
+        );
         audit(&db, &fixture(log));
         assert!(answers(&db, &queries) == before, "{schema} {name}");
         let faults = "SELECT job, idx, time, until_idx, counters, cause_rule, cause_idx FROM fault";
