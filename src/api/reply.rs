@@ -6,7 +6,7 @@ use hyper::StatusCode;
 
 use super::ApiCall;
 use crate::entry::json_text;
-use crate::entry::redact::{Redactor, Secrecy};
+use crate::entry::redact::{Redactor, Secrecy, SecretCollector};
 use crate::rows::{Row, RowError};
 use crate::types::Index;
 
@@ -83,6 +83,11 @@ impl ApiCall<'_> {
 fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>) {
     match row {
         Row::Object(fields) => {
+            let mut secrets = SecretCollector::default();
+            for (key, value) in fields.iter().filter(|(key, _)| !matches!(&**key, "Versions" | "Diffs")) {
+                value.collect_secrets(secrecy.value(key.as_bytes()).0, &mut secrets);
+            }
+            redactor.enter_record(secrets.finish());
             out.push(b'{');
             for (i, (key, value)) in fields.iter().enumerate() {
                 out.extend((i > 0).then_some(b','));
@@ -98,6 +103,7 @@ fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>
                 }
             }
             out.push(b'}');
+            redactor.leave_record();
         }
         Row::List(items) => {
             out.push(b'[');

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::act::Phrases;
 use super::object::ObjectKind;
-use crate::entry::redact::{Redactor, Secrecy};
+use crate::entry::redact::{RecordSecrets, Redactor, Secrecy};
 use crate::rows::Row;
 use crate::rows::delta::{self, FieldChange};
 use crate::types::text::cut;
@@ -28,12 +28,14 @@ pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Phrases {
         let is_blank = [change.before, change.after].into_iter().flatten().all(Row::is_empty);
         !is_blank && !BOOKKEEPING.contains(&change.path.split('/').nth(1).unwrap_or_default())
     });
-    Some(changes.iter().map(phrase).collect())
+    let secrets = Row::secrets_of([before, after], kind.table().secrecy());
+    Some(changes.iter().map(|change| phrase(change, &secrets)).collect())
 }
 
-fn phrase(change: &FieldChange<'_>) -> String {
+fn phrase(change: &FieldChange<'_>, secrets: &RecordSecrets) -> String {
     let field = change.path.trim_start_matches('/').replace('/', ".");
-    let [before, after] = [change.before, change.after].map(|row| text(row.unwrap_or(&Row::Null), change.secrecy));
+    let [before, after] =
+        [change.before, change.after].map(|row| text(row.unwrap_or(&Row::Null), change.secrecy, secrets));
     match before.zip(after) {
         None => field,
         Some((before, after)) if field == "Rules" => format!("rules {}", changed_lines(&before, &after)),
@@ -42,9 +44,10 @@ fn phrase(change: &FieldChange<'_>) -> String {
 }
 
 /// `None` if the value is a secret or contains one.
-fn text(value: &Row, secrecy: Secrecy) -> Option<String> {
+fn text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets) -> Option<String> {
     let [hidden, shown] = [Redactor::hiding(), Redactor::showing()].map(|mut redactor| {
         let mut json = Vec::new();
+        redactor.enter_record(secrets.clone());
         value.write(secrecy, &mut redactor, &mut json);
         json
     });

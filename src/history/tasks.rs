@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::entry::body::task_events::{TaskEvent, TaskState};
-use crate::entry::redact::{Redactor, Secrecy};
+use crate::entry::redact::{Redactor, Secrecy, SecretCollector, secret_part_of_command};
 use crate::rows::Row;
 use crate::types::text::cut;
 
@@ -86,46 +86,32 @@ impl ClientMessage {
         &self.0
     }
 
-    /// One line. The path of a task's program stays, since most driver errors are about it.
+    /// One line. A short file name of a task's program stays, since most driver errors are about it.
     pub fn without_secrets_of(&self, job: &Row) -> String {
         const LONGEST: usize = 300;
-        let mut job = job.clone();
-        for task in job.list_mut("TaskGroups").iter_mut().flat_map(|group| group.list_mut("Tasks")) {
-            if let Some(config) = task.get_mut("Config").filter(|config| !config.text("command").contains(' ')) {
-                config.set("command", Row::Null);
-            }
-        }
-        let mut secrets = Vec::new();
-        secret_texts(&job, Secrecy::ROW, &mut secrets);
-        secrets.sort_by_key(|secret| std::cmp::Reverse(secret.text.len()));
-        let mut redactor = Redactor::hiding();
-        let mut text = self.0.clone();
-        for secret in secrets.iter().filter(|secret| self.0.contains(secret.text)) {
-            text = text.replace(secret.text, &redactor.marker(secret.name, secret.text.as_bytes()).to_string());
-        }
-        let mut json = Vec::new();
-        redactor.write(Secrecy::ROW, text.as_bytes(), &mut json);
-        let text: String = serde_json::from_slice(&json).unwrap_or_default();
-        let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
+        collect_quotable(job, Secrecy::ROW, &mut secrets);
+        redactor.enter_record(secrets.finish());
+        let line = redactor.without_credentials(&self.0).split_whitespace().collect::<Vec<_>>().join(" ");
         cut(&line, LONGEST).into_owned()
     }
 }
 
-struct SecretText<'r> {
-    name: &'static str,
-    text: &'r str,
-}
-
-/// Each secret and each of its lines, since an error about a template quotes a line.
-fn secret_texts<'r>(value: &'r Row, secrecy: Secrecy, found: &mut Vec<SecretText<'r>>) {
-    const SHORTEST: usize = 8;
-    if let Some((text, name)) = value.as_text().zip(secrecy.hides_text()) {
-        let lines = text.lines().map(str::trim).filter(|line| line.len() >= SHORTEST);
-        found.extend(lines.map(|text| SecretText { name, text }));
-    } else if let Row::List(items) = value {
-        items.iter().for_each(|item| secret_texts(item, secrecy.item(), found));
-    } else {
-        value.fields().for_each(|(key, field)| secret_texts(field, secrecy.value(key.as_bytes()).0, found));
+/// Each line of each secret, since an error about a template quotes a line.
+fn collect_quotable(value: &Row, secrecy: Secrecy, secrets: &mut SecretCollector) {
+    match value {
+        Row::Text(text) => text.lines().for_each(|line| secrets.add(secrecy, line.trim().as_bytes())),
+        Row::List(items) => items.iter().for_each(|item| collect_quotable(item, secrecy.item(), secrets)),
+        Row::Object(fields) => {
+            for (key, field) in fields.iter().filter(|(_, field)| !field.is_empty() && field.as_int().is_none()) {
+                let secrecy = secrecy.value(key.as_bytes()).0;
+                match field.as_text().filter(|text| key == "command" && !text.contains('\n')) {
+                    Some(command) => secrets.add(secrecy, secret_part_of_command(command).as_bytes()),
+                    None => collect_quotable(field, secrecy, secrets),
+                }
+            }
+        }
+        Row::Null | Row::Bool(_) | Row::Number(_) => {}
     }
 }
 
@@ -273,7 +259,7 @@ mod tests {
         });
         let job = Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}));
         let message = ClientMessage("/opt/app/serve hunter2hunter2:\n'open sesame' https://me:pw@host/a".into());
-        let hidden = "/opt/app/serve [args#1]: '[EmbeddedTmpl#2]' https://[Credential#3]@host/a";
+        let hidden = "[Config#1]/serve [args#2]: '[EmbeddedTmpl#3]' https://[Credential#4]@host/a";
         assert_eq!(message.without_secrets_of(&job), hidden);
     }
 }

@@ -9,7 +9,7 @@ use super::{Event, History, Scope, decode};
 use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
-use crate::entry::redact::Redactor;
+use crate::entry::redact::{RecordSecrets, Redactor, Secrecy, SecretCollector};
 use crate::evidence::{LogType, Record};
 use crate::filter::{JobFact, carried};
 use crate::fsm::id::Id;
@@ -219,6 +219,19 @@ fn counters<S: Serializer>(counters: &[CountMove], serializer: S) -> Result<S::O
     }))
 }
 
+/// A client's report lacks the jobs whose secrets its task events can quote, but the rows of its allocations have them.
+fn secrets_of_reported_jobs(entry: &AppliedEntry, bodies: &dyn Bodies) -> Result<RecordSecrets, RowError> {
+    let mut secrets = SecretCollector::default();
+    if matches!(Message::read(&entry.data), Some(Ok(Message::AllocClientUpdate(_)))) {
+        for (id, row) in entry.touched.iter().filter_map(|touched| touched.after.as_ref()) {
+            if id.table == TableName::Allocs {
+                row.build(bodies)?["Job"].collect_secrets(Secrecy::ROW, &mut secrets);
+            }
+        }
+    }
+    Ok(secrets.finish())
+}
+
 impl<'e> Explanation<'e> {
     /// Explains an entry that the replay has just come to; `altered` lists what is no evidence in it.
     pub fn new(
@@ -230,8 +243,10 @@ impl<'e> Explanation<'e> {
     ) -> Result<Self, RowError> {
         let AppliedEntry { index, term, kind, ref data, outcome, .. } = *entry;
         let mut body = Vec::new();
+        redactor.enter_record(secrets_of_reported_jobs(entry, bodies)?);
         // If the body cannot be decoded, the outcome says so.
         let _ = write_body(kind, data, redactor, &mut body);
+        redactor.leave_record();
         let mut changes = Vec::new();
         for touched in &entry.touched {
             let Some(id) = touched.id() else { continue };

@@ -40,13 +40,14 @@ impl ChangeLine {
     /// The lines for a row before and after: one for a row that came or went, else one for each field.
     pub fn of(id: &RowId, before: Option<Row>, after: Option<Row>, redactor: &mut Redactor) -> Vec<Self> {
         let secrecy = id.table.secrecy();
+        redactor.enter_record(Row::secrets_of(before.iter().zip(&after).flat_map(<[_; 2]>::from), secrecy));
         let line = |change, field| ChangeLine { id: id.clone(), change, field, before: None, after: None };
         let mut json = |row: &Row, secrecy| {
             let mut json = Vec::new();
             row.write(secrecy, redactor, &mut json);
             Some(RawJson(json))
         };
-        match (before, after) {
+        let lines = match (before, after) {
             (None, None) => Vec::new(),
             (None, Some(row)) => vec![ChangeLine { after: json(&row, secrecy), ..line("created", String::new()) }],
             (Some(row), None) => vec![ChangeLine { before: json(&row, secrecy), ..line("deleted", String::new()) }],
@@ -57,7 +58,9 @@ impl ChangeLine {
                 };
                 changes(&before, &after, secrecy).into_iter().map(field).collect()
             }
-        }
+        };
+        redactor.leave_record();
+        lines
     }
 
     /// Only the index of a row or a table changed.

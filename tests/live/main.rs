@@ -13,6 +13,7 @@ mod dice;
 mod identities;
 mod recorder;
 mod script;
+mod secrets;
 
 use agent::Agent;
 use checks::Checks;

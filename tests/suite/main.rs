@@ -81,6 +81,7 @@ mod report_page;
 mod restart_traces;
 mod restored_snapshots;
 mod salvage;
+mod secrets_classified;
 mod secrets_hidden;
 mod state_rows;
 mod support;

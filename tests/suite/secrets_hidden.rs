@@ -5,17 +5,17 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use base64::Engine;
-use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD};
+use regex_lite::Regex;
 use serde_json::Value;
 
 use crate::common::{fixture, planted_secrets};
 use crate::support::declared::{self, DeclaredCommand};
+use crate::support::readable::{readable, readable_files};
 use crate::support::run::raftscope;
 
 /// How every secret of the case begins, and nothing else in it does.
@@ -26,32 +26,6 @@ fn prefixes() -> Vec<String> {
     assert!(planted_secrets().iter().all(|secret| prefixes.iter().any(|prefix| secret.starts_with(prefix))));
     prefixes.push("PLANT".to_owned());
     prefixes
-}
-
-/// What may be read in `bytes`: them, and what stands in them in base64.
-fn readable(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(bytes);
-    let coded = |c: char| c.is_ascii_alphanumeric() || "+/-_".contains(c);
-    let mut all = text.clone().into_owned();
-    for word in text.split(|c| !coded(c)).filter(|word| word.len() >= 10) {
-        for engine in [&BASE64_STANDARD_NO_PAD, &BASE64_URL_SAFE_NO_PAD] {
-            if let Ok(inner) = engine.decode(word) {
-                all += "\n";
-                all += &String::from_utf8_lossy(&inner);
-            }
-        }
-    }
-    all
-}
-
-/// What may be read in a file: of Parquet also the rows that it packs.
-fn readable_file(path: &Path) -> String {
-    let bytes = fs::read(path).unwrap();
-    #[cfg(feature = "parquet")]
-    if bytes.starts_with(b"PAR1") {
-        return readable(&bytes) + &format!("{:?}", crate::parquet_fleet::rows(path));
-    }
-    readable(&bytes)
 }
 
 /// The part of a text that begins with a secret.
@@ -69,12 +43,16 @@ impl Scene {
     fn new() -> Self {
         let scene = Scene { dir: tempfile::tempdir().unwrap() };
         let log = raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("secrets")]).stdout;
+        let changed = |from: &str, to: &str| {
+            assert!(log.contains(from), "the log lacks {from}");
+            log.replace(from, to)
+        };
         let write = |name: &str, text: &str| fs::write(scene.path(name), text).unwrap();
         write("log.ndjson", &log);
         // A server that holds something else in the middle, one that is not whole, and one with broken bodies.
-        write("other.ndjson", &log.replace("-0016", "-9016"));
-        write("cut.ndjson", &log[..log.find("SECRET-PAYLOAD").unwrap_or(log.len() / 2)]);
-        write("broken.ndjson", &log.replace("\"Job\":{", "\"Job\":{\"Version\":\"SECRET-VERSION\",\"Periodic\":7,"));
+        write("other.ndjson", &changed("-0016", "-9016"));
+        write("cut.ndjson", &log[..log.find("SECRET-AUTH-0015").unwrap() + "SECRET-AUTH".len()]);
+        write("broken.ndjson", &changed("\"Job\":{", "\"Job\":{\"Version\":\"SECRET-VERSION\",\"Periodic\":7,"));
         write("alone.json", &serde_json::to_string(&planted_secrets()[1]).unwrap());
         let bolt = fs::read(fixture("secrets/raft.db")).unwrap();
         fs::write(scene.path("cut.db"), &bolt[..bolt.len() * 2 / 3]).unwrap();
@@ -90,7 +68,7 @@ impl Scene {
     }
 
     fn forms(&self) -> Vec<String> {
-        let made = ["log.ndjson", "broken.ndjson", "cut.ndjson", "cut.db"];
+        let made = ["log.ndjson", "broken.ndjson", "cut.ndjson", "cut.db", "alone.json"];
         let kept = [fixture("secrets"), fixture("secrets/planted.ndjson"), fixture("secrets/with_snapshot")];
         kept.into_iter().chain(made.map(|name| self.text(name))).collect()
     }
@@ -237,6 +215,22 @@ fn together() -> Vec<Line> {
     .to_vec()
 }
 
+/// Each command in each format, on the log with most secrets. Other lines may be refused, but these must answer.
+fn required_lines(scene: &Scene) -> BTreeSet<Line> {
+    let mut lines = BTreeSet::new();
+    // `at` prints only what its command prints.
+    for command in declared::commands().iter().filter(|command| !["spec", "at"].contains(&&*command.name)) {
+        let (mut operands, takes_path) = operands(&command.name, scene);
+        // Entry 17 registers the job.
+        let operands = operands.swap_remove(if ["diff", "why"].contains(&&*command.name) { 16 } else { 0 });
+        let path = Vec::from_iter(takes_path.then(|| fixture("secrets/planted.ndjson")));
+        for format in formats(command).into_iter().chain([Vec::new()]) {
+            lines.insert([vec![command.name.clone()], operands.clone(), format, path.clone()].concat());
+        }
+    }
+    lines
+}
+
 /// Every line that is tried; the options in turn only on the first two forms.
 fn lines(scene: &Scene) -> BTreeSet<Line> {
     let commands: Vec<_> = declared::commands().into_iter().filter(|command| command.name != "spec").collect();
@@ -264,72 +258,142 @@ fn lines(scene: &Scene) -> BTreeSet<Line> {
     lines
 }
 
-/// Runs a line; what it says and writes, each with a name.
-fn said(line: &Line) -> Vec<(String, String)> {
-    let out = tempfile::tempdir().unwrap();
-    let folder = out.path().to_str().unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-    command.args(line.iter().map(|word| word.replace("OUT", folder)));
-    let files = [out.path().join(".stdout"), out.path().join(".stderr")];
-    let [stdout, stderr] = files.each_ref().map(|path| fs::File::create(path).unwrap());
-    let mut child = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().unwrap();
-    let (start, follows) = (Instant::now(), line.iter().any(|word| word == "--follow" || word == "watch"));
-    let status = loop {
-        match child.try_wait().unwrap() {
-            Some(status) => break status,
-            // It goes on until it is told to end.
-            None if follows && start.elapsed() > Duration::from_millis(400) => {
-                child.kill().unwrap();
-                break child.wait().unwrap();
-            }
-            None => std::thread::sleep(Duration::from_millis(2)),
-        }
-    };
-    assert!(follows || status.code().is_some(), "{line:?}: {status}");
-    let mut all = Vec::new();
-    let mut waiting = vec![out.path().to_owned()];
-    while let Some(folder) = waiting.pop() {
-        for path in fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
-            match path.is_dir() {
-                true => waiting.push(path),
-                false => all.push((path.file_name().unwrap().to_str().unwrap().to_owned(), readable_file(&path))),
-            }
-        }
-    }
-    let panicked = all.iter().find(|(_, text)| text.contains("panicked at"));
-    assert!(panicked.is_none(), "{line:?}: {panicked:?}");
-    all
+/// How a command line ended, and what it printed and wrote.
+struct Said {
+    /// `None` for a follower that was ended by the test.
+    code: Option<i32>,
+    /// By the name of the file; the streams are `.stdout` and `.stderr`.
+    texts: Vec<(String, String)>,
 }
+
+impl Said {
+    fn by(line: &Line) -> Self {
+        let out = tempfile::tempdir().unwrap();
+        let folder = out.path().to_str().unwrap();
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        command.args(line.iter().map(|word| word.replace("OUT", folder)));
+        let files = [out.path().join(".stdout"), out.path().join(".stderr")];
+        let [stdout, stderr] = files.each_ref().map(|path| fs::File::create(path).unwrap());
+        let mut child = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().unwrap();
+        let follows = line.iter().any(|word| word == "--follow" || word == "watch");
+        let printed = || files.each_ref().map(|path| fs::metadata(path).unwrap().len());
+        let (mut last_printed, mut since) = ([0, 0], Instant::now());
+        let status = loop {
+            if let Some(status) = child.try_wait().unwrap() {
+                break status;
+            }
+            if printed() != last_printed {
+                (last_printed, since) = (printed(), Instant::now());
+            }
+            // A follower never ends by itself. It has caught up when it has printed something and then stays quiet.
+            let has_caught_up = follows && last_printed != [0, 0] && since.elapsed() > QUIET;
+            if has_caught_up || since.elapsed() > HANG {
+                child.kill().unwrap();
+                let status = child.wait().unwrap();
+                assert!(has_caught_up, "{line:?} hangs");
+                break status;
+            }
+            std::thread::sleep(Duration::from_millis(2));
+        };
+        assert!(follows || status.code().is_some(), "{line:?}: {status}");
+        let texts = readable_files(out.path());
+        let panicked = texts.iter().find(|(_, text)| text.contains("panicked at"));
+        assert!(panicked.is_none(), "{line:?}: {panicked:?}");
+        Said { code: status.code(), texts }
+    }
+
+    /// It was not refused, and gave more than notes.
+    fn is_answer(&self) -> bool {
+        self.code != Some(2) && self.texts.iter().any(|(name, text)| name != ".stderr" && !text.is_empty())
+    }
+
+    fn leaks(&self, prefixes: &[String]) -> Vec<String> {
+        self.texts.iter().filter_map(|(name, text)| Some(format!("{name}: {}", leak(text, prefixes)?))).collect()
+    }
+}
+
+const QUIET: Duration = Duration::from_millis(400);
+const HANG: Duration = Duration::from_secs(120);
 
 #[test]
 fn no_secret_is_in_anything_that_any_command_says_or_writes() {
     let (scene, prefixes) = (Scene::new(), prefixes());
     // All of them where there is time; else a sample of each kind, with more about the case that has most secrets.
     let step = |line: &Line| if line.iter().any(|word| word.ends_with("planted.ndjson")) { 4 } else { 12 };
+    let required = required_lines(&scene);
     let lines = lines(&scene).into_iter().enumerate();
-    let lines: Vec<Line> =
-        lines.filter(|(at, line)| crate::support::full() || at % step(line) == 0).map(|(_, line)| line).collect();
-    let (next, leaks) = (Mutex::new(lines.iter()), Mutex::new(Vec::new()));
+    let lines = lines.filter(|(at, line)| crate::support::full() || at % step(line) == 0).map(|(_, line)| line);
+    let lines: BTreeSet<Line> = lines.chain(required.iter().cloned()).collect();
+    let (next, faults) = (Mutex::new(lines.iter()), Mutex::new(Vec::new()));
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(|| {
                 loop {
                     let Some(line) = next.lock().unwrap().next() else { break };
-                    for (name, text) in said(line) {
-                        if let Some(leak) = leak(&text, &prefixes) {
-                            leaks.lock().unwrap().push(format!("{}\n    {name}: {leak}", line.join(" ")));
-                        }
+                    let said = Said::by(line);
+                    let mut found = said.leaks(&prefixes);
+                    if required.contains(line) && !said.is_answer() {
+                        found.push(format!("no answer to search: {:?}", said.texts));
                     }
+                    faults.lock().unwrap().extend(found.iter().map(|fault| format!("{}\n    {fault}", line.join(" "))));
                 }
             });
         }
     });
     println!("{} command lines", lines.len());
-    let leaks = leaks.into_inner().unwrap();
-    assert!(leaks.is_empty(), "{} of {} lines show a secret:\n{}", leaks.len(), lines.len(), leaks.join("\n"));
+    let faults = faults.into_inner().unwrap();
+    assert!(faults.is_empty(), "{} faults in {} lines:\n{}", faults.len(), lines.len(), faults.join("\n"));
 }
 
-/// The test above would find each: in the words of the log, or in base64.
+#[test]
+fn the_search_finds_secrets_on_both_streams_and_in_files() {
+    let log = fixture("secrets/planted.ndjson");
+    for (line, place) in [
+        ("state --json", ".stdout"),
+        ("logs --format csv", ".stdout"),
+        ("why 17 --json", ".stdout"),
+        ("logs --jq debug|empty", ".stderr"),
+    ] {
+        let line = [words(line), words("--unsafe-show-secrets"), vec![log.clone()]].concat();
+        let leaks = Said::by(&line).leaks(&prefixes());
+        assert!(leaks.iter().any(|leak| leak.starts_with(place)), "{line:?}: {leaks:?}");
+    }
+    let leaks = Said::by(&[words("audit --keep-specs --db OUT/kept"), vec![log]].concat()).leaks(&prefixes());
+    assert!(leaks.iter().any(|leak| leak.starts_with("kept")), "{leaks:?}");
+}
+
+/// A real server's log and backup. Its secrets begin with `canary`, which is also the name of a job.
+#[test]
+fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
+    let secrets = Regex::new("canary[0-9A-Za-z]|59f7c817-28d7").unwrap();
+    let (log, backup) = (fixture("secrets/canaries.tar.xz"), fixture("secrets/canary.snap"));
+    for (line, evidence, shown) in [
+        ("logs --json", &log, "\"ClientSecret\":\"[ClientSecret#"),
+        ("logs --json --filter type=AllocClientUpdate", &log, "/run\\\" could not be found"),
+        ("logs --format csv", &log, "RequestHeaders"),
+        ("state --json", &log, "ACLAuthMethods"),
+        ("state --json", &backup, "\"ID\":\"[Lock#"),
+        ("diff 107 111", &log, "RequestHeaders"),
+        ("why 57 --json", &log, "locks/a"),
+        ("doctor --all", &log, "/run\" could not be found"),
+        ("doctor --all", &backup, "invalid syntax"),
+        ("history --all", &log, "invalid syntax"),
+        ("history --all", &backup, "could not be found"),
+        ("report -o OUT/page", &log, "invalid syntax"),
+        ("audit --db OUT/ledger", &log, "invalid syntax"),
+    ] {
+        let said = Said::by(&[words(line), vec![evidence.clone()]].concat());
+        let text: String = said.texts.into_iter().map(|(_, text)| text).collect();
+        assert!(text.contains(shown), "{line} {evidence} lacks {shown}");
+        assert_eq!(secrets.find(&text).map(|found| found.as_str()), None, "{line} {evidence}");
+    }
+    let shown = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
+    for secret in ["canaryKeycloak", "canarygwset", "canarytplliteral", "canarycommand", "59f7c817-28d7"] {
+        assert!(shown.contains(secret) && secrets.is_match(secret), "{secret}");
+    }
+}
+
+/// The search would find each: in the words of the log, or in base64.
 #[test]
 fn every_secret_is_shown_where_it_is_asked_for() {
     let ran = raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("secrets")]);

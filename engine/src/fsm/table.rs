@@ -148,6 +148,8 @@ impl TableName {
             TableName::AclAuthMethods => Owner::AuthMethod,
             TableName::JobSubmissions => Owner::Submission,
             TableName::Variables => Owner::Variable,
+            TableName::AclTokens | TableName::OneTimeTokens | TableName::RootKeys => Owner::Keyring,
+            TableName::Indexes => return Secrecy::Open,
             _ => Owner::Any,
         })
     }

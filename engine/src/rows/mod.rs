@@ -20,6 +20,7 @@ mod parallel;
 mod print;
 mod row;
 mod scaling;
+mod secrets;
 pub(crate) mod shape;
 
 use std::borrow::Cow;

@@ -121,6 +121,12 @@ impl Row {
 
     /// Appends it as JSON, its secrets hidden.
     pub fn write(&self, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>) {
+        redactor.enter_record(Row::secrets_of(redactor.is_hiding().then_some(self), secrecy));
+        self.write_part(secrecy, redactor, out);
+        redactor.leave_record();
+    }
+
+    fn write_part(&self, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>) {
         match self {
             Row::Null => out.extend_from_slice(b"null"),
             Row::Bool(b) => out.extend_from_slice(if *b { b"true" } else { b"false" }),
@@ -133,7 +139,7 @@ impl Row {
                 out.push(b'[');
                 for (i, item) in items.iter().enumerate() {
                     out.extend_from_slice(if i > 0 { b"," } else { b"" });
-                    item.write(secrecy.item(), redactor, out);
+                    item.write_part(secrecy.item(), redactor, out);
                 }
                 out.push(b']');
             }
@@ -143,7 +149,7 @@ impl Row {
                     out.extend_from_slice(if i > 0 { b"," } else { b"" });
                     json_text::string_or_base64(out, key.as_bytes());
                     out.push(b':');
-                    value.write(secrecy.value(key.as_bytes()).0, redactor, out);
+                    value.write_part(value.secrecy_in(secrecy, key), redactor, out);
                 }
                 out.push(b'}');
             }
@@ -196,5 +202,14 @@ mod tests {
             String::from_utf8(out).unwrap(),
             r##"{"SecretID":"[SecretID#1]","Name":"n","Meta":{"k":"[Meta#2]"},"Hash":"aGk="}"##
         );
+    }
+
+    #[test]
+    fn a_copy_of_a_secret_is_hidden_except_in_names() {
+        let row = json!({"Notes": "<opensesame>", "Name": "opensesame", "Meta": {"k": "opensesame"}});
+        let (mut redactor, mut out) = (Redactor::hiding(), Vec::new());
+        row.write(Secrecy::ROW, &mut redactor, &mut out);
+        let want = serde_json::json!({"Notes": "<[Meta#1]>", "Name": "opensesame", "Meta": {"k": "[Meta#1]"}});
+        assert_eq!(serde_json::from_slice::<Value>(&out).unwrap(), want);
     }
 }

@@ -64,8 +64,10 @@ impl<'a> JobDiffer<'a> {
     }
 
     pub fn job(&self, old: &Row, new: &Row) -> Row {
+        self.redactor.borrow_mut().enter_record(Row::secrets_of([old, new], Secrecy::ROW));
         let job = self.block(&JOB, [old, new], Secrecy::ROW);
         let groups = self.named(&GROUPS, [old, new]);
+        self.redactor.borrow_mut().leave_record();
         let kind = if groups.iter().any(BlockDiff::is_changed) { DiffType::Edited } else { job.kind };
         json!({"Type": kind, "ID": new["ID"], "Fields": job.fields, "Objects": job.objects, "TaskGroups": groups})
             .into()

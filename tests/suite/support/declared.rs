@@ -1,6 +1,6 @@
 //! All commands and options that the program has, hidden ones too: the completions for fish name each on a line.
 
-use super::run::raftscope;
+use std::process::Command;
 
 pub struct DeclaredCommand {
     pub name: String,
@@ -17,7 +17,8 @@ pub struct DeclaredOption {
 
 /// Every command but `help`.
 pub fn commands() -> Vec<DeclaredCommand> {
-    let script = raftscope(["completions", "fish"]).expect_code(0).stdout;
+    let output = Command::new(env!("CARGO_BIN_EXE_raftscope")).args(["completions", "fish"]).output().unwrap();
+    let script = String::from_utf8(output.stdout).unwrap();
     let lines = || script.split("\ncomplete -c raftscope -n ").skip(1);
     let names =
         lines().filter_map(|line| line.strip_prefix("\"__fish_raftscope_needs_command\" -f -a \"")?.split('"').next());

@@ -9,6 +9,7 @@ pub mod declared;
 pub mod dice;
 pub mod findings;
 pub mod memory;
+pub mod readable;
 pub mod rows;
 pub mod run;
 pub mod synth;

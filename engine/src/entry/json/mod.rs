@@ -13,7 +13,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use super::body::job::JobName;
 use super::json_text;
-use super::redact::{Form, Redactor, Secrecy};
+use super::redact::{Form, Redactor, SHORTEST_COPY, Secrecy, SecretCollector};
 use super::wire::Wire;
 use crate::evidence::LogType;
 use crate::evidence::msgpack::{DecodeError, MAX_DEPTH, Reader, Result, Token};
@@ -172,11 +172,58 @@ impl<'a> BodyTokens<'a> {
     /// Appends the value at a position as JSON to `out`, or nothing if that fails.
     pub fn write(&self, at: usize, how: (Secrecy, Form), redactor: &mut Redactor, out: &mut Vec<u8>) -> Result<()> {
         let (start, limit) = (out.len(), out.len().saturating_add(LARGEST));
+        let mut secrets = SecretCollector::default();
+        if redactor.is_hiding() {
+            self.collect_secrets(at, how, &mut secrets);
+        }
+        redactor.enter_record(secrets.finish());
         let written = BodyWriter { tokens: self, redactor, out, limit }.value(at, how);
+        redactor.leave_record();
         if written.is_err() {
             out.truncate(start);
         }
         written
+    }
+
+    fn collect_secrets(&self, at: usize, (secrecy, form): (Secrecy, Form), secrets: &mut SecretCollector) {
+        match self.token(at) {
+            Token::Raw(raw) if form == Form::Payload => secrets.add(secrecy, &decompressed(raw)),
+            Token::Raw(raw) => secrets.add(secrecy, raw),
+            Token::Int(n) if secrecy.hides_number().is_some() => secrets.add(secrecy, n.to_string().as_bytes()),
+            Token::Uint(n) if secrecy.hides_number().is_some() => secrets.add(secrecy, n.to_string().as_bytes()),
+            Token::Array(_) => {
+                self.items(at).for_each(|item| self.collect_secrets(item, (secrecy.item(), form), secrets))
+            }
+            Token::Map(_) if secrecy != Secrecy::Open => {
+                for (key, value) in self.pairs(at) {
+                    // Most values are too short to be looked for elsewhere.
+                    let is_long = match self.token(value) {
+                        Token::Raw(raw) => raw.len() >= SHORTEST_COPY,
+                        Token::Array(items) | Token::Map(items) => items > 0,
+                        Token::Int(_) | Token::Uint(_) => !matches!(secrecy, Secrecy::Fields(_)),
+                        _ => false,
+                    };
+                    if is_long {
+                        let key = if let Token::Raw(raw) = self.token(key) { raw.into() } else { self.key(key) };
+                        self.collect_secrets(value, self.secrecy_of(value, secrecy, &key), secrets);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The secrecy and form of the value at a position, as the field `key` of a map. Most values are empty, which saves
+    /// looking up their class.
+    #[inline]
+    fn secrecy_of(&self, at: usize, map: Secrecy, key: &[u8]) -> (Secrecy, Form) {
+        match self.token(at) {
+            Token::Nil | Token::True | Token::False | Token::Int(0) | Token::Uint(0) | Token::Raw([]) => {
+                (Secrecy::Open, Form::Plain)
+            }
+            Token::Int(_) | Token::Uint(_) | Token::Float(_) => (map.of_number(key), Form::Plain),
+            _ => map.value(key),
+        }
     }
 }
 
@@ -259,7 +306,7 @@ impl BodyWriter<'_, '_> {
         self.out.push(if i == 0 { b'{' } else { b',' });
         write_key(self.out, key);
         self.out.push(b':');
-        self.value(value, secrecy.value(key))
+        self.value(value, self.tokens.secrecy_of(value, secrecy, key))
     }
 
     fn time(&mut self, time: GoTime) {

@@ -132,6 +132,20 @@ fn secrets_are_hidden_in_the_order_of_the_output() {
 }
 
 #[test]
+fn a_secret_is_hidden_in_the_other_fields_of_its_entry_except_in_names() {
+    let job = map(&[
+        ("Description", raw(b"xopensesamex, short, letmein-now")),
+        ("ID", raw(b"opensesame")),
+        ("Meta", map(&[("a", raw(b"opensesame")), ("b", raw(b"short"))])),
+        ("New", raw(b"opensesame")),
+        ("NewName", raw(b"opensesame")),
+        ("Url", raw(b"http://h/?t=letmein-now")),
+    ]);
+    let want = r##"{"Job":{"Description":"x[Meta#1]x, short, [Credential#2]","ID":"opensesame","Meta":{"a":"[Meta#1]","b":"[Meta#3]"},"New":"[Meta#1]","NewName":"opensesame","Url":"http://h/?t=[Credential#2]"}}"##;
+    assert_eq!(hidden(4, &map(&[("Job", job)])), want);
+}
+
+#[test]
 fn an_unreadable_body_writes_nothing() {
     let whole = [vec![4], map(&[("AuthToken", raw(b"secret")), ("B", list(&[vec![1], vec![2]]))])].concat();
     for cut in 0..whole.len() {

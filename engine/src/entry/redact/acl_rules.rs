@@ -1,42 +1,32 @@
 //! Finds the few places in ACL rules and selectors where somebody can have left a secret.
 
-use std::borrow::Cow;
+use super::credentials::quoted;
 
 /// Shorter words in a rule are taken for names of namespaces, jobs and the like.
 const SHORTEST_TOKEN: usize = 24;
 
-/// Passes comments, URLs and very long words through `hide`, and keeps the rest as it is.
-pub(super) fn redact<'t>(mut rules: &'t str, mut hide: impl FnMut(&'t str) -> Cow<'t, str>) -> String {
-    let mut out = String::with_capacity(rules.len());
-    while let Some(first) = rules.chars().next() {
-        let is_line_comment = first == '#' || rules.starts_with("//");
-        let is_block_comment = rules.starts_with("/*");
-        let mut later = rules.char_indices().skip(1);
-        let end = match first {
-            _ if is_line_comment => rules.find('\n'),
-            _ if is_block_comment => rules.find("*/").map(|at| at + 2),
-            '"' => {
-                let mut is_escaped = false;
-                let closes = |&(_, c): &(usize, char)| {
-                    let closes = c == '"' && !is_escaped;
-                    is_escaped = c == '\\' && !is_escaped;
-                    closes
-                };
-                later.find(closes).map(|(at, _)| at + 1)
-            }
-            _ => later.find(|(_, c)| "\"#/".contains(*c)).map(|(at, _)| at),
+/// The comments, and the parts with a URL or a very long word.
+pub(super) fn suspect_parts(mut rules: &str) -> impl Iterator<Item = &str> {
+    let parts = std::iter::from_fn(move || {
+        let end = match rules.chars().next()? {
+            _ if is_line_comment(rules) => rules.find('\n'),
+            _ if rules.starts_with("/*") => rules.find("*/").map(|at| at + 2),
+            '"' => Some(rules.len() - quoted(rules).1.len()),
+            _ => rules.char_indices().skip(1).find(|(_, c)| "\"#/".contains(*c)).map(|(at, _)| at),
         };
         let (part, rest) = rules.split_at(end.unwrap_or(rules.len()));
-        let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
-        if is_line_comment || is_block_comment || part.contains("://") || words.any(|word| word.len() >= SHORTEST_TOKEN)
-        {
-            out.push_str(&hide(part));
-        } else {
-            out.push_str(part);
-        }
         rules = rest;
-    }
-    out
+        Some(part)
+    });
+    parts.filter(|part| {
+        let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c));
+        let is_comment = is_line_comment(part) || part.starts_with("/*");
+        is_comment || part.contains("://") || words.any(|word| word.len() >= SHORTEST_TOKEN)
+    })
+}
+
+fn is_line_comment(text: &str) -> bool {
+    text.starts_with('#') || text.starts_with("//")
 }
 
 #[cfg(test)]

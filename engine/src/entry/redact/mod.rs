@@ -5,18 +5,31 @@
 //! and the requests made with it can still be told to belong together, and the same input gives the same output.
 
 mod acl_rules;
+mod copies;
+mod credentials;
+mod fields;
+mod name_hints;
 mod secrecy;
+mod task_errors;
 
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt;
+use std::ops::Range;
 
 use foldhash::fast::FixedState;
 use sha2::{Digest, Sha256};
 
 use super::json_text;
+use credentials::{SecretSpan, is_token};
+use secrecy::{Search, TextClass};
 
+pub(crate) use copies::SHORTEST_COPY;
+#[doc(hidden)]
+pub use copies::{RecordSecrets, SecretCollector};
 pub use secrecy::{Form, Owner, Secrecy};
+#[doc(hidden)]
+pub use task_errors::secret_part_of_command;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Marker {
@@ -47,17 +60,16 @@ pub struct Redactor {
     seen: HashMap<Box<[u8]>, Marker, FixedState>,
     /// How secrets begin that are looked for in other texts, and their lengths, each a bit.
     heads: HashMap<u64, u128, FixedState>,
+    /// The secrets of what is being printed, from the outside in.
+    records: Vec<RecordSecrets>,
 }
-
-/// Shorter secrets are looked for nowhere else: they could be any word.
-const HEAD: usize = 8;
 
 /// Secrets up to this many bytes are remembered as they are, longer ones by their hash.
 const SHORT: usize = 64;
 
 impl Redactor {
     pub fn hiding() -> Self {
-        Redactor { show: false, seen: HashMap::default(), heads: HashMap::default() }
+        Redactor { show: false, seen: HashMap::default(), heads: HashMap::default(), records: Vec::new() }
     }
 
     /// For `--unsafe-show-secrets`.
@@ -67,6 +79,17 @@ impl Redactor {
 
     pub(crate) fn is_hiding(&self) -> bool {
         !self.show
+    }
+
+    /// Hides copies of these secrets in all searched text, until [`Redactor::leave_record`]. Records can be nested.
+    #[doc(hidden)]
+    pub fn enter_record(&mut self, secrets: RecordSecrets) {
+        self.records.push(secrets);
+    }
+
+    #[doc(hidden)]
+    pub fn leave_record(&mut self) {
+        self.records.pop();
     }
 
     /// The marker for a secret that is about to be printed; the first one for it gives its name.
@@ -128,63 +151,84 @@ impl Redactor {
     /// Appends text that is not secret as a whole as a JSON string, the credentials in it hidden.
     #[inline]
     pub fn write(&mut self, secrecy: Secrecy, raw: &[u8], out: &mut Vec<u8>) {
-        let (name, whole) = match secrecy {
-            Secrecy::Partly(name) => (name, true),
-            // One word is a name, an ID or a status, unless it is a token that was hidden before.
-            _ if !(self.known(raw) > 0 && is_token(raw)) && json_text::word(raw, out) => return,
-            _ => ("Credential", false),
+        let search = match secrecy.class() {
+            TextClass::Public => return json_text::string_or_base64(out, raw),
+            TextClass::Searched(search) => search,
+            TextClass::Secret(_) => Search::Prose,
         };
-        match std::str::from_utf8(raw) {
-            Ok(text) if !self.show && secrecy == Secrecy::ACL_RULES => {
-                let text = acl_rules::redact(text, |part| self.partly("Credential", false, part));
-                json_text::string_or_base64(out, text.as_bytes());
-            }
-            Ok(text) if !self.show && secrecy != Secrecy::Open => {
-                json_text::string_or_base64(out, self.partly(name, whole, text).as_bytes());
-            }
-            Err(_) if !self.show && whole => self.marker(name, raw).write(out),
-            _ => json_text::string_or_base64(out, raw),
+        json_text::string_or_base64(out, &self.searched(search, raw));
+    }
+
+    /// A message or any other free text, with markers for the credentials in it and for copies of known secrets.
+    #[doc(hidden)]
+    pub fn without_credentials<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
+        match self.searched(Search::Prose, text.as_bytes()) {
+            Cow::Borrowed(_) => Cow::Borrowed(text),
+            Cow::Owned(bytes) => Cow::Owned(String::from_utf8_lossy(&bytes).into_owned()),
         }
     }
 
-    /// `whole`: the text is one URL, tag or address, not a sentence.
-    fn partly<'a>(&mut self, name: &'static str, whole: bool, text: &'a str) -> Cow<'a, str> {
-        let mut found = Vec::new();
-        // Most messages have nothing that a credential needs.
-        if text.bytes().fold(false, |any, b| any | matches!(b, b'@' | b'=' | b'0'..=b'9')) {
-            let ends = |c: char| !whole && (c.is_whitespace() || "\"'`".contains(c));
-            text.split(ends).for_each(|unit| credentials(unit, &mut found));
+    fn searched<'t>(&mut self, search: Search, raw: &'t [u8]) -> Cow<'t, [u8]> {
+        if self.show || is_short_word(raw) {
+            return Cow::Borrowed(raw);
         }
-        let mut found = found.into_iter().map(|secret| {
-            let start = secret.as_ptr() as usize - text.as_ptr() as usize;
-            start..start + secret.len()
-        });
-        let mut next = found.next();
-        let (mut out, mut done, mut before) = (String::new(), 0, b' ');
-        for (at, byte) in text.bytes().enumerate() {
-            let begins = !std::mem::replace(&mut before, byte).is_ascii_alphanumeric();
-            if at < done {
-                continue;
-            }
-            while next.as_ref().is_some_and(|secret| secret.end <= at) {
-                next = found.next();
-            }
-            let end = match &next {
-                Some(secret) if secret.start <= at => secret.end,
-                _ if begins => at + self.known(text.as_bytes().get(at..).unwrap_or_default()),
-                _ => continue,
-            };
-            if let Some(secret) = text.get(at..end).filter(|secret| !secret.is_empty()) {
-                out.push_str(text.get(done..at).unwrap_or_default());
-                out.push_str(&self.marker(name, secret.as_bytes()).to_string());
-                done = end;
-            }
+        let mut spans = credentials::find(search, raw);
+        if search != Search::Reference {
+            self.records.iter().for_each(|record| record.find_copies(raw, &mut spans));
         }
-        if done == 0 {
-            return Cow::Borrowed(text);
+        self.find_earlier_secrets(search, raw, &mut spans);
+        match (spans.first(), std::str::from_utf8(raw)) {
+            (None, _) => Cow::Borrowed(raw),
+            (Some(_), Ok(text)) => Cow::Owned(self.with_markers(text, spans).into_bytes()),
+            (Some(span), Err(_)) => Cow::Owned(self.marker(span.name, raw).to_string().into_bytes()),
         }
-        out.push_str(text.get(done..).unwrap_or_default());
-        Cow::Owned(out)
+    }
+
+    /// Secrets of earlier records are looked for with more care: what is secret in one job is a plain word in the next.
+    fn find_earlier_secrets(&self, search: Search, raw: &[u8], spans: &mut Vec<SecretSpan>) {
+        let mut find_in = |part: &[u8]| {
+            let (offset, mut before, mut done) = (part.as_ptr() as usize - raw.as_ptr() as usize, b' ', 0);
+            for (at, &byte) in part.iter().enumerate() {
+                if !std::mem::replace(&mut before, byte).is_ascii_alphanumeric()
+                    && at >= done
+                    && let length @ 1.. = self.known(part.get(at..).unwrap_or_default())
+                {
+                    done = at + length;
+                    spans.push(SecretSpan { range: offset + at..offset + done, name: search.marker_name() });
+                }
+            }
+        };
+        match search {
+            Search::AclRules => {
+                let rules = std::str::from_utf8(raw).unwrap_or_default();
+                acl_rules::suspect_parts(rules).for_each(|part| find_in(part.as_bytes()));
+            }
+            Search::Address(_) => find_in(raw),
+            _ if json_text::is_word(raw) && !is_token(raw) => {}
+            _ => find_in(raw),
+        }
+    }
+
+    /// Spans that overlap share one marker.
+    fn with_markers(&mut self, text: &str, mut spans: Vec<SecretSpan>) -> String {
+        spans.sort_by_key(|span| (span.range.start, std::cmp::Reverse(span.range.end)));
+        let (mut out, mut done) = (String::new(), 0);
+        let mut spans = spans.into_iter().peekable();
+        while let Some(SecretSpan { range: Range { mut start, mut end }, name }) = spans.next() {
+            // A secret that is not text can begin or end inside a letter.
+            while !text.is_char_boundary(start) {
+                start -= 1;
+            }
+            loop {
+                end = (end..text.len()).find(|at| text.is_char_boundary(*at)).unwrap_or(text.len());
+                let Some(next) = spans.next_if(|next| next.range.start < end) else { break };
+                end = end.max(next.range.end);
+            }
+            out.push_str(text.get(done..start).unwrap_or_default());
+            out.push_str(&self.marker(name, text.get(start..end).unwrap_or_default().as_bytes()).to_string());
+            done = end;
+        }
+        out + text.get(done..).unwrap_or_default()
     }
 
     /// The length of the hidden secret with which `text` begins, or 0.
@@ -194,7 +238,7 @@ impl Redactor {
         let is_hidden = |length: &usize| {
             lengths >> length & 1 == 1 && text.get(..*length).is_some_and(|t| self.seen.contains_key(t))
         };
-        (HEAD..=SHORT).rev().find(is_hidden).unwrap_or(0)
+        (SHORTEST_COPY..=SHORT).rev().find(is_hidden).unwrap_or(0)
     }
 }
 
@@ -205,72 +249,17 @@ pub(crate) fn fingerprint(secret: &[u8]) -> Cow<'_, [u8]> {
 
 /// False if [`Redactor::write_text`] prints the text as it is, whatever secrets came before it.
 pub(crate) fn may_hide(secrecy: Secrecy, text: &[u8]) -> bool {
-    match secrecy {
-        _ if text.is_empty() => false,
-        Secrecy::Open => false,
-        Secrecy::Partly(_) => true,
-        _ => secrecy.hides_text().is_some() || !json_text::is_word(text) || is_token(text),
+    match secrecy.class() {
+        TextClass::Public => false,
+        TextClass::Secret(_) => !text.is_empty(),
+        TextClass::Searched(_) => !is_short_word(text),
     }
 }
 
-/// Finds what looks like a credential in a word, URL or tag, in order.
-fn credentials<'a>(unit: &'a str, found: &mut Vec<&'a str>) {
-    let (is_url, mut rest) = match unit.split_once("://") {
-        Some((scheme, rest)) if !scheme.contains('=') => (true, rest),
-        _ => (false, unit),
-    };
-    // Before the host of a URL, or of an image, which can have no scheme and end in a digest.
-    let address = rest.split_once("@sha256:").map_or(rest, |(address, _)| address);
-    let user = until(address, |c| c == '?').rsplit_once('@').or_else(|| until(address, |c| c == '/').rsplit_once('@'));
-    if let Some((user, _)) = user
-        && (is_url || user.contains(':'))
-    {
-        found.push(user);
-        rest = rest.get(user.len()..).unwrap_or_default();
-    }
-    let is_query = unit.contains('?');
-    for part in rest.split(|c| is_query && "?&#".contains(c)) {
-        if let Some((key, value)) = part.split_once('=') {
-            // A version constraint such as `>=1.2,<2`, or the bracket that opens a list.
-            let is_bound = key.ends_with(['<', '>'])
-                && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
-            let is_syntax = is_bound || value.chars().all(|c| "[]{}()".contains(c));
-            let key = key.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
-            // An operator, or the end of base64.
-            let value = value.trim_start_matches('=');
-            let is_number = value.len() < 16 && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
-            let is_harmless = HARMLESS.contains(&key) && !value.contains('=');
-            if !is_syntax && !is_number && !is_harmless && !matches!(value, "true" | "false") {
-                found.push(value);
-                continue;
-            }
-        }
-        // A part of a file's name can look like one.
-        let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).peekable();
-        while let Some(word) = words.next() {
-            let after = part.get(word.as_ptr() as usize - part.as_ptr() as usize + word.len()..).unwrap_or_default();
-            if is_token(word.as_bytes())
-                && !(after.starts_with('.') && words.peek().is_some_and(|next| !next.is_empty()))
-            {
-                found.push(word);
-            }
-        }
-    }
+/// Too short for a token or a copy, and without the signs of any other credential.
+fn is_short_word(text: &[u8]) -> bool {
+    text.len() < SHORTEST_COPY && json_text::is_word(text)
 }
-
-/// Whether a word looks like a token: long, and of capitals, small letters and digits.
-fn is_token(word: &[u8]) -> bool {
-    let has = |kind: fn(&u8) -> bool| word.iter().any(kind);
-    word.len() >= 16 && has(u8::is_ascii_uppercase) && has(u8::is_ascii_lowercase) && has(u8::is_ascii_digit)
-}
-
-/// The part of a text before the first letter that ends it.
-fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
-    text.split(ends).next().unwrap_or_default()
-}
-
-/// Keys whose values say what to fetch and not who fetches it.
-const HARMLESS: &[&str] = &["ref", "depth", "archive", "checksum", "filename", "region", "version"];
 
 #[cfg(test)]
 mod tests {
@@ -326,16 +315,85 @@ mod tests {
             (true, "?ref=a;token=b", "?ref=[X#6]"),
             (false, "Exit Code: 137, Signal: 9, version >= 1.2", ""),
             (false, "exec /bin/x correct horse/1: not found", "exec /bin/x [Env#1]: not found"),
-            (false, "denied: hvs.CAESIJ3kq8x-Zz01. Try again", "denied: hvs.[X#7]. Try again"),
+            (false, "denied: hvs.CAESIJ3kq8x-Zz01. Try again", "denied: hvs.[Credential#7]. Try again"),
         ] {
-            assert_eq!(r.partly("X", whole, text), if want.is_empty() { text } else { want });
+            let shown = r.searched(if whole { Search::Address("X") } else { Search::Prose }, text.as_bytes());
+            assert_eq!(String::from_utf8_lossy(&shown), if want.is_empty() { text } else { want });
         }
         let mut name = |text: &str| {
             let mut out = Vec::new();
-            r.write(Secrecy::ROW, text.as_bytes(), &mut out);
+            r.write(Secrecy::SETTING, text.as_bytes(), &mut out);
             String::from_utf8(out).unwrap()
         };
         assert_eq!(name("MyInvoiceMailer2"), "\"MyInvoiceMailer2\"");
-        assert_eq!(name("CAESIJ3kq8x-Zz01"), "\"[X#7]\"");
+        assert_eq!(name("CAESIJ3kq8x-Zz01"), "\"[Credential#7]\"");
+    }
+
+    #[test]
+    fn credentials_are_found_by_their_label_and_form() {
+        for (text, want) in [
+            (r#"login with password = "a \" b" failed"#, r#"login with password = "[Credential#1]" failed"#),
+            (r#"{"user":"me","api_key":"k"}"#, r#"{"user":"me","api_key":"[Credential#1]"}"#),
+            ("old password: hunter2hunter2, rotated", "old password: [Credential#1], rotated"),
+            ("sent Bearer opensesame twice", "sent Bearer [Credential#1] twice"),
+            ("ghp_Abcdefghij0123456789", "[Credential#1]"),
+            (
+                "-----BEGIN EC PRIVATE KEY-----\nab\ncd\n-----END",
+                "-----BEGIN EC PRIVATE KEY-----\n[Credential#1]\n-----END",
+            ),
+        ] {
+            assert_eq!(Redactor::hiding().without_credentials(text), want);
+            assert_eq!(Redactor::showing().without_credentials(text), text);
+        }
+    }
+
+    #[test]
+    fn errors_lose_what_they_quote_of_commands_and_templates() {
+        for (text, want) in [
+            (r#"binary "/opt/a/run" could not be found"#, r#"binary "[Command#1]/run" could not be found"#),
+            (r#"binary "/opt/opensesame" could not be found"#, r#"binary "[Command#1]" could not be found"#),
+            (r#"exec: "login -p a/b": executable file not found"#, r#"exec: "[Command#1]": executable file not found"#),
+            ("fork/exec /opt/a/run: permission denied", "fork/exec [Command#1]/run: permission denied"),
+            (
+                "Template failed to run script /opt/a/run with arguments [-p pw] on change",
+                "Template failed to run script [Command#1]/run with arguments [[Args#2]] on change",
+            ),
+            (
+                r#"Template failed: executing "" at <index . `pw`>: parsing "a\"b": invalid syntax"#,
+                r#"Template failed: executing "" at <index . `[EmbeddedTmpl#1]`>: parsing "[EmbeddedTmpl#2]": invalid syntax"#,
+            ),
+        ] {
+            assert_eq!(Redactor::hiding().without_credentials(text), want);
+        }
+    }
+
+    #[test]
+    fn ordinary_messages_stay_as_they_are() {
+        for text in [
+            "Vault: failed to derive vault token: failed to login with JWT: Code: 503. Errors: * Vault is sealed",
+            r#"Template failed: (dynamic): parse: template: :1: function "nosuchfunc" not defined"#,
+            "Missing: nomad.var.block(nomad/jobs/chat@default.global), vault.read(secret/data/db1)",
+            r#"Exit Code: 137, Exit Message: "OOM Killed""#,
+            r#"healthcheck: check "service: \"search\" check" unhealthy"#,
+            "Failed to pull `registry.test/checkout:2.0`: manifest unknown",
+            "Preempted by alloc ID b9a5128e-0b1c-2d3e-aaaa-0123456789ab",
+            r#"binary "redis" could not be found"#,
+            "Bearer token for the night shift",
+        ] {
+            assert_eq!(Redactor::hiding().without_credentials(text), text);
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_secret_of_any_bytes_leaves_valid_text(text in "[é€a =:\"@]{8,40}", from in 0usize..8, length in 8usize..20) {
+            let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
+            let secret: Vec<u8> = text.bytes().skip(from).take(length).collect();
+            secrets.add(Secrecy::Secret("X"), &secret);
+            redactor.enter_record(secrets.finish());
+            let shown = redactor.searched(Search::Prose, text.as_bytes());
+            assert!(std::str::from_utf8(&shown).is_ok());
+            assert!(secret.len() < SHORTEST_COPY || !shown.windows(secret.len()).any(|part| part == secret));
+        }
     }
 }

@@ -1,11 +1,7 @@
 //! Where in a message or a row a value stands, which decides whether it is secret and how its bytes are shown.
-//!
-//! One table for everything that is printed: message bodies, rows of `state`, and messages that no release knows.
 
-use std::collections::HashMap;
-use std::sync::LazyLock;
-
-use foldhash::fast::FixedState;
+use super::fields::find;
+use super::name_hints;
 
 /// The struct that a map is, if the meaning of its fields depends on that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,19 +16,19 @@ pub enum Owner {
     Accessor,
     /// A request with settings for operators (message types 24 and 30).
     Operator,
-    /// Something that no community release knows; holds for all that is below it.
+    /// A message or struct that no community release knows; holds for all that is below it.
     Unknown,
     Driver,
-    /// The wrapped keys of a root key.
+    /// A root key, a token or another struct that exists to hold a credential.
     Keyring,
 }
 
 /// What is secret in a value, which follows from its position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Secrecy {
-    /// A struct: the rules decide field by field.
+    /// A struct, whose fields have classes of their own. Text in its place is searched for credentials.
     Fields(Owner),
-    /// A map or list of structs; the keys are names that people chose.
+    /// A map or list of structs or of searched text; the keys are names that people chose.
     Named,
     /// Nothing is secret, whatever the keys.
     Open,
@@ -46,7 +42,7 @@ pub enum Secrecy {
     Closed(Owner, &'static str),
     /// A URL, a tag or an address, and all below it: only credentials in it are hidden.
     Partly(&'static str),
-    /// A node's attributes: secret if their name says so.
+    /// A node's attributes: secret if their name says so, and searched otherwise.
     Attributes,
 }
 
@@ -62,10 +58,33 @@ pub enum Form {
     Payload,
 }
 
+/// How a text is searched for credentials.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Search {
+    /// A message or a description. Any word can be a token.
+    Prose,
+    /// A path, a host or an expression. A single word is only taken for a token inside a URL.
+    Setting,
+    /// A setting that names something, as an image does. It stays even if a secret of its record equals it.
+    Reference,
+    /// One URL, tag or address, even if it has spaces. Its markers get this name.
+    Address(&'static str),
+    AclRules,
+}
+
+/// What becomes of a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TextClass {
+    Public,
+    Secret(&'static str),
+    Searched(Search),
+}
+
 impl Secrecy {
     pub fn message(kind: u8) -> Self {
         Secrecy::Fields(match kind {
             24 | 30 => Owner::Operator,
+            44 => Owner::Keyring,
             _ if crate::entry::message_type::known_type(kind).is_some() => Owner::Any,
             _ => Owner::Unknown,
         })
@@ -74,28 +93,81 @@ impl Secrecy {
     /// A row of `state`, or any other struct of Nomad's.
     pub const ROW: Secrecy = Secrecy::Fields(Owner::Any);
 
+    /// A struct that exists to hold a credential. Its unknown fields are hidden, and so is text in its place.
+    pub(crate) const CREDENTIAL: Secrecy = Secrecy::Fields(Owner::Keyring);
+
+    // The enum is public and cannot grow, so these classes are `Partly` under names that no field has.
+
+    /// A name or an ID, which is always shown. A map in its place is a struct.
+    pub(super) const NAME: Secrecy = Secrecy::Partly("(name)");
+    /// See [`Search::Setting`]. A map in its place is a struct.
+    pub(super) const SETTING: Secrecy = Secrecy::Partly("(setting)");
+    /// See [`Search::Reference`]. A map in its place is an unknown struct.
+    pub(super) const REFERENCE: Secrecy = Secrecy::Partly("(reference)");
     /// ACL rules and selectors. They are full of `=` and of names, and people need to read them exactly.
-    pub(super) const ACL_RULES: Secrecy = Secrecy::Partly("Rules");
+    pub(super) const ACL_RULES: Secrecy = Secrecy::Partly("(rules)");
+
+    const UNKNOWN: Secrecy = Secrecy::Fields(Owner::Unknown);
+    const UNKNOWN_SECRET: Secrecy = Secrecy::Closed(Owner::Unknown, "Secret");
 
     /// The secrecy and form of the value under `key` of a map.
     #[inline]
     pub fn value(self, key: &[u8]) -> (Secrecy, Form) {
+        self.rule(key).unwrap_or_else(|| (self.of_unknown_field(key), Form::Plain))
+    }
+
+    /// The secrecy of a number under `key`. Most numbers have no class, and are shown.
+    #[inline]
+    pub(crate) fn of_number(self, key: &[u8]) -> Secrecy {
+        self.rule(key).map_or(Secrecy::Open, |(secrecy, _)| secrecy)
+    }
+
+    /// False if the field under `key` has no class, so that only its name and place decide.
+    #[doc(hidden)]
+    pub fn classifies(self, key: &[u8]) -> bool {
+        self.rule(key).is_some()
+    }
+
+    #[inline]
+    fn rule(self, key: &[u8]) -> Option<(Secrecy, Form)> {
+        let plain = |secrecy| Some((secrecy, Form::Plain));
         match self {
-            Secrecy::Fields(Owner::Unknown) => match find(&[Owner::Unknown, Owner::Any], key) {
-                Some(rule) if rule.0.hides() => *rule,
-                rule => (self, rule.map_or(Form::Plain, |(_, form)| *form)),
-            },
-            Secrecy::Fields(owner) => *find(&[owner, Owner::Any], key).unwrap_or(&(Secrecy::ROW, Form::Plain)),
-            Secrecy::Closed(owner, _) => *find(&[owner], key).unwrap_or(&(self, Form::Plain)),
-            Secrecy::Named => (Secrecy::ROW, Form::Plain),
-            Secrecy::SecretList if key == b"Path" => (Secrecy::Secret("Path"), Form::Plain),
-            Secrecy::SecretList | Secrecy::ACL_RULES => Secrecy::ROW.value(key),
-            Secrecy::Attributes => {
-                let is_secret = ["token", "secret", "password"].iter().any(|name| key.ends_with(name.as_bytes()));
-                (if is_secret { Secrecy::Secret("Attributes") } else { Secrecy::Open }, Form::Plain)
+            Secrecy::Fields(Owner::Unknown) | Secrecy::REFERENCE => {
+                find(&[Owner::Unknown, Owner::Any], key).map(|(secrecy, form)| (secrecy.in_unknown_struct(), form))
             }
-            Secrecy::Secrets => (Secrecy::Secret("Secrets"), Form::Plain),
-            Secrecy::Open | Secrecy::Secret(_) | Secrecy::Partly(_) => (self, Form::Plain),
+            Secrecy::Fields(owner) => find(&[owner, Owner::Any], key),
+            Secrecy::NAME | Secrecy::SETTING => find(&[Owner::Any], key),
+            Secrecy::Closed(owner, _) => find(&[owner], key).or(plain(self)),
+            Secrecy::Named => plain(Secrecy::ROW),
+            Secrecy::SecretList if key == b"Path" => plain(Secrecy::Secret("Path")),
+            Secrecy::SecretList => find(&[Owner::Any], key),
+            Secrecy::Attributes if name_hints::suggests_credential(key) => plain(Secrecy::Secret("Attributes")),
+            Secrecy::Attributes => plain(Secrecy::SETTING),
+            Secrecy::ACL_RULES if name_hints::suggests_credential(key) => plain(Secrecy::UNKNOWN_SECRET),
+            Secrecy::Secrets => plain(Secrecy::Secret("Secrets")),
+            Secrecy::Open | Secrecy::Secret(_) | Secrecy::Partly(_) => plain(self),
+        }
+    }
+
+    /// In an unknown struct, a known name can mean something else. So only a class that hides is taken over.
+    fn in_unknown_struct(self) -> Secrecy {
+        match self.class() {
+            TextClass::Secret(_) | TextClass::Searched(Search::Address(_)) => self,
+            TextClass::Public => Secrecy::REFERENCE,
+            TextClass::Searched(_) => Secrecy::UNKNOWN,
+        }
+    }
+
+    #[cold]
+    fn of_unknown_field(self, key: &[u8]) -> Secrecy {
+        use Owner::{Accessor, AuthMethod, Keyring, Submission, Variable};
+        match self {
+            Secrecy::Fields(Accessor | AuthMethod | Keyring | Submission | Variable) | Secrecy::SecretList => {
+                Secrecy::UNKNOWN_SECRET
+            }
+            _ if name_hints::suggests_secret(key) => Secrecy::UNKNOWN_SECRET,
+            _ if name_hints::suggests_name(key) => Secrecy::REFERENCE,
+            _ => Secrecy::UNKNOWN,
         }
     }
 
@@ -109,108 +181,34 @@ impl Secrecy {
         }
     }
 
+    #[inline]
+    pub(super) fn class(self) -> TextClass {
+        match self {
+            Secrecy::Open | Secrecy::NAME => TextClass::Public,
+            Secrecy::Secret(name) | Secrecy::Closed(_, name) => TextClass::Secret(name),
+            Secrecy::Secrets | Secrecy::SecretList => TextClass::Secret("Secrets"),
+            Secrecy::CREDENTIAL => TextClass::Secret("Token"),
+            Secrecy::SETTING => TextClass::Searched(Search::Setting),
+            Secrecy::REFERENCE => TextClass::Searched(Search::Reference),
+            Secrecy::ACL_RULES => TextClass::Searched(Search::AclRules),
+            Secrecy::Partly(name) => TextClass::Searched(Search::Address(name)),
+            Secrecy::Fields(_) | Secrecy::Named | Secrecy::Attributes => TextClass::Searched(Search::Prose),
+        }
+    }
+
     /// The name under which text that stands here is hidden as a whole.
     #[inline]
     pub fn hides_text(self) -> Option<&'static str> {
-        match self {
-            Secrecy::Secret(name) | Secrecy::Closed(_, name) => Some(name),
-            Secrecy::Secrets | Secrecy::SecretList => Some("Secrets"),
-            _ => None,
-        }
+        if let TextClass::Secret(name) = self.class() { Some(name) } else { None }
     }
 
     #[inline]
     pub fn hides_number(self) -> Option<&'static str> {
         match self {
-            Secrecy::Closed(..) => None,
-            other => other.hides_text(),
+            Secrecy::Secret(_) | Secrecy::Secrets | Secrecy::SecretList => self.hides_text(),
+            _ => None,
         }
     }
-
-    /// Whether text is hidden, as a whole or in part.
-    fn hides(self) -> bool {
-        (matches!(self, Secrecy::Partly(_)) && self != Secrecy::ACL_RULES) || self.hides_text().is_some()
-    }
-}
-
-/// How the value under a key is treated in the structs of one owner.
-type Rule = (Owner, (Secrecy, Form));
-
-/// What is secret (docs/nomad/storage.md 7.13), what is bytes and what is a time (docs/nomad/state-rows.md 1.4, 1.5,
-/// 10), by key. A field that is not named here is shown. An owner's own rule wins over that of [`Owner::Any`].
-static RULES: LazyLock<HashMap<&[u8], Vec<Rule>, FixedState>> = LazyLock::new(|| {
-    use Owner::{Accessor, Any, AuthMethod, Driver, Keyring, Operator, Parameterized, Submission, Unknown, Variable};
-    use Secrecy::{Closed, Fields, Named, Open, Partly, Secret};
-
-    let mut rules: HashMap<&[u8], Vec<Rule>, FixedState> = HashMap::default();
-    let mut add = |owner: Owner, keys: &'static str, form: Form, secrecy: fn(&'static str) -> Secrecy| {
-        for key in keys.split_whitespace() {
-            rules.entry(key.as_bytes()).or_default().push((owner, (secrecy(key), form)));
-        }
-    };
-    // Tokens, and the keys of login methods.
-    let tokens = "AuthToken SecretID OneTimeSecretID BootstrapSecret IdempotencyToken DispatchIdempotencyToken
-        VaultToken ConsulToken LeaderACL SignedIdentities SignedIdentity
-        OIDCClientSecret ExtraHeaders PrivateKey PemKey";
-    add(Any, tokens, Form::Plain, Secret);
-    add(Any, "Accessors", Form::Plain, |_| Fields(Accessor));
-    add(Accessor, "Accessor AccessorID", Form::Plain, Secret);
-    add(Any, "AuthMethods", Form::Plain, |_| Fields(AuthMethod));
-    add(AuthMethod, "Config", Form::Plain, |_| Secrecy::ROW);
-    add(Any, "Rules Selector Filter", Form::Plain, |_| Secrecy::ACL_RULES);
-    // The keyring, and the variables that it encrypts.
-    add(Any, "WrappedKeys", Form::Plain, |key| Closed(Keyring, key));
-    let keys = "KeyEncryptionKey Ciphertext Iv Hmac Plaintext ClientData Key WrappedKey";
-    add(Keyring, keys, Form::Bytes, Secret);
-    add(Keyring, "Provider ProviderID KeyId HmacKeyId", Form::Plain, |_| Open);
-    add(Any, "KeyEncryptionKey WrappedDataEncryptionKey WrappedRSAKey", Form::Bytes, Secret);
-    add(Any, "Var", Form::Plain, |_| Fields(Variable));
-    add(Variable, "Data", Form::Bytes, Secret);
-    // What jobs carry.
-    let of_jobs = "Env Meta CanaryMeta EmbeddedTmpl Args Header DriverState Body GetterHeaders GetterOptions Command";
-    add(Any, of_jobs, Form::Plain, Secret);
-    add(Any, "GetterSource Tags CanaryTags TaggedAddresses Links", Form::Plain, Partly);
-    add(Any, "Payload", Form::Payload, Secret);
-    add(Any, "ParameterizedJob", Form::Plain, |_| Fields(Parameterized));
-    add(Parameterized, "Payload", Form::Plain, |_| Secrecy::ROW);
-    add(Any, "Submission", Form::Plain, |_| Fields(Submission));
-    add(Submission, "Source Variables VariableFlags", Form::Plain, Secret);
-    // The autoscaler's configuration.
-    add(Any, "Policy", Form::Plain, |key| Closed(Unknown, key));
-    // A driver's configuration: what it may say is the driver's business, so only what is known to be harmless is
-    // shown.
-    add(Any, "Config", Form::Plain, |key| Closed(Driver, key));
-    add(Operator, "Config", Form::Plain, |_| Secrecy::ROW);
-    add(Driver, "image", Form::Plain, |_| Secrecy::ROW);
-    add(Driver, "ports network_mode", Form::Plain, Partly);
-    add(Driver, "args auth env environment password token secret", Form::Plain, Secret);
-    // Volumes.
-    add(Any, "Secrets", Form::Plain, |_| Secrecy::Secrets);
-    add(Any, "MountOptions MountFlags Parameters Context", Form::Plain, Secret);
-    // Enterprise's messages are read without knowing them.
-    let of_unknown = "License Signed Blob Policy Source Variables VariableFlags Data Key Secret Token Password";
-    add(Unknown, of_unknown, Form::Plain, Secret);
-    // Maps whose keys are names, and maps that mean nothing to Nomad.
-    let names = "Tasks TaskStates TaskResources TaskLifecycles TaskGroups Summary Allocs Jobs Updates NodeEvents
-        Drivers HostVolumes HostNetworks Volumes CSIControllerPlugins CSINodePlugins Controllers
-        ScalingEvents FailedTGAllocs ResourcesExhausted DesiredTGUpdates ReadClaims WriteClaims PastClaims";
-    add(Any, names, Form::Plain, |_| Named);
-    add(Any, "Attributes", Form::Plain, |_| Secrecy::Attributes);
-    add(Any, "Target QueuedAllocations ClassEligibility", Form::Plain, |_| Open);
-    // Bytes and times.
-    add(Any, "Hash Distances", Form::Bytes, |_| Open);
-    add(Any, "Nodes", Form::Bytes, |_| Named);
-    let times = "CreateTime ModifyTime ForceDeadline StartedAt FinishedAt LastRestart UpdatedAt UpdateTime Timestamp
-        Time WaitUntil RequireProgressBy ExpirationTime ExpiresAt ResourceExhausted Launch";
-    add(Any, times, Form::Time, |_| Secrecy::ROW);
-    rules
-});
-
-/// The rule for a key of the first of these owners that has one.
-fn find(owners: &[Owner], key: &[u8]) -> Option<&'static (Secrecy, Form)> {
-    let rules = RULES.get(key)?;
-    let of = |owner: &Owner| rules.iter().find(|(of, _)| of == owner);
-    owners.iter().find_map(of).map(|(_, rule)| rule)
 }
 
 #[cfg(test)]
@@ -225,26 +223,18 @@ mod tests {
     }
 
     #[test]
-    fn no_field_has_two_rules_of_one_owner() {
-        for (key, rules) in RULES.iter() {
-            let twice = |(i, rule): (usize, &Rule)| rules[i + 1..].iter().any(|other| other.0 == rule.0);
-            assert!(!rules.iter().enumerate().any(twice), "{} stands twice", String::from_utf8_lossy(key));
-        }
-    }
-
-    #[test]
     fn a_fields_meaning_depends_on_where_it_stands() {
         let job = Secrecy::message(4);
         assert_eq!(at(job, &["Job", "Payload"]), (Secrecy::Secret("Payload"), Form::Payload));
-        assert_eq!(at(job, &["Job", "ParameterizedJob", "Payload"]).0, Secrecy::ROW);
-        assert_eq!(at(Secrecy::message(30), &["Config", "SchedulerAlgorithm"]).0, Secrecy::ROW);
+        assert_eq!(at(job, &["Job", "ParameterizedJob", "Payload"]).0, Secrecy::NAME);
+        assert_eq!(at(Secrecy::message(30), &["Config", "SchedulerAlgorithm"]).0, Secrecy::NAME);
         let task = ["Job", "TaskGroups", "[]", "Tasks", "[]"];
         let config = at(job, &[&task[..], &["Config"]].concat()).0;
-        assert_eq!(config.value(b"image").0, Secrecy::ROW);
+        assert_eq!(config.value(b"image").0, Secrecy::REFERENCE);
         assert_eq!(at(config, &["auth", "[]", "username"]).0.hides_text(), Some("auth"));
         assert_eq!(at(config, &["mount", "[]", "source"]).0.hides_text(), Some("Config"));
         assert_eq!(config.value(b"privileged").0.hides_number(), None);
-        assert_eq!(at(Secrecy::message(55), &["AuthMethods", "[]", "Config", "OIDCDiscoveryURL"]).0, Secrecy::ROW);
+        assert_eq!(at(Secrecy::message(55), &["AuthMethods", "[]", "Config", "OIDCDiscoveryURL"]).0, Secrecy::SETTING);
         assert_eq!(
             at(Secrecy::message(55), &["AuthMethods", "[]", "Config", "OIDCClientSecret"]).0.hides_text(),
             Some("OIDCClientSecret")
@@ -263,7 +253,7 @@ mod tests {
     #[test]
     fn a_task_called_like_a_field_is_still_a_task() {
         let states = at(Secrecy::message(9), &["Alloc", "[]", "TaskStates", "Meta", "State"]);
-        assert_eq!(states.0, Secrecy::ROW);
+        assert_eq!(states.0, Secrecy::NAME);
     }
 
     #[test]
@@ -276,5 +266,35 @@ mod tests {
         }
         assert_eq!(at(unknown, &["Quotas", "[]", "Name"]).0.hides_text(), None);
         assert_eq!(at(unknown, &["Job", "Artifacts", "[]", "GetterSource"]).0, Secrecy::Partly("GetterSource"));
+    }
+
+    #[test]
+    fn an_unknown_field_is_hidden_by_its_name_or_place_and_searched_otherwise() {
+        let class = |kind, path: &str| at(Secrecy::message(kind), &path.split('.').collect::<Vec<_>>()).0.class();
+        for (kind, path) in [
+            (4, "Job.RegistryPassword"),
+            (4, "Job.Key"),
+            (4, "Job.Token"),
+            (4, "Job.Credentials.Name"),
+            (4, "Job.Mirror.[].apikey"),
+            (4, "Job.TaskGroups.[].Tasks.[].Vault.Wrapped"),
+            (4, "Job.TaskGroups.[].Tasks.[].Secrets.[].Inline"),
+            (4, "Submission.Includes"),
+            (21, "Tokens.[].Previous"),
+            (44, "Nonce"),
+            (50, "Var.Preview"),
+            (55, "AuthMethods.[].Config.OIDCClientAssertion.Proof"),
+            (62, "WrappedRootKeys.Material"),
+            (70, "Quotas.[].Name.SigningKey"),
+        ] {
+            assert!(matches!(class(kind, path), TextClass::Secret(_)), "{path}");
+        }
+        for path in ["Job.Owner", "Job.Mirror.Description", "Job.PasswordFile", "Job.Keyboard"] {
+            assert_eq!(class(4, path), TextClass::Searched(Search::Prose), "{path}");
+        }
+        for path in ["Job.TeamName", "Job.WrappingKeyID", "Job.Mirror.Name"] {
+            assert_eq!(class(4, path), TextClass::Searched(Search::Reference), "{path}");
+        }
+        assert_eq!(Secrecy::ROW.value(b"MaxTokens").0.hides_number(), None);
     }
 }

@@ -6,15 +6,19 @@ use std::ops::Range;
 use serde_json::Number;
 
 use crate::entry::json_text;
-use crate::entry::redact::{Redactor, Secrecy, fingerprint, may_hide};
+use crate::entry::redact::{RecordSecrets, Redactor, Secrecy, SecretCollector, fingerprint, may_hide};
 use crate::rows::Row;
 
 /// Room for a common row without its task groups, in bytes.
 const USUAL_SIZE: usize = 1536;
 
+#[derive(Default)]
 pub(super) struct Draft {
     bytes: Vec<u8>,
     gaps: Vec<DraftGap>,
+    secrets: RecordSecrets,
+    /// Those of its graft, which are gathered once for all rows that share it.
+    grafted_secrets: RecordSecrets,
 }
 
 /// Bytes of a draft that are not JSON yet: text that may hold a secret, or the fingerprint of a secret.
@@ -35,6 +39,16 @@ impl DraftSpan {
 }
 
 impl Draft {
+    /// Runs `print` with a redactor that hides copies of this row's secrets.
+    pub fn with_secrets<T>(&self, redactor: &mut Redactor, print: impl FnOnce(&mut Redactor) -> T) -> T {
+        redactor.enter_record(self.secrets.clone());
+        redactor.enter_record(self.grafted_secrets.clone());
+        let printed = print(redactor);
+        redactor.leave_record();
+        redactor.leave_record();
+        printed
+    }
+
     /// Appends a span as JSON, its secrets hidden.
     pub fn fill(&self, span: &DraftSpan, redactor: &mut Redactor, out: &mut Vec<u8>) {
         let mut done = span.bytes.start;
@@ -58,7 +72,7 @@ impl Draft {
 
     /// Its memory, in bytes.
     pub fn size(&self) -> usize {
-        self.bytes.capacity() + self.gaps.capacity() * size_of::<DraftGap>()
+        self.bytes.capacity() + self.gaps.capacity() * size_of::<DraftGap>() + self.secrets.size()
     }
 
     fn gaps_in(&self, span: &DraftSpan) -> &[DraftGap] {
@@ -83,6 +97,7 @@ impl Draft {
         let shifted = |gap: &DraftGap| DraftGap { text: gap.text.start + shift..gap.text.end + shift, ..*gap };
         self.gaps.extend(other.gaps.iter().map(shifted));
         self.bytes.extend_from_slice(&other.bytes);
+        self.grafted_secrets = other.secrets.clone();
     }
 }
 
@@ -95,6 +110,7 @@ pub(super) struct Graft<'r> {
 
 pub(super) struct DraftWriter<'r> {
     draft: Draft,
+    secrets: SecretCollector,
     is_hiding: bool,
     graft: Option<Graft<'r>>,
 }
@@ -102,7 +118,12 @@ pub(super) struct DraftWriter<'r> {
 impl<'r> DraftWriter<'r> {
     pub fn new(is_hiding: bool, graft: Option<Graft<'r>>) -> Self {
         let bytes = Vec::with_capacity(USUAL_SIZE + graft.map_or(0, |graft| graft.draft.bytes.len()));
-        DraftWriter { draft: Draft { bytes, gaps: Vec::new() }, is_hiding, graft }
+        DraftWriter {
+            draft: Draft { bytes, ..Draft::default() },
+            secrets: SecretCollector::default(),
+            is_hiding,
+            graft,
+        }
     }
 
     pub fn value(&mut self, value: &Row, secrecy: Secrecy) -> DraftSpan {
@@ -115,7 +136,7 @@ impl<'r> DraftWriter<'r> {
     }
 
     pub fn finish(self) -> Draft {
-        self.draft
+        Draft { secrets: self.secrets.finish(), ..self.draft }
     }
 
     fn span(&mut self, write: impl FnOnce(&mut Self)) -> DraftSpan {
@@ -146,7 +167,7 @@ impl<'r> DraftWriter<'r> {
                     Cow::Owned(name) => json_text::string_or_base64(&mut writer.draft.bytes, name.as_bytes()),
                 }
                 writer.draft.bytes.push(b':');
-                writer.write(value, field_secrecy(secrecy, key, value));
+                writer.write(value, value.secrecy_in(secrecy, key));
             }),
         }
     }
@@ -166,7 +187,7 @@ impl<'r> DraftWriter<'r> {
         match value {
             Row::List(items) => items.iter().for_each(|item| self.write_gaps(item, secrecy.item())),
             Row::Object(fields) => {
-                fields.iter().for_each(|(key, value)| self.write_gaps(value, field_secrecy(secrecy, key, value)));
+                fields.iter().for_each(|(key, value)| self.write_gaps(value, value.secrecy_in(secrecy, key)));
             }
             scalar => _ = self.write_gap_or_graft(scalar, secrecy),
         }
@@ -181,26 +202,25 @@ impl<'r> DraftWriter<'r> {
                 _ => return false,
             },
             Row::Text(text) if self.is_hiding && may_hide(secrecy, text.as_bytes()) => {
-                self.draft.push_gap(text.as_bytes(), secrecy);
+                self.push_gap(text.as_bytes(), secrecy);
             }
             Row::Number(number) if self.is_hiding && secrecy.hides_number().is_some() => {
                 match float(number).map_or_else(|| number.to_string(), |float| float.to_string()).as_str() {
                     "0" => return false,
-                    digits => self.draft.push_gap(digits.as_bytes(), secrecy),
+                    digits => self.push_gap(digits.as_bytes(), secrecy),
                 }
             }
             _ => return false,
         }
         true
     }
+
+    fn push_gap(&mut self, text: &[u8], secrecy: Secrecy) {
+        self.secrets.add(secrecy, text);
+        self.draft.push_gap(text, secrecy);
+    }
 }
 
 fn float(number: &Number) -> Option<f64> {
     number.as_f64().filter(|_| number.is_f64())
-}
-
-/// Most fields are empty and so have nothing to hide, which saves looking up their rule.
-pub(super) fn field_secrecy(object: Secrecy, key: &str, value: &Row) -> Secrecy {
-    let is_blank = value.is_empty() || value.as_int() == Some(0) || matches!(value, Row::Bool(_));
-    if is_blank { Secrecy::Open } else { object.value(key.as_bytes()).0 }
 }

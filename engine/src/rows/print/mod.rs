@@ -16,7 +16,7 @@ use super::{Bodies, KeyedRow, Row, RowError, StateRow, parallel};
 use crate::entry::redact::Redactor;
 use crate::evidence::Evidence;
 use crate::fsm::table::TableName;
-use draft::{Draft, DraftSpan, DraftWriter, field_secrecy};
+use draft::{Draft, DraftSpan, DraftWriter};
 use groups::GroupCache;
 
 /// Prints the tables of one output. Secrets in fields that are left out count too, so a secret has the same marker in
@@ -66,7 +66,7 @@ impl<'e> TablePrinter<'e> {
         let write = |row: &Row, writer: &mut DraftWriter<'_>| {
             let mut fields = Vec::with_capacity(2 * columns.len());
             for (name, value) in row.fields() {
-                let secrecy = field_secrecy(table.secrecy(), name, value);
+                let secrecy = value.secrecy_in(table.secrecy(), name);
                 let column = positions.get(&**name).copied();
                 let span = if column.is_some() { writer.value(value, secrecy) } else { writer.secrets(value, secrecy) };
                 if !span.is_empty() {
@@ -127,7 +127,7 @@ impl<'e> TablePrinter<'e> {
         };
         parallel::in_order(rows, self.evidence, draft, |drafted| {
             let (draft, written) = drafted?;
-            finish(&draft, written, &mut self.redactor)
+            draft.with_secrets(&mut self.redactor, |redactor| finish(&draft, written, redactor))
         })
     }
 }

@@ -1,0 +1,180 @@
+//! Finds copies of a record's secrets in its other fields. A record is one entry, or one row of the state.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::credentials::{self, SecretSpan};
+use super::secrecy::{Secrecy, TextClass};
+
+/// Shorter secrets are looked for nowhere else: they could be any word.
+pub(crate) const SHORTEST_COPY: usize = 8;
+
+/// A longer secret is recognized by this many bytes, which bounds the time and memory for a hostile record.
+const COMPARED: usize = 64;
+
+/// Gathers the secrets of a record before any of it is printed, since a copy can come before its original.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct SecretCollector(SecretIndex);
+
+/// The secrets of one record.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct RecordSecrets(Option<Arc<SecretIndex>>);
+
+#[derive(Debug, Default)]
+struct SecretIndex {
+    bytes: Vec<u8>,
+    /// Sorted by their bytes, once they are all collected.
+    secrets: Vec<IndexedSecret>,
+    /// A Bloom filter of their first bytes, which rules out nearly every position in a text.
+    heads: [u64; 16],
+}
+
+#[derive(Debug)]
+struct IndexedSecret {
+    /// The compared part, in `bytes`.
+    start: Range<usize>,
+    length: usize,
+    name: &'static str,
+    /// The position of the longest other secret with which this one begins.
+    prefix: Option<usize>,
+}
+
+impl SecretCollector {
+    /// Takes a secret field as a whole, and the credentials in a searched one.
+    #[inline]
+    pub fn add(&mut self, secrecy: Secrecy, text: &[u8]) {
+        match secrecy.class() {
+            _ if text.len() < SHORTEST_COPY => {}
+            TextClass::Public => {}
+            TextClass::Secret(name) => self.add_secret(name, text),
+            TextClass::Searched(search) => {
+                for SecretSpan { range, name } in credentials::find(search, text) {
+                    self.add_secret(name, text.get(range).unwrap_or_default());
+                }
+            }
+        }
+    }
+
+    fn add_secret(&mut self, name: &'static str, secret: &[u8]) {
+        let Some(head) = secret.first_chunk() else { return };
+        let SecretIndex { bytes, secrets, heads } = &mut self.0;
+        let from = bytes.len();
+        bytes.extend_from_slice(secret.get(..COMPARED).unwrap_or(secret));
+        secrets.push(IndexedSecret { start: from..bytes.len(), length: secret.len(), name, prefix: None });
+        let (word, bit) = filter_bit(head);
+        if let Some(word) = heads.get_mut(word) {
+            *word |= bit;
+        }
+    }
+
+    pub fn finish(self) -> RecordSecrets {
+        let mut index = self.0;
+        if index.secrets.is_empty() {
+            return RecordSecrets::default();
+        }
+        let mut secrets = std::mem::take(&mut index.secrets);
+        // Of secrets that begin alike, the longest stays.
+        secrets.sort_by(|a, b| index.start(a).cmp(index.start(b)).then(b.length.cmp(&a.length)));
+        secrets.dedup_by(|a, b| index.start(a) == index.start(b));
+        index.secrets.reserve_exact(secrets.len());
+        for secret in secrets {
+            let prefix = index.prefix_of(index.start(&secret), index.secrets.len());
+            index.secrets.push(IndexedSecret { prefix, ..secret });
+        }
+        RecordSecrets(Some(Arc::new(index)))
+    }
+}
+
+impl RecordSecrets {
+    /// Adds every copy of a secret in `text` to `found`. Copies that overlap become one.
+    pub(super) fn find_copies(&self, text: &[u8], found: &mut Vec<SecretSpan>) {
+        let Some(index) = &self.0 else { return };
+        let earlier = found.len();
+        for (at, head) in text.windows(SHORTEST_COPY).enumerate() {
+            let Some((word, bit)) = head.first_chunk().map(filter_bit) else { continue };
+            if index.heads.get(word).is_none_or(|word| word & bit == 0) {
+                continue;
+            }
+            let Some(secret) = index.at_start_of(text.get(at..).unwrap_or_default()) else { continue };
+            let end = text.len().min(at + secret.length);
+            match found.get_mut(earlier..).and_then(<[_]>::last_mut) {
+                Some(last) if at < last.range.end => last.range.end = last.range.end.max(end),
+                _ => found.push(SecretSpan { range: at..end, name: secret.name }),
+            }
+        }
+    }
+
+    /// Its memory, in bytes.
+    pub(crate) fn size(&self) -> usize {
+        self.0.as_ref().map_or(0, |index| index.bytes.capacity() + size_of_val(index.secrets.as_slice()))
+    }
+}
+
+impl SecretIndex {
+    fn start(&self, secret: &IndexedSecret) -> &[u8] {
+        self.bytes.get(secret.start.clone()).unwrap_or_default()
+    }
+
+    /// The longest secret with which `text` begins.
+    fn at_start_of(&self, text: &[u8]) -> Option<&IndexedSecret> {
+        let not_after = self.secrets.partition_point(|secret| self.start(secret) <= text);
+        self.secrets.get(self.prefix_of(text, not_after)?)
+    }
+
+    /// The same as a position, given how many secrets do not sort after `text`. It is the last of those, or its prefix.
+    fn prefix_of(&self, text: &[u8], not_after: usize) -> Option<usize> {
+        let mut at = not_after.checked_sub(1)?;
+        let mut secret = self.secrets.get(at)?;
+        let common = self.start(secret).iter().zip(text).take_while(|(a, b)| a == b).count();
+        while secret.start.len() > common {
+            at = secret.prefix?;
+            secret = self.secrets.get(at)?;
+        }
+        Some(at)
+    }
+}
+
+/// The word and the bit of [`SecretIndex::heads`] for these bytes.
+#[inline]
+fn filter_bit(head: &[u8; SHORTEST_COPY]) -> (usize, u64) {
+    let hash = u64::from_le_bytes(*head).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54;
+    ((hash >> 6) as usize, 1 << (hash & 63))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// For each byte of the text, whether it is in a copy.
+    fn covered(secrets: &[String], text: &str) -> Vec<bool> {
+        let (mut collector, mut found) = (SecretCollector::default(), Vec::new());
+        secrets.iter().for_each(|secret| collector.add(Secrecy::Secret("X"), secret.as_bytes()));
+        collector.finish().find_copies(text.as_bytes(), &mut found);
+        (0..text.len()).map(|at| found.iter().any(|span| span.range.contains(&at))).collect()
+    }
+
+    #[test]
+    fn a_long_secret_is_covered_to_its_end() {
+        let secret: String = (0..100).map(|n| n.to_string()).collect();
+        let covered = covered(std::slice::from_ref(&secret), &format!("<{secret}>"));
+        assert_eq!(covered, [vec![false], vec![true; secret.len()], vec![false]].concat());
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_index_finds_what_a_plain_search_finds(
+            secrets in proptest::collection::vec("a{6}[ab]{1,5}", 0..8),
+            text in "(a{5,8}[ab]{0,4}c?){0,5}",
+        ) {
+            let mut want = vec![false; text.len()];
+            for (at, secret) in (0..text.len()).flat_map(|at| secrets.iter().map(move |secret| (at, secret))) {
+                if secret.len() >= SHORTEST_COPY && text[at..].starts_with(secret) {
+                    want[at..at + secret.len()].fill(true);
+                }
+            }
+            assert_eq!(covered(&secrets, &text), want);
+        }
+    }
+}

@@ -1,0 +1,189 @@
+//! The search for credentials in a text that is not secret as a whole.
+
+use std::ops::Range;
+
+use super::copies::SHORTEST_COPY;
+use super::secrecy::Search;
+use super::{acl_rules, name_hints, task_errors};
+use crate::entry::json_text;
+
+/// The name of the markers for credentials.
+pub(super) const CREDENTIAL: &str = "Credential";
+
+const SHORTEST_TOKEN: usize = 16;
+
+/// A part of a text that is hidden, and the name of its marker.
+pub(super) struct SecretSpan {
+    pub range: Range<usize>,
+    pub name: &'static str,
+}
+
+/// Notes where parts of one text are in it.
+pub(super) struct SpanFinder<'t> {
+    text: &'t str,
+    spans: Vec<SecretSpan>,
+}
+
+impl<'t> SpanFinder<'t> {
+    pub fn add(&mut self, name: &'static str, part: &'t str) {
+        let start = (part.as_ptr() as usize).wrapping_sub(self.text.as_ptr() as usize);
+        if !part.is_empty() {
+            self.spans.push(SecretSpan { range: start..start + part.len(), name });
+        }
+    }
+}
+
+/// The credentials in a text, in any order; they can overlap. If one is in bytes that are not UTF-8, it is all of them.
+pub(super) fn find(search: Search, raw: &[u8]) -> Vec<SecretSpan> {
+    let name = search.marker_name();
+    let Ok(text) = std::str::from_utf8(raw) else {
+        let is_secret = matches!(search, Search::Address(_))
+            || raw.utf8_chunks().any(|chunk| !find(search, chunk.valid().as_bytes()).is_empty());
+        return Vec::from_iter(is_secret.then_some(SecretSpan { range: 0..raw.len(), name }));
+    };
+    let mut found = SpanFinder { text, spans: Vec::new() };
+    match search {
+        Search::Address(_) => in_unit(text, name, &mut found),
+        Search::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, &mut found)),
+        Search::Setting | Search::Reference if json_text::is_word(raw) && !text.contains("://") => {}
+        Search::Setting | Search::Reference | Search::Prose => in_prose(text, &mut found),
+    }
+    found.spans
+}
+
+impl Search {
+    pub(super) fn marker_name(self) -> &'static str {
+        if let Search::Address(name) = self { name } else { CREDENTIAL }
+    }
+}
+
+fn in_prose<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
+    // Most messages lack what each kind of credential needs, and one pass shows that.
+    let (mut has_sign, mut has_label, mut has_long_word, mut word) = (false, false, false, 0);
+    for byte in text.bytes() {
+        has_sign |= matches!(byte, b'@' | b'=');
+        has_label |= matches!(byte, b':' | b'=' | b'"' | b'/');
+        word = if is_word_byte(byte) { word + 1 } else { 0 };
+        has_long_word |= word >= SHORTEST_TOKEN;
+    }
+    if has_sign || has_long_word {
+        let units = text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`'));
+        units.for_each(|unit| in_unit(unit, CREDENTIAL, found));
+    }
+    if has_label {
+        labelled_values(text, found);
+        task_errors::find(text, found);
+    }
+    for (at, scheme) in text.match_indices("Bearer ") {
+        let token = first_word(text.get(at + scheme.len()..).unwrap_or_default());
+        if token.len() >= SHORTEST_COPY {
+            found.add(CREDENTIAL, token);
+        }
+    }
+    if let Some((_, key)) = text.split_once("PRIVATE KEY-----") {
+        found.add(CREDENTIAL, key.rsplit_once("-----END").map_or(key, |(key, _)| key).trim());
+    }
+}
+
+/// Values after the name of a credential: `password = "x"`, `"token": "x"`, `secret: hunter2hunter2`.
+fn labelled_values<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
+    let mut rest = text;
+    while let Some((before, after)) = rest.split_once([':', '=']) {
+        rest = after.trim_start_matches(' ');
+        let is_quoted = rest.starts_with(['"', '\'']);
+        let (value, after_value) = if is_quoted { quoted(rest) } else { (first_word(rest), rest) };
+        // Without quotes, most values are the next words of an error: `vault token: permission denied`.
+        let has = |kind: fn(&u8) -> bool| value.as_bytes().iter().any(kind);
+        let is_odd = || value.len() >= SHORTEST_COPY && has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic);
+        let label = || before.trim_end_matches([' ', '"', '\'']).as_bytes().rsplit(|b| !is_word_byte(*b)).next();
+        if (is_quoted || (rest.len() < after.len() && is_odd() && !value.contains('/')))
+            && label().is_some_and(name_hints::suggests_credential)
+        {
+            found.add(CREDENTIAL, value);
+            rest = after_value;
+        }
+    }
+}
+
+/// Takes a text that begins with a quote apart: what is between the quotes, and what follows them.
+pub(super) fn quoted(text: &str) -> (&str, &str) {
+    let mut letters = text.chars();
+    let (quote, inner, mut is_escaped) = (letters.next(), letters.as_str(), false);
+    let closes = |c: char| {
+        let closes = Some(c) == quote && !is_escaped;
+        is_escaped = c == '\\' && !is_escaped && quote == Some('"');
+        closes
+    };
+    inner.split_once(closes).unwrap_or((inner, ""))
+}
+
+/// It also ends at the sign after a label, so that a text full of labels is read only once.
+fn first_word(text: &str) -> &str {
+    until(text, |c| c.is_whitespace() || matches!(c, '"' | '\'' | '`' | ',' | ':' | '='))
+}
+
+fn is_word_byte(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')
+}
+
+/// Finds what looks like a credential in a word, URL or tag.
+fn in_unit<'t>(unit: &'t str, name: &'static str, found: &mut SpanFinder<'t>) {
+    let (is_url, mut rest) = match unit.split_once("://") {
+        Some((scheme, rest)) if !scheme.contains('=') => (true, rest),
+        _ => (false, unit),
+    };
+    // Before the host of a URL, or of an image, which can have no scheme and end in a digest.
+    let address = rest.split_once("@sha256:").map_or(rest, |(address, _)| address);
+    let user = until(address, |c| c == '?').rsplit_once('@').or_else(|| until(address, |c| c == '/').rsplit_once('@'));
+    if let Some((user, _)) = user
+        && (is_url || user.contains(':'))
+    {
+        found.add(name, user);
+        rest = rest.get(user.len()..).unwrap_or_default();
+    }
+    let is_query = unit.contains('?');
+    for part in rest.split(|c| is_query && "?&#".contains(c)) {
+        if let Some((key, value)) = part.split_once('=') {
+            // A version constraint such as `>=1.2,<2`, or the bracket that opens a list.
+            let is_bound = key.ends_with(['<', '>'])
+                && value.split_once('.').is_some_and(|(major, _)| major.parse::<u16>().is_ok());
+            let is_syntax = is_bound || value.chars().all(|c| "[]{}()".contains(c));
+            let key = key.rsplit(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap_or_default();
+            // An operator, or the end of base64.
+            let value = value.trim_start_matches('=');
+            let is_number = value.len() < 16 && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+            let is_harmless = HARMLESS.contains(&key) && !value.contains('=');
+            if !is_syntax && !is_number && !is_harmless && !matches!(value, "true" | "false") {
+                found.add(name, value);
+                continue;
+            }
+        }
+        // A part of a file's name can look like one.
+        let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).peekable();
+        while let Some(word) = words.next() {
+            let after = part.get(word.as_ptr() as usize - part.as_ptr() as usize + word.len()..).unwrap_or_default();
+            if is_token(word.as_bytes())
+                && !(after.starts_with('.') && words.peek().is_some_and(|next| !next.is_empty()))
+            {
+                found.add(name, word);
+            }
+        }
+    }
+}
+
+/// Whether a word looks like a token: long, and of capitals, small letters and digits.
+pub(super) fn is_token(word: &[u8]) -> bool {
+    let has = |kind: fn(&u8) -> bool| word.iter().any(kind);
+    word.len() >= SHORTEST_TOKEN
+        && has(u8::is_ascii_uppercase)
+        && has(u8::is_ascii_lowercase)
+        && has(u8::is_ascii_digit)
+}
+
+/// The part of a text before the first letter that ends it.
+fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
+    text.split(ends).next().unwrap_or_default()
+}
+
+/// Keys whose values say what to fetch and not who fetches it.
+const HARMLESS: &[&str] = &["ref", "depth", "archive", "checksum", "filename", "region", "version"];

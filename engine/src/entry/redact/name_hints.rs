@@ -1,0 +1,106 @@
+//! What the name of an unknown field, an attribute or a key in a text suggests about its value.
+
+use std::collections::HashMap;
+use std::sync::LazyLock;
+
+use foldhash::fast::FixedState;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Hint {
+    Credential,
+    /// A kind of field in which known messages carry secrets.
+    Carrier,
+    /// At the end of a name, the word says something about a secret and is not the secret: `TokenTTL`.
+    Property,
+    /// A property that names something.
+    Name,
+    Id,
+}
+
+static HINTS: LazyLock<HashMap<&str, Hint, FixedState>> = LazyLock::new(|| {
+    let credentials = "assertion auth authorization bearer ciphertext cookie cred dsn hmac jwt kek key license otp \
+                       pass pem pin plaintext private psk pw pwd salt seed sig signature signed";
+    let carriers = "arg argument blob body cmd command config connection content data env environment header meta \
+                    metadata param parameter payload script template tmpl var variable";
+    let properties = "algorithm at count description enabled error file format index kind message method mode path \
+                      provider reason state status time ttl type uri url version";
+    let lists = [
+        (credentials, Hint::Credential),
+        (carriers, Hint::Carrier),
+        (properties, Hint::Property),
+        ("name namespace", Hint::Name),
+        ("id", Hint::Id),
+    ];
+    lists.into_iter().flat_map(|(words, hint)| words.split(' ').map(move |word| (word, hint))).collect()
+});
+
+/// Words for a credential that also count at either end of a longer word: `clientsecret`.
+const CREDENTIAL_PARTS: &[&str] =
+    &["accesskey", "apikey", "credential", "passphrase", "passwd", "password", "privatekey", "secret", "token"];
+
+/// Whether a value with this name is probably a credential.
+pub(super) fn suggests_credential(name: &[u8]) -> bool {
+    suggests(name, &[Hint::Credential])
+}
+
+/// Whether a field with this name is probably a credential, or can hold one as an environment does.
+pub(super) fn suggests_secret(name: &[u8]) -> bool {
+    suggests(name, &[Hint::Credential, Hint::Carrier])
+}
+
+/// Whether a field with this name probably holds names or IDs.
+pub(super) fn suggests_name(name: &[u8]) -> bool {
+    matches!(words(name).split_ascii_whitespace().next_back().and_then(hint), Some(Hint::Name | Hint::Id))
+}
+
+fn suggests(name: &[u8], hints: &[Hint]) -> bool {
+    let words = words(name);
+    let mut earlier = words.split_ascii_whitespace().rev().peekable();
+    match earlier.next().and_then(hint) {
+        Some(Hint::Property | Hint::Name) => false,
+        // The ID of a token or a secret can be the credential itself, but that of a key is public.
+        Some(Hint::Id) if earlier.peek() == Some(&"key") => false,
+        last => last.into_iter().chain(earlier.filter_map(hint)).any(|hint| hints.contains(&hint)),
+    }
+}
+
+fn hint(word: &str) -> Option<Hint> {
+    let singular = word.strip_suffix('s');
+    let has_part = || {
+        let word = singular.unwrap_or(word);
+        CREDENTIAL_PARTS.iter().any(|part| word.starts_with(part) || word.ends_with(part))
+    };
+    HINTS.get(word).or_else(|| HINTS.get(singular?)).copied().or_else(|| has_part().then_some(Hint::Credential))
+}
+
+/// In lower case, with spaces between them: `OIDCClientIDs` and `oidc.client_ids` both have three.
+fn words(name: &[u8]) -> String {
+    let mut words = String::with_capacity(name.len() + 8);
+    let is_lower = |at: usize| name.get(at).is_some_and(u8::is_ascii_lowercase);
+    for (at, letter) in name.iter().enumerate() {
+        if at > 0 && letter.is_ascii_uppercase() {
+            let is_plural = name.get(at + 1) == Some(&b's') && !is_lower(at + 2);
+            words.extend((is_lower(at - 1) || (is_lower(at + 1) && !is_plural)).then_some(' '));
+        }
+        words.push(if letter.is_ascii_alphabetic() { char::from(letter.to_ascii_lowercase()) } else { ' ' });
+    }
+    words
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_judged_by_their_words() {
+        assert_eq!(words(b"OIDCClientIDs"), "oidc client ids");
+        assert_eq!(words(b"oidc.client_IDS"), "oidc client ids");
+        for name in ["SSHKey", "DB_PASSWORD", "vault.token", "clientsecret", "TokenID", "JWTs", "X-Api-Key", "Pass2"] {
+            assert!(suggests_credential(name.as_bytes()), "{name}");
+        }
+        for name in ["TokenTTL", "KeyID", "SecretName", "Author", "nomad.bridge.hairpin_mode", "Passing", "Env", ""] {
+            assert!(!suggests_credential(name.as_bytes()), "{name}");
+        }
+        assert!(suggests_secret(b"ExtraEnv") && suggests_secret(b"ProxyHeaders"));
+    }
+}

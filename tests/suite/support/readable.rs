@@ -1,0 +1,42 @@
+//! All that somebody could read in an output, for tests that search it for secrets.
+
+use std::fs;
+use std::path::Path;
+
+use base64::Engine;
+use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD};
+
+/// The bytes as text, followed by all base64 in them, decoded.
+pub fn readable(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
+    let coded = |c: char| c.is_ascii_alphanumeric() || "+/-_".contains(c);
+    let mut all = text.clone().into_owned();
+    for word in text.split(|c| !coded(c)).filter(|word| word.len() >= 10) {
+        for engine in [&BASE64_STANDARD_NO_PAD, &BASE64_URL_SAFE_NO_PAD] {
+            if let Ok(inner) = engine.decode(word) {
+                all += "\n";
+                all += &String::from_utf8_lossy(&inner);
+            }
+        }
+    }
+    all
+}
+
+/// The name and the readable text of every file below a folder. For Parquet, that includes its compressed rows.
+pub fn readable_files(folder: &Path) -> Vec<(String, String)> {
+    let of_path = |path: &Path| match path.is_dir() {
+        true => readable_files(path),
+        false => vec![(path.file_name().unwrap().to_str().unwrap().to_owned(), readable_file(path))],
+    };
+    fs::read_dir(folder).unwrap().flat_map(|entry| of_path(&entry.unwrap().path())).collect()
+}
+
+fn readable_file(path: &Path) -> String {
+    let bytes = fs::read(path).unwrap();
+    #[cfg(feature = "parquet")]
+    if bytes.starts_with(b"PAR1") {
+        let rows = parquet::file::reader::SerializedFileReader::try_from(path).unwrap().into_iter();
+        return rows.fold(readable(&bytes), |text, row| text + &row.unwrap().to_string());
+    }
+    readable(&bytes)
+}
