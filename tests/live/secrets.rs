@@ -10,6 +10,7 @@ mod readable;
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::{Command, Stdio};
 
+use raftscope::fsm::table::TableName;
 use rayon::prelude::*;
 use serde_json::Value;
 
@@ -60,22 +61,45 @@ fn texts_below(value: &Value, field: &str, is_below: bool, found: &mut Vec<Strin
     }
 }
 
+fn tables_with_rows(log: &str) -> Vec<String> {
+    let all = Vec::from_iter(TableName::ALL.iter().map(|table| table.name())).join(",");
+    let state =
+        stdout_of(Command::new(env!("CARGO_BIN_EXE_raftscope")).args(["state", "--json", "--tables", &all, log]));
+    let state: BTreeMap<String, Vec<Value>> = serde_json::from_slice(&state).unwrap();
+    state.into_iter().filter(|(_, rows)| !rows.is_empty()).map(|(table, _)| table).collect()
+}
+
+/// Writes a copy of the log in which the letter after each [`PLANTED`] is another one.
+fn with_other_secrets(agent: &Agent, log: &str) -> String {
+    let mut bolt = std::fs::read(format!("{log}/raft.db")).unwrap();
+    for at in Vec::from_iter(memchr::memmem::find_iter(&bolt, PLANTED)) {
+        bolt[at + PLANTED.len()] = b'x';
+    }
+    agent.write("altered.db", bolt);
+    agent.path("altered.db")
+}
+
 struct Evidence {
     log: String,
+    /// The log with other secrets, for `compare` to find differences.
+    altered: String,
     backup: String,
     ledger: String,
+    /// Those that have rows.
+    tables: Vec<String>,
     /// The first entry of each type with each set of secrets.
     entries: Vec<u64>,
     last: u64,
 }
 
 impl Evidence {
-    /// The operands with which a command is tried, each in all of its formats.
-    fn operands(&self, command: &str) -> Vec<String> {
-        let Evidence { log, backup, ledger, entries, last } = self;
+    /// The operands with which a command is tried in a format.
+    fn operands(&self, command: &str, format: &str) -> Vec<String> {
+        let Evidence { log, altered, backup, ledger, tables, entries, last } = self;
         match command {
             "logs" => vec![log.clone(), format!("--resolve {log}"), format!("--filter type=AllocClientUpdate {log}")],
-            "state" => vec![log.clone(), backup.clone()],
+            "state" if format == "csv" => tables.iter().map(|table| format!("--tables {table} {log}")).collect(),
+            "state" => [log, backup].map(|path| format!("--tables {} {path}", tables.join(","))).into(),
             "info" | "doctor" => vec![log.clone(), backup.clone(), ledger.clone()],
             "history" => [log, backup, ledger].map(|path| format!("--all {path}")).into(),
             "audit" => vec![format!("--all --db OUT/ledger {log}")],
@@ -85,11 +109,13 @@ impl Evidence {
                 format!("[.Jobs,.Allocs]|tostring|debug|test(\"quoted\") {backup}"),
                 format!(".Jobs|length>0 {log}"),
             ],
-            "timeline" | "restarts" => vec![log.clone()],
+            "timeline" => vec![log.clone()],
+            "restarts" => vec![format!("--single {log}")],
             "blame" => vec![format!("stored {log}")],
-            "compare" => vec![format!("{log} {backup}")],
-            "report" => [log, backup, ledger].map(|path| format!("-o OUT/report.html {path}")).into(),
-            "export" => vec![format!("--cluster c --server s -o OUT/export {log}")],
+            "compare" => vec![format!("{log} {altered}")],
+            "report" => [log, backup].map(|path| format!("-o OUT/report.html {path}")).into(),
+            "export" if format == "parquet" => vec![format!("--cluster c --server s -o OUT/export {log}")],
+            "export" => vec![format!("-o OUT/export {log}")],
             // `spec` shows secrets on purpose, `at` has lines of its own, `watch` is `audit --follow`, and the others
             // read no evidence.
             "spec" | "at" | "watch" | "rules" | "completions" | "man" => Vec::new(),
@@ -101,10 +127,11 @@ impl Evidence {
         let mut lines = Vec::new();
         for command in declared::commands() {
             let formats = command.options.iter().filter(|option| option.name == "format").flat_map(|o| &o.values);
-            let mut formats: Vec<_> = formats.map(|format| format!(" --format {format}")).collect();
-            formats.extend(formats.is_empty().then(String::new));
-            for operands in self.operands(&command.name) {
-                lines.extend(formats.iter().map(|format| words(&format!("{}{format} {operands}", command.name))));
+            let is_plain = formats.clone().next().is_none();
+            for format in formats.map(String::as_str).chain(is_plain.then_some("")) {
+                let flag = if format.is_empty() { String::new() } else { format!(" --format {format}") };
+                let operands = self.operands(&command.name, format).into_iter();
+                lines.extend(operands.map(|operands| words(&format!("{}{flag} {operands}", command.name))));
             }
         }
         lines
@@ -154,9 +181,11 @@ fn no_output_shows_a_planted_secret(version: &str) {
     }
     by_secrets.retain(|(_, held), _| !held.is_empty());
     let evidence = Evidence {
+        altered: with_other_secrets(&agent, &log),
         backup: agent.path("backup.snap"),
         ledger: agent.path("ledger.db"),
         entries: Vec::from_iter(by_secrets.into_values().collect::<BTreeSet<_>>()),
+        tables: tables_with_rows(&log),
         last: index(entries.last().unwrap()),
         log,
     };

@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use raftscope::fsm::table::TableName;
 use regex_lite::Regex;
 use serde_json::Value;
 
@@ -217,15 +218,26 @@ fn together() -> Vec<Line> {
 
 /// Each command in each format, on the log with most secrets. Other lines may be refused, but these must answer.
 fn required_lines(scene: &Scene) -> BTreeSet<Line> {
+    let tables = || TableName::ALL.iter().map(|table| table.name());
     let mut lines = BTreeSet::new();
-    // `at` prints only what its command prints.
-    for command in declared::commands().iter().filter(|command| !["spec", "at"].contains(&&*command.name)) {
-        let (mut operands, takes_path) = operands(&command.name, scene);
-        // Entry 17 registers the job.
-        let operands = operands.swap_remove(if ["diff", "why"].contains(&&*command.name) { 16 } else { 0 });
+    for command in declared::commands().iter().filter(|command| command.name != "spec") {
+        let (usual, takes_path) = operands(&command.name, scene);
         let path = Vec::from_iter(takes_path.then(|| fixture("secrets/planted.ndjson")));
         for format in formats(command).into_iter().chain([Vec::new()]) {
-            lines.insert([vec![command.name.clone()], operands.clone(), format, path.clone()].concat());
+            let operands = match (&*command.name, format.last().map_or("", String::as_str)) {
+                // `at` prints only what its command prints, the log has no restart, and `watch` refuses documents.
+                ("at", _) | ("restarts", "ndjson") | ("watch", "csv" | "json") => Vec::new(),
+                ("state", "csv") => tables().map(|table| words(&format!("--tables {table}"))).collect(),
+                ("state", _) => vec![words(&format!("--tables {}", Vec::from_iter(tables()).join(",")))],
+                ("export", "csv" | "ndjson" | "sqlite") => vec![words("-o OUT/made")],
+                ("find", _) => vec![words(".Jobs|length>0")],
+                // Entry 17 registers the job.
+                ("diff", _) => vec![words("16 17")],
+                ("why", _) => vec![words("17")],
+                _ => usual[..1].to_vec(),
+            };
+            let name = vec![command.name.clone()];
+            lines.extend(operands.into_iter().map(|operands| [&name[..], &operands, &format, &path].concat()));
         }
     }
     lines
@@ -372,7 +384,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
         ("logs --json --filter type=AllocClientUpdate", &log, "/run\\\" could not be found"),
         ("logs --format csv", &log, "RequestHeaders"),
         ("state --json", &log, "ACLAuthMethods"),
-        ("state --json", &backup, "\"ID\":\"[Lock#"),
+        ("state --json --tables Variables", &backup, "\"ID\":\"[Lock#"),
         ("diff 107 111", &log, "RequestHeaders"),
         ("why 57 --json", &log, "locks/a"),
         ("doctor --all", &log, "/run\" could not be found"),

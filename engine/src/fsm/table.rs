@@ -95,7 +95,7 @@ tables! {
         "ID Namespace JobID Status #BatchSize #BatchWait #CreateIndex #ModifyIndex",
     SiTokenAccessors "SITokenAccessors" IfAny "AllocID NodeID Accessor AccessorID #CreateIndex",
     VaultAccessors "VaultAccessors" IfAny "AllocID NodeID Accessor AccessorID #CreateIndex",
-    AclAuthMethods "ACLAuthMethods" OnRequest "Name Type Description #CreateIndex #ModifyIndex",
+    AclAuthMethods "ACLAuthMethods" IfAny "Name Type Description #CreateIndex #ModifyIndex",
     AclBindingRules "ACLBindingRules" OnRequest "ID AuthMethod BindType BindName #CreateIndex #ModifyIndex",
     AclRoles "ACLRoles" OnRequest "ID Name Description #CreateIndex #ModifyIndex",
     AutopilotConfig "AutopilotConfig" OnRequest "#CreateIndex #ModifyIndex",

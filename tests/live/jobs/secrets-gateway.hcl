@@ -22,12 +22,12 @@ job "gateway" {
                 name  = "web"
                 hosts = ["web.test"]
                 #1.11 request_headers {
-                #1.11   add = { X-Key = "planted-request-add" }
-                #1.11   set = { Authorization = "planted-request-set" }
+                #1.11   add { X-Key = "planted-request-add" }
+                #1.11   set { Authorization = "planted-request-set" }
                 #1.11 }
                 #1.11 response_headers {
-                #1.11   add = { X-Key = "planted-response-add" }
-                #1.11   set = { Set-Cookie = "planted-response-set" }
+                #1.11   add { X-Key = "planted-response-add" }
+                #1.11   set { Set-Cookie = "planted-response-set" }
                 #1.11 }
               }
             }

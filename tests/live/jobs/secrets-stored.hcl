@@ -48,9 +48,9 @@ job "stored" {
       port             = "web"
       tags             = ["basicauth.users=planted-service-tag", "for-planted-copied-meta"]
       canary_tags      = ["key=planted-canary-tag"]
-      tagged_addresses = { wan = "http://me:planted-tagged-address@127.0.0.1:CLOSED_PORT" }
-      meta             = { key = "planted-service-meta" }
-      canary_meta      = { key = "planted-canary-meta" }
+      tagged_addresses { wan = "http://me:planted-tagged-address@127.0.0.1:CLOSED_PORT" }
+      meta { key = "planted-service-meta" }
+      canary_meta { key = "planted-canary-meta" }
       check {
         type     = "http"
         method   = "POST"
@@ -73,7 +73,7 @@ job "stored" {
       connect {
         sidecar_service {
           tags = ["key=planted-sidecar-tag"]
-          meta = { key = "planted-sidecar-service-meta" }
+          meta { key = "planted-sidecar-service-meta" }
           proxy {
             config {
               key = "planted-proxy-config"
@@ -88,8 +88,8 @@ job "stored" {
           }
         }
         sidecar_task {
-          env  = { KEY = "planted-sidecar-env" }
-          meta = { key = "planted-sidecar-task-meta" }
+          env { KEY = "planted-sidecar-env" }
+          meta { key = "planted-sidecar-task-meta" }
           config {
             key = "planted-sidecar-config"
           }
@@ -118,8 +118,8 @@ job "stored" {
       }
       artifact {
         source  = "http://me:planted-artifact-login@127.0.0.1:CLOSED_PORT/a?sig=planted-artifact-query"
-        options = { sshkey = "planted-artifact-option" }
-        headers = { Authorization = "planted-artifact-header" }
+        options { sshkey = "planted-artifact-option" }
+        headers { Authorization = "planted-artifact-header" }
       }
       template {
         data        = "planted-template-text"
@@ -132,7 +132,7 @@ job "stored" {
       #1.11 secret "db" {
       #1.11   provider = "custom"
       #1.11   path     = "planted-secret-path"
-      #1.11   env      = { KEY = "planted-secret-env" }
+      #1.11   env { KEY = "planted-secret-env" }
       #1.11 }
       #1.11 secret "other" {
       #1.11   provider = "nomad"

@@ -23,7 +23,10 @@ const FAILING_TASKS: [(&str, &str, &str); 6] = [
     ("program", r#"config { command = "/opt/planted-command-name" }"#, "could not be found"),
     (
         "format",
-        r#"config { command = "local/planted-no-program" }
+        r#"config {
+             command = "local/planted-no-program"
+             args    = ["planted-quoted-argument"]
+           }
            template {
              data        = "text"
              destination = "local/planted-no-program"
@@ -150,6 +153,8 @@ impl<'a> Planter<'a> {
         await_event("script", "Task started");
         self.nomad(&format!("var put nomad/jobs/quoted-script key={ENCRYPTED}"));
         FAILING_TASKS.iter().for_each(|(name, _, words)| await_event(name, words));
+        // For `restarts` to have something to print.
+        self.nomad("job restart -yes -on-error=fail quoted-script");
     }
 
     fn access(&mut self) {

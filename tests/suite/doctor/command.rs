@@ -49,7 +49,7 @@ fn every_suggested_command_answers() {
 fn history_and_why_give_the_reasons_without_all() {
     for (command, words) in [
         ("history payments", "exit code 78"),
-        ("history thumbnailer", "\"/opt/thumb/bin/thumbd\" could not be found"),
+        ("history thumbnailer", "\"[Command#1]/thumbd\" could not be found"),
         ("history analytics", "memory is exhausted on 1 node, the constraint ${meta.rack} = r1 excludes 2 nodes"),
         ("history mailer", "nomad/jobs/mailer"),
         ("why ea387bd3", "exit code 78"),

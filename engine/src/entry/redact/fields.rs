@@ -15,22 +15,22 @@ use super::{Form, Owner, Secrecy};
 const NAMES: &str = "
     ACLBindingRuleIDs ACLRoleIDs AccessMode AccessorID AccessorIDs AddressIPv6 AddressMode Affinity Algorithm Alias
     AllocID AllocationID Allocations Allowed AttachmentMode AuthMethod BindName BindType BlockedEval CIDR ChangeMode
-    ChangeSignal CipherSuites ClaimID ClientStatus CloneID Cluster ClusterID ClusterName ComputedClass
-    ConsulNamespace Datacenter Datacenters Default DelayFunction Denied DeploymentID Deployments DesiredStatus
-    DestinationName DestinationNamespace DestinationPartition DestinationPeer DestinationType Device DeviceIDs
-    Devices DisabledNetworkModes DisabledTaskDrivers Driver Eligibility EnabledNetworkModes EnabledTaskDrivers
+    ChangeSignal CipherSuites ClaimID ClientStatus CloneID Cluster ClusterID ClusterName ComputedClass ConsulNamespace
+    Datacenter Datacenters Default DelayFunction Denied DeploymentID Deployments DesiredStatus DestinationName
+    DestinationNamespace DestinationPartition DestinationPeer DestinationType Device DeviceIDs Devices
+    DisabledNetworkModes DisabledTaskDrivers Driver Eligibility EnabledNetworkModes EnabledTaskDrivers
     EnvoyDNSDiscoveryType EvalID Evals ExternalID ExternalNodeID FSType FailedSibling Family FollowupEvalID Format
     GetterMode Group Groups HTTPAddr HealthCheck HealthyAllocationIDs Hook HostIP HostNetwork ID IDs IP
     IdentitySigningKeyID IneligibleNodes InitialStatus Interface InterfaceName Job JobID JobType KeyAlgorithm KeyID
-    KeyIDHeader KeySource KillSignal Kind Label LastReschedule ListenerPort MacAddress MetaOptional MetaRequired
-    Method Mode Name Names Namespace Namespaces NextAllocation NextEval NextToken NodeClass NodeID NodeIDs NodeName
-    NodePool NomadTokenID OIDCClientID OnFailure OnUpdate Op Operand ParentID Partition Paused PciBusID
-    PlacedCanaries PluginID Policies Port PortLabel PreemptedAllocations PreemptedByAllocation Prefix PrevAllocID
-    PrevNodeID PreviousAllocation PreviousEval PropagationMode Protocol Provider ProviderVersion Quota
-    QuotaLimitReached Reconcile Region Remove RestartedAllocs Role SchedulerAlgorithm SchedulingEligibility
-    ServiceName SigningAlgs SigningKeyID SnapshotID SpecType State Status Subsystem TLSMaxVersion TLSMinVersion Task
-    TaskGroup TaskGroupName TaskName TaskSignal TimeZone Timezone TokenLocality TriggeredBy Type
-    UnhealthyAllocationIDs Unit UpdatedBy VaultNamespace Vendor Version Volume VolumeID VolumeIDs VolumeName";
+    KeyIDHeader KeySource KillSignal Label LastReschedule ListenerPort MacAddress MetaOptional MetaRequired Method
+    Mode Name Names Namespace Namespaces NextAllocation NextEval NextToken NodeClass NodeID NodeIDs NodeName NodePool
+    NomadTokenID OIDCClientID OnFailure OnUpdate Op Operand ParentID Partition Paused PciBusID PlacedCanaries PluginID
+    Policies Port PortLabel PreemptedAllocations PreemptedByAllocation Prefix PrevAllocID PrevNodeID
+    PreviousAllocation PreviousEval PropagationMode Protocol Provider ProviderVersion Quota QuotaLimitReached
+    Reconcile Region Remove RestartedAllocs Role SchedulerAlgorithm SchedulingEligibility ServiceName SigningAlgs
+    SigningKeyID SnapshotID SpecType State Status Subsystem TLSMaxVersion TLSMinVersion Task TaskGroup TaskGroupName
+    TaskName TaskSignal TimeZone Timezone TokenLocality TriggeredBy Type UnhealthyAllocationIDs Unit UpdatedBy
+    VaultNamespace Vendor Version Volume VolumeID VolumeIDs VolumeName";
 
 /// Public: times and durations.
 const TIMES: &str = "
@@ -40,8 +40,8 @@ const TIMES: &str = "
 /// Public with all that is below them: maps from names to numbers or to other names, and lists of numbers.
 const OPEN: &str = "
     BusAssociativity ClassEligibility ClassExhausted ClassFiltered ConstraintFiltered ControllerJobs
-    DimensionExhausted ExcludeOutboundPorts NodeJobs NodesAvailable QueuedAllocations ReservableCpuCores ReservedCores ReservedCpuCores Scores
-    Target Topics";
+    DimensionExhausted ExcludeOutboundPorts NodeJobs NodesAvailable QueuedAllocations ReservableCpuCores ReservedCores
+    ReservedCpuCores Scores Target Topics";
 
 /// Secret with all that is below them.
 const SECRETS: &str = "
@@ -61,10 +61,10 @@ const SETTINGS: &str = "
     Address AllowedRedirectURIs Attribute Audience BoundAudiences BoundIssuer CAFile Capabilities CertFile
     CertResource CgroupParent DestPath Destination DiscoveryCaPem End ExcludeInboundPorts ExcludeOutboundCIDRs
     ExcludeUIDs ExtraClaims File Filepath GRPCService Gateway HostPath Hostname Hosts JWKSCACert JWKSURL
-    JWTValidationPubKeys KeyFile LTarget LeftDelim LocalBindAddress LocalBindSocketMode LocalBindSocketPath
-    LocalServiceAddress MountDir OIDCDiscoveryURL OIDCScopes Options Path Perms RTarget RelativeDest
-    ReservedHostPorts ReservedPorts RightDelim SELinuxLabel SNI Searches Servers Source SourcePath Spec Specs
-    StagePublishBaseDir Start String TLSServerName TokenNameFormat UID URL Url User Value";
+    JWTValidationPubKeys KeyFile Kind LTarget LeftDelim LocalBindAddress LocalBindSocketMode LocalBindSocketPath
+    LocalServiceAddress MountDir OIDCDiscoveryURL OIDCScopes Options Path Perms RTarget RelativeDest ReservedHostPorts
+    ReservedPorts RightDelim SELinuxLabel SNI Searches Servers Source SourcePath Spec Specs StagePublishBaseDir Start
+    String TLSServerName TokenNameFormat UID URL Url User Value";
 
 /// Searched with all that is below them: each text is one URL, tag or address.
 const ADDRESSES: &str = "CanaryTags GetterSource Links TaggedAddresses Tags";
@@ -75,23 +75,22 @@ const STRUCTS: &str = "
     AllocsPreempted AllocsStopped AllocsUpdated Artifacts CNI CSIPluginConfig ChangeScript CheckRestart Checks
     Children Claim Claims Connect Constraints Consul ConsulConfiguration ControllerInfo Cores Cpu Cron DNS Deployment
     DeploymentStatus DeploymentUpdate DeploymentUpdates DesiredTransition Disconnect Disk DispatchPayload
-    DrainStrategy DynamicPorts EphemeralDisk Eval Events Expose Ingress Instances JobACL LastDrain Lifecycle
-    Listeners Locality LogConfig Memory Mesh MeshGateway Metrics Migrate Multiregion NUMA NetworkStatus Networks Node
-    NodeEvent NodeInfo NodeNetworks NodePoolConfiguration NodePools NodePreemptions NodeResources Paths Periodic
-    PlanAnnotations Ports PreemptedAllocs PreemptionConfig PreemptionEvals Preferred Processors Proxy Regions
-    RelatedEvals RequestedCapabilities RequestedTopologies Required ReschedulePolicy RescheduleTracker Reserved
-    ReservedResources Resources RestartPolicy Roles SDS Scaling ScalingEvent ScalingPolicies Schedule
-    SchedulerConfiguration ScoreMetaData Services Shared SharedResources SidecarService SidecarTask Sink Sinks
-    SpreadTarget Spreads Strategy TLS Tag TaskHandle Templates Terminating Topologies Topology TransparentProxy UI
-    Update Upstreams VaultConfiguration VersionTag VolumeMounts Wait Weights";
+    DrainStrategy DynamicPorts EphemeralDisk Eval Events Expose Ingress Instances JobACL LastDrain Lifecycle Listeners
+    Locality LogConfig Memory Mesh MeshGateway Metrics Migrate Multiregion NUMA NetworkStatus Networks Node NodeEvent
+    NodeInfo NodeNetworks NodePoolConfiguration NodePools NodePreemptions NodeResources Paths Periodic PlanAnnotations
+    Ports PreemptedAllocs PreemptionConfig PreemptionEvals Preferred Processors Proxy Regions RelatedEvals
+    RequestedCapabilities RequestedTopologies Required ReschedulePolicy RescheduleTracker Reserved ReservedResources
+    Resources RestartPolicy Roles SDS Scaling ScalingEvent ScalingPolicies Schedule SchedulerConfiguration
+    ScoreMetaData Services Shared SharedResources SidecarService SidecarTask Sink Sinks SpreadTarget Spreads Strategy
+    TLS Tag TaskHandle Templates Terminating Topologies Topology TransparentProxy UI Update Upstreams
+    VaultConfiguration VersionTag VolumeMounts Wait Weights";
 
 /// Maps whose keys are names that people chose. Each value is a struct, or text that is searched.
 const MAPS: &str = "
-    Allocs CSIControllerPlugins CSINodePlugins ClaimMappings Controllers DesiredTGUpdates Details
-    Drivers EnvoyGatewayBindAddresses FailedTGAllocs HostNetworks HostVolumes Jobs ListClaimMappings NodeEvents
-    OptionalExtraClaims PastClaims ReadAllocs ReadClaims RequiredExtraClaims ResourcesExhausted ScalingEvents
-    Segments Summary TaskGroups TaskLifecycles TaskResources TaskStates Tasks Updates Volumes WriteAllocs
-    WriteClaims";
+    Allocs CSIControllerPlugins CSINodePlugins ClaimMappings Controllers DesiredTGUpdates Details Drivers
+    EnvoyGatewayBindAddresses FailedTGAllocs HostNetworks HostVolumes Jobs ListClaimMappings NodeEvents
+    OptionalExtraClaims PastClaims ReadAllocs ReadClaims RequiredExtraClaims ResourcesExhausted ScalingEvents Segments
+    Summary TaskGroups TaskLifecycles TaskResources TaskStates Tasks Updates Volumes WriteAllocs WriteClaims";
 
 /// How the value under a key is treated in the structs of one owner.
 type Rule = (Owner, (Secrecy, Form));

@@ -353,6 +353,10 @@ mod tests {
             (r#"binary "/opt/a/run" could not be found"#, r#"binary "[Command#1]/run" could not be found"#),
             (r#"binary "/opt/opensesame" could not be found"#, r#"binary "[Command#1]" could not be found"#),
             (r#"exec: "login -p a/b": executable file not found"#, r#"exec: "[Command#1]": executable file not found"#),
+            (
+                r#"start command path="/a/run" --- args=["/a/run" "pw"]: no"#,
+                r#"start command path="[Command#1]/run" --- args=[[Args#2]]: no"#,
+            ),
             ("fork/exec /opt/a/run: permission denied", "fork/exec [Command#1]/run: permission denied"),
             (
                 "Template failed to run script /opt/a/run with arguments [-p pw] on change",

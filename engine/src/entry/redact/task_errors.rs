@@ -11,6 +11,7 @@ const AROUND_COMMANDS: &[(&str, &str)] = &[
     ("exec: \"", "\": "),
     ("exec: \\\"", "\\\": "),
     ("fork/exec ", ": "),
+    ("command path=\"", "\" --- "),
     ("file ", " not found under path"),
     (" script ", " with arguments"),
 ];
@@ -21,7 +22,7 @@ pub(super) fn find<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
             found.add("Command", secret_part_of_command(command));
         }
     }
-    if let Some((_, rest)) = text.split_once(" with arguments")
+    if let Some((_, rest)) = text.split_once(" with arguments").or_else(|| text.split_once(" --- args="))
         && let Some((_, list)) = rest.split_once('[')
     {
         found.add("Args", list.rsplit_once(']').map_or(list, |(arguments, _)| arguments));
