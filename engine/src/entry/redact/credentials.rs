@@ -59,44 +59,75 @@ impl Search {
 
 fn in_prose<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
     // Most messages lack what each kind of credential needs, and one pass shows that.
-    let (mut has_sign, mut has_label, mut has_long_word, mut word) = (false, false, false, 0);
-    for byte in text.bytes() {
-        has_sign |= matches!(byte, b'@' | b'=');
-        has_label |= matches!(byte, b':' | b'=' | b'"' | b'/');
-        word = if is_word_byte(byte) { word + 1 } else { 0 };
-        has_long_word |= word >= SHORTEST_TOKEN;
-    }
-    if has_sign || has_long_word {
+    let kinds = text.bytes().fold(0, |kinds, byte| kinds | BYTE_KINDS[usize::from(byte)]);
+    let has_long_word = || text.as_bytes().split(|b| !is_word_byte(*b)).any(|word| word.len() >= SHORTEST_TOKEN);
+    if kinds & SIGN != 0 || (kinds & TOKEN == TOKEN && text.len() >= SHORTEST_TOKEN && has_long_word()) {
         let units = text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`'));
         units.for_each(|unit| in_unit(unit, CREDENTIAL, found));
     }
-    if has_label {
+    if kinds & LABEL != 0 {
         labelled_values(text, found);
+    }
+    if kinds & QUOTATION != 0 {
         task_errors::find(text, found);
     }
-    for (at, scheme) in text.match_indices("Bearer ") {
-        let token = first_word(text.get(at + scheme.len()..).unwrap_or_default());
-        if token.len() >= SHORTEST_COPY {
-            found.add(CREDENTIAL, token);
+    let mut rest = text;
+    while let Some(token) = after(rest, "Bearer ") {
+        rest = token;
+        if first_word(token).len() >= SHORTEST_COPY {
+            found.add(CREDENTIAL, first_word(token));
         }
     }
-    if let Some((_, key)) = text.split_once("PRIVATE KEY-----") {
+    if let Some(key) = after(text, "PRIVATE KEY-----") {
         found.add(CREDENTIAL, key.rsplit_once("-----END").map_or(key, |(key, _)| key).trim());
     }
+}
+
+const SIGN: u8 = 1;
+const LABEL: u8 = 2;
+/// A quote, or the beginning of a path or a list.
+const QUOTATION: u8 = 4;
+const UPPER_CASE: u8 = 8;
+const LOWER_CASE: u8 = 16;
+const DIGIT: u8 = 32;
+const TOKEN: u8 = UPPER_CASE | LOWER_CASE | DIGIT;
+
+static BYTE_KINDS: [u8; 256] = {
+    let (mut kinds, mut byte) = ([0; 256], 0);
+    while byte < 0x7f {
+        kinds[byte as usize] = match byte {
+            b'@' => SIGN,
+            b'=' => SIGN | LABEL,
+            b':' => LABEL,
+            b'"' | b'`' | b'/' | b'[' => QUOTATION,
+            b'A'..=b'Z' => UPPER_CASE,
+            b'a'..=b'z' => LOWER_CASE,
+            b'0'..=b'9' => DIGIT,
+            _ => 0,
+        };
+        byte += 1;
+    }
+    kinds
+};
+
+/// What follows the first occurrence of `words`. Few texts have them, and `contains` is many times faster at that.
+#[inline]
+pub(super) fn after<'t>(text: &'t str, words: &str) -> Option<&'t str> {
+    text.contains(words).then(|| text.split_once(words)).flatten().map(|(_, rest)| rest)
 }
 
 /// Values after the name of a credential: `password = "x"`, `"token": "x"`, `secret: hunter2hunter2`.
 fn labelled_values<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
     let mut rest = text;
-    while let Some((before, after)) = rest.split_once([':', '=']) {
-        rest = after.trim_start_matches(' ');
+    while let Some((before, spaced)) = rest.split_once([':', '=']) {
+        rest = spaced.trim_start_matches(' ');
         let is_quoted = rest.starts_with(['"', '\'']);
         let (value, after_value) = if is_quoted { quoted(rest) } else { (first_word(rest), rest) };
         // Without quotes, most values are the next words of an error: `vault token: permission denied`.
         let has = |kind: fn(&u8) -> bool| value.as_bytes().iter().any(kind);
         let is_odd = || value.len() >= SHORTEST_COPY && has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic);
         let label = || before.trim_end_matches([' ', '"', '\'']).as_bytes().rsplit(|b| !is_word_byte(*b)).next();
-        if (is_quoted || (rest.len() < after.len() && is_odd() && !value.contains('/')))
+        if (is_quoted || (rest.len() < spaced.len() && is_odd() && !value.contains('/')))
             && label().is_some_and(name_hints::suggests_credential)
         {
             found.add(CREDENTIAL, value);
@@ -161,9 +192,10 @@ fn in_unit<'t>(unit: &'t str, name: &'static str, found: &mut SpanFinder<'t>) {
         // A part of a file's name can look like one.
         let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).peekable();
         while let Some(word) = words.next() {
-            let after = part.get(word.as_ptr() as usize - part.as_ptr() as usize + word.len()..).unwrap_or_default();
+            let following =
+                part.get(word.as_ptr() as usize - part.as_ptr() as usize + word.len()..).unwrap_or_default();
             if is_token(word.as_bytes())
-                && !(after.starts_with('.') && words.peek().is_some_and(|next| !next.is_empty()))
+                && !(following.starts_with('.') && words.peek().is_some_and(|next| !next.is_empty()))
             {
                 found.add(name, word);
             }

@@ -3,7 +3,7 @@
 //! The form of the error decides, because the entry that reports it does not carry the job.
 
 use super::copies::SHORTEST_COPY;
-use super::credentials::{SpanFinder, quoted};
+use super::credentials::{SpanFinder, after, quoted};
 
 /// The words before and after a command in the errors of drivers and of a template's change script.
 const AROUND_COMMANDS: &[(&str, &str)] = &[
@@ -17,17 +17,17 @@ const AROUND_COMMANDS: &[(&str, &str)] = &[
 ];
 
 pub(super) fn find<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
-    for (before, after) in AROUND_COMMANDS {
-        if let Some((command, _)) = text.split_once(before).and_then(|(_, rest)| rest.split_once(after)) {
+    for (opening, closing) in AROUND_COMMANDS {
+        if let Some((command, _)) = after(text, opening).and_then(|rest| rest.split_once(closing)) {
             found.add("Command", secret_part_of_command(command));
         }
     }
-    if let Some((_, rest)) = text.split_once(" with arguments").or_else(|| text.split_once(" --- args="))
+    if let Some(rest) = after(text, " with arguments").or_else(|| after(text, " --- args="))
         && let Some((_, list)) = rest.split_once('[')
     {
         found.add("Args", list.rsplit_once(']').map_or(list, |(arguments, _)| arguments));
     }
-    if let Some((_, error)) = text.split_once("Template failed").or_else(|| text.split_once("template: :")) {
+    if let Some(error) = after(text, "Template failed").or_else(|| after(text, "template: :")) {
         template_quotes(error, found);
     }
 }
