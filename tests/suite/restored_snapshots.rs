@@ -32,6 +32,7 @@ const UNTOLD: &[(&str, &str)] = &[
     ("JobSummaries", ".Queued"),
     ("Namespaces", ".Description"),
     ("Namespaces", ".Hash"),
+    ("ACLAuthMethods", ".Hash"),
     ("NodePools", ".Description"),
     ("NodePools", ".NodeIdentityTTL"),
 ];

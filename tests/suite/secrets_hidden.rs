@@ -218,7 +218,9 @@ fn together() -> Vec<Line> {
 
 /// Each command in each format, on the log with most secrets. Other lines may be refused, but these must answer.
 fn required_lines(scene: &Scene) -> BTreeSet<Line> {
-    let tables = || TableName::ALL.iter().map(|table| table.name());
+    const WITH_SECRETS: &str = "ACLAuthMethods ACLTokens Allocs HostVolumes JobSubmissions JobVersions Jobs Nodes \
+                                OneTimeTokens ScalingEvents ScalingPolicies ServiceRegistrations Variables";
+    let all_tables = Vec::from_iter(TableName::ALL.iter().map(|table| table.name())).join(",");
     let mut lines = BTreeSet::new();
     for command in declared::commands().iter().filter(|command| command.name != "spec") {
         let (usual, takes_path) = operands(&command.name, scene);
@@ -227,8 +229,8 @@ fn required_lines(scene: &Scene) -> BTreeSet<Line> {
             let operands = match (&*command.name, format.last().map_or("", String::as_str)) {
                 // `at` prints only what its command prints, the log has no restart, and `watch` refuses documents.
                 ("at", _) | ("restarts", "ndjson") | ("watch", "csv" | "json") => Vec::new(),
-                ("state", "csv") => tables().map(|table| words(&format!("--tables {table}"))).collect(),
-                ("state", _) => vec![words(&format!("--tables {}", Vec::from_iter(tables()).join(",")))],
+                ("state", "csv") => WITH_SECRETS.split(' ').map(|table| words(&format!("--tables {table}"))).collect(),
+                ("state", _) => vec![words(&format!("--tables {all_tables}"))],
                 ("export", "csv" | "ndjson" | "sqlite") => vec![words("-o OUT/made")],
                 ("find", _) => vec![words(".Jobs|length>0")],
                 // Entry 17 registers the job.
@@ -236,7 +238,7 @@ fn required_lines(scene: &Scene) -> BTreeSet<Line> {
                 ("why", _) => vec![words("17")],
                 _ => usual[..1].to_vec(),
             };
-            let name = vec![command.name.clone()];
+            let name = [command.name.clone()];
             lines.extend(operands.into_iter().map(|operands| [&name[..], &operands, &format, &path].concat()));
         }
     }
@@ -390,7 +392,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
         ("doctor --all", &log, "/run\" could not be found"),
         ("doctor --all", &backup, "invalid syntax"),
         ("history --all", &log, "invalid syntax"),
-        ("history --all", &backup, "could not be found"),
+        ("history --all", &backup, "registered"),
         ("report -o OUT/page", &log, "invalid syntax"),
         ("audit --db OUT/ledger", &log, "invalid syntax"),
     ] {

@@ -43,10 +43,10 @@ pub(super) fn find(search: Search, raw: &[u8]) -> Vec<SecretSpan> {
     };
     let mut found = SpanFinder { text, spans: Vec::new() };
     match search {
-        Search::Address(_) => in_unit(text, name, &mut found),
-        Search::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, &mut found)),
+        Search::Address(_) => in_unit(text, search, &mut found),
+        Search::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, search, &mut found)),
         Search::Setting | Search::Reference if json_text::is_word(raw) && !text.contains("://") => {}
-        Search::Setting | Search::Reference | Search::Prose => in_prose(text, &mut found),
+        Search::Setting | Search::Reference | Search::Prose => in_prose(text, search, &mut found),
     }
     found.spans
 }
@@ -57,13 +57,13 @@ impl Search {
     }
 }
 
-fn in_prose<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
+fn in_prose<'t>(text: &'t str, search: Search, found: &mut SpanFinder<'t>) {
     // Most messages lack what each kind of credential needs, and one pass shows that.
     let kinds = text.bytes().fold(0, |kinds, byte| kinds | BYTE_KINDS[usize::from(byte)]);
     let has_long_word = || text.as_bytes().split(|b| !is_word_byte(*b)).any(|word| word.len() >= SHORTEST_TOKEN);
     if kinds & SIGN != 0 || (kinds & TOKEN == TOKEN && text.len() >= SHORTEST_TOKEN && has_long_word()) {
         let units = text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`'));
-        units.for_each(|unit| in_unit(unit, CREDENTIAL, found));
+        units.for_each(|unit| in_unit(unit, search, found));
     }
     if kinds & LABEL != 0 {
         labelled_values(text, found);
@@ -158,7 +158,8 @@ fn is_word_byte(byte: u8) -> bool {
 }
 
 /// Finds what looks like a credential in a word, URL or tag.
-fn in_unit<'t>(unit: &'t str, name: &'static str, found: &mut SpanFinder<'t>) {
+fn in_unit<'t>(unit: &'t str, search: Search, found: &mut SpanFinder<'t>) {
+    let name = search.marker_name();
     let (is_url, mut rest) = match unit.split_once("://") {
         Some((scheme, rest)) if !scheme.contains('=') => (true, rest),
         _ => (false, unit),
@@ -189,7 +190,11 @@ fn in_unit<'t>(unit: &'t str, name: &'static str, found: &mut SpanFinder<'t>) {
                 continue;
             }
         }
-        // A part of a file's name can look like one.
+        // Versions and paths have long words too.
+        if matches!(search, Search::Setting | Search::Reference) && !is_url && !is_query {
+            continue;
+        }
+        // A part of a file's name can look like a token.
         let mut words = part.split(|c: char| !c.is_ascii_alphanumeric() && !"-_".contains(c)).peekable();
         while let Some(word) = words.next() {
             let following =

@@ -325,6 +325,7 @@ mod tests {
             r.write(Secrecy::SETTING, text.as_bytes(), &mut out);
             String::from_utf8(out).unwrap()
         };
+        assert_eq!(name("build 17.0.15+6-Debian-1deb12u1"), "\"build 17.0.15+6-Debian-1deb12u1\"");
         assert_eq!(name("MyInvoiceMailer2"), "\"MyInvoiceMailer2\"");
         assert_eq!(name("CAESIJ3kq8x-Zz01"), "\"[Credential#7]\"");
     }

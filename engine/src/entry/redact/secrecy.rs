@@ -63,7 +63,7 @@ pub enum Form {
 pub(super) enum Search {
     /// A message or a description. Any word can be a token.
     Prose,
-    /// A path, a host or an expression. A single word is only taken for a token inside a URL.
+    /// A path, a host or an expression. A word is only taken for a token inside a URL.
     Setting,
     /// A setting that names something, as an image does. It stays even if a secret of its record equals it.
     Reference,
