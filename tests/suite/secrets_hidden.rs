@@ -392,7 +392,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
         ("doctor --all", &log, "/run\" could not be found"),
         ("doctor --all", &backup, "invalid syntax"),
         ("history --all", &log, "invalid syntax"),
-        ("history --all", &backup, "registered"),
+        ("history --all cfg1", &backup, "could not be found"),
         ("report -o OUT/page", &log, "invalid syntax"),
         ("audit --db OUT/ledger", &log, "invalid syntax"),
     ] {
