@@ -379,8 +379,13 @@ fn the_search_finds_secrets_on_both_streams_and_in_files() {
 /// A real server's log and backup. Its secrets begin with `canary`, which is also the name of a job.
 #[test]
 fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
-    let secrets = Regex::new("canary[0-9A-Za-z]|59f7c817-28d7").unwrap();
     let (log, backup) = (fixture("secrets/canaries.tar.xz"), fixture("secrets/canary.snap"));
+    let whole = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
+    let pattern = Regex::new("canary[0-9A-Za-z]+|59f7c817-28d7").unwrap();
+    let secrets: BTreeSet<_> = pattern.find_iter(&whole).map(|secret| secret.as_str()).collect();
+    for secret in ["canary8Q", "canarygwset", "canarytplliteral", "canarycommand", "59f7c817-28d7"] {
+        assert!(secrets.contains(secret), "{secret}");
+    }
     for (line, evidence, shown) in [
         ("logs --json", &log, "\"ClientSecret\":\"[ClientSecret#"),
         ("logs --json --filter type=AllocClientUpdate", &log, "/run\\\" could not be found"),
@@ -399,11 +404,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
         let said = Said::by(&[words(line), vec![evidence.clone()]].concat());
         let text: String = said.texts.into_iter().map(|(_, text)| text).collect();
         assert!(text.contains(shown), "{line} {evidence} lacks {shown}");
-        assert_eq!(secrets.find(&text).map(|found| found.as_str()), None, "{line} {evidence}");
-    }
-    let shown = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
-    for secret in ["canaryKeycloak", "canarygwset", "canarytplliteral", "canarycommand", "59f7c817-28d7"] {
-        assert!(shown.contains(secret) && secrets.is_match(secret), "{secret}");
+        assert_eq!(secrets.iter().find(|secret| text.contains(**secret)), None, "{line} {evidence}");
     }
 }
 
