@@ -15,6 +15,7 @@ mod identities;
 mod process;
 mod recorder;
 mod script;
+mod secrets;
 #[path = "../suite/support/table_judge.rs"]
 mod table_judge;
 mod tables;

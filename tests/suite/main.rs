@@ -82,6 +82,7 @@ mod report_page;
 mod restart_traces;
 mod restored_snapshots;
 mod salvage;
+mod secrets_classified;
 mod secrets_hidden;
 mod snapshot_mismatch;
 mod state_rows;

@@ -21,6 +21,7 @@ mod print;
 mod registry;
 mod row;
 mod scaling;
+mod secrets;
 pub(crate) mod shape;
 
 use std::borrow::Cow;
