@@ -297,13 +297,13 @@ fn prints_the_same(version: &str) {
 }
 
 #[test]
-#[ignore = "needs Nomad 1.7.7, curl and diff"]
+#[ignore = "needs Nomad 1.7.7 and diff"]
 fn nomad_1_7_7() {
     prints_the_same("1.7.7");
 }
 
 #[test]
-#[ignore = "needs Nomad 1.11.3, curl and diff"]
+#[ignore = "needs Nomad 1.11.3 and diff"]
 fn nomad_1_11_3() {
     prints_the_same("1.11.3");
 }

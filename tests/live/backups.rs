@@ -52,13 +52,13 @@ fn brings_the_jobs_up(version: &str) {
 }
 
 #[test]
-#[ignore = "needs Nomad 1.7.7 and curl"]
+#[ignore = "needs Nomad 1.7.7"]
 fn nomad_1_7_7() {
     brings_the_jobs_up("1.7.7");
 }
 
 #[test]
-#[ignore = "needs Nomad 1.11.3 and curl"]
+#[ignore = "needs Nomad 1.11.3"]
 fn nomad_1_11_3() {
     brings_the_jobs_up("1.11.3");
 }

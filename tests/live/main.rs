@@ -46,13 +46,13 @@ fn agrees_with(version: &str, seed: u64) {
 }
 
 #[test]
-#[ignore = "needs Nomad 1.7.7, curl and openssl"]
+#[ignore = "needs Nomad 1.7.7 and openssl"]
 fn nomad_1_7_7() {
     agrees_with("1.7.7", 0x5eed_0177);
 }
 
 #[test]
-#[ignore = "needs Nomad 1.11.3, curl and openssl"]
+#[ignore = "needs Nomad 1.11.3 and openssl"]
 fn nomad_1_11_3() {
     agrees_with("1.11.3", 0x5eed_1113);
 }

@@ -82,12 +82,12 @@ fn another_index_in_a_row_is_named_by_every_command_that_passes_the_snapshot() {
     server.alter(&[11], |policy| {
         let key = memchr::memmem::find(policy, b"ModifyIndex\xcd").expect("an index of two bytes");
         let mut policy = policy.to_vec();
-        policy[key + 13] ^= 1;
+        policy[key + 12] += 1;
         Some(policy)
     });
     for command in [&["history"][..], &["doctor"], &["timeline"], &["why", &server.index]] {
         let output = run(&[command, &[&server.path()]].concat());
-        assert!(output.code < 2 && !output.stderr.is_empty(), "{}\n{}", output.line, output.stderr);
+        assert!(output.code < 2, "{}", output.stderr);
         assert_eq!(named_tables(&output.stderr), ["ACLPolicies"]);
     }
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::copies::SHORTEST_COPY;
-use super::secrecy::Search;
+use super::secrecy::SearchMode;
 use super::{acl_rules, name_hints, task_errors};
 use crate::entry::json_text;
 
@@ -34,30 +34,30 @@ impl<'t> SpanFinder<'t> {
 }
 
 /// The credentials in a text, in any order; they can overlap. If one is in bytes that are not UTF-8, it is all of them.
-pub(super) fn find(search: Search, raw: &[u8]) -> Vec<SecretSpan> {
+pub(super) fn find(search: SearchMode, raw: &[u8]) -> Vec<SecretSpan> {
     let name = search.marker_name();
     let Ok(text) = std::str::from_utf8(raw) else {
-        let is_secret = matches!(search, Search::Address(_))
+        let is_secret = matches!(search, SearchMode::Address(_))
             || raw.utf8_chunks().any(|chunk| !find(search, chunk.valid().as_bytes()).is_empty());
         return Vec::from_iter(is_secret.then_some(SecretSpan { range: 0..raw.len(), name }));
     };
     let mut found = SpanFinder { text, spans: Vec::new() };
     match search {
-        Search::Address(_) => in_unit(text, search, &mut found),
-        Search::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, search, &mut found)),
-        Search::Setting | Search::Reference if json_text::is_word(raw) && !text.contains("://") => {}
-        Search::Setting | Search::Reference | Search::Prose => in_prose(text, search, &mut found),
+        SearchMode::Address(_) => in_unit(text, search, &mut found),
+        SearchMode::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, search, &mut found)),
+        SearchMode::Setting | SearchMode::Reference if json_text::is_word(raw) && !text.contains("://") => {}
+        SearchMode::Setting | SearchMode::Reference | SearchMode::Prose => in_prose(text, search, &mut found),
     }
     found.spans
 }
 
-impl Search {
+impl SearchMode {
     pub(super) fn marker_name(self) -> &'static str {
-        if let Search::Address(name) = self { name } else { CREDENTIAL }
+        if let SearchMode::Address(name) = self { name } else { CREDENTIAL }
     }
 }
 
-fn in_prose<'t>(text: &'t str, search: Search, found: &mut SpanFinder<'t>) {
+fn in_prose<'t>(text: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     // Most messages lack what each kind of credential needs, and one pass shows that.
     let kinds = text.bytes().fold(0, |kinds, byte| kinds | BYTE_KINDS[usize::from(byte)]);
     let has_long_word = || text.as_bytes().split(|b| !is_word_byte(*b)).any(|word| word.len() >= SHORTEST_TOKEN);
@@ -158,7 +158,7 @@ fn is_word_byte(byte: u8) -> bool {
 }
 
 /// Finds what looks like a credential in a word, URL or tag.
-fn in_unit<'t>(unit: &'t str, search: Search, found: &mut SpanFinder<'t>) {
+fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     let name = search.marker_name();
     let (is_url, mut rest) = match unit.split_once("://") {
         Some((scheme, rest)) if !scheme.contains('=') => (true, rest),
@@ -191,7 +191,7 @@ fn in_unit<'t>(unit: &'t str, search: Search, found: &mut SpanFinder<'t>) {
             }
         }
         // Versions and paths have long words too.
-        if matches!(search, Search::Setting | Search::Reference) && !is_url && !is_query {
+        if matches!(search, SearchMode::Setting | SearchMode::Reference) && !is_url && !is_query {
             continue;
         }
         // A part of a file's name can look like a token.

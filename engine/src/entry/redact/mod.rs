@@ -22,7 +22,7 @@ use sha2::{Digest, Sha256};
 
 use super::json_text;
 use credentials::{SecretSpan, is_token};
-use secrecy::{Search, TextClass};
+use secrecy::{SearchMode, TextClass};
 
 pub(crate) use copies::SHORTEST_COPY;
 #[doc(hidden)]
@@ -154,7 +154,7 @@ impl Redactor {
         let search = match secrecy.class() {
             TextClass::Public => return json_text::string_or_base64(out, raw),
             TextClass::Searched(search) => search,
-            TextClass::Secret(_) => Search::Prose,
+            TextClass::Secret(_) => SearchMode::Prose,
         };
         json_text::string_or_base64(out, &self.searched(search, raw));
     }
@@ -162,18 +162,18 @@ impl Redactor {
     /// A message or any other free text, with markers for the credentials in it and for copies of known secrets.
     #[doc(hidden)]
     pub fn without_credentials<'t>(&mut self, text: &'t str) -> Cow<'t, str> {
-        match self.searched(Search::Prose, text.as_bytes()) {
+        match self.searched(SearchMode::Prose, text.as_bytes()) {
             Cow::Borrowed(_) => Cow::Borrowed(text),
             Cow::Owned(bytes) => Cow::Owned(String::from_utf8_lossy(&bytes).into_owned()),
         }
     }
 
-    fn searched<'t>(&mut self, search: Search, raw: &'t [u8]) -> Cow<'t, [u8]> {
+    fn searched<'t>(&mut self, search: SearchMode, raw: &'t [u8]) -> Cow<'t, [u8]> {
         if self.show || is_short_word(raw) {
             return Cow::Borrowed(raw);
         }
         let mut spans = credentials::find(search, raw);
-        if search != Search::Reference {
+        if search != SearchMode::Reference {
             self.records.iter().for_each(|record| record.find_copies(raw, &mut spans));
         }
         self.find_earlier_secrets(search, raw, &mut spans);
@@ -185,7 +185,7 @@ impl Redactor {
     }
 
     /// Secrets of earlier records are looked for with more care: what is secret in one job is a plain word in the next.
-    fn find_earlier_secrets(&self, search: Search, raw: &[u8], spans: &mut Vec<SecretSpan>) {
+    fn find_earlier_secrets(&self, search: SearchMode, raw: &[u8], spans: &mut Vec<SecretSpan>) {
         let mut find_in = |part: &[u8]| {
             let (offset, mut before, mut done) = (part.as_ptr() as usize - raw.as_ptr() as usize, b' ', 0);
             for (at, &byte) in part.iter().enumerate() {
@@ -199,11 +199,11 @@ impl Redactor {
             }
         };
         match search {
-            Search::AclRules => {
+            SearchMode::AclRules => {
                 let rules = std::str::from_utf8(raw).unwrap_or_default();
                 acl_rules::suspect_parts(rules).for_each(|part| find_in(part.as_bytes()));
             }
-            Search::Address(_) => find_in(raw),
+            SearchMode::Address(_) => find_in(raw),
             _ if json_text::is_word(raw) && !is_token(raw) => {}
             _ => find_in(raw),
         }
@@ -317,7 +317,7 @@ mod tests {
             (false, "exec /bin/x correct horse/1: not found", "exec /bin/x [Env#1]: not found"),
             (false, "denied: hvs.CAESIJ3kq8x-Zz01. Try again", "denied: hvs.[Credential#7]. Try again"),
         ] {
-            let shown = r.searched(if whole { Search::Address("X") } else { Search::Prose }, text.as_bytes());
+            let shown = r.searched(if whole { SearchMode::Address("X") } else { SearchMode::Prose }, text.as_bytes());
             assert_eq!(String::from_utf8_lossy(&shown), if want.is_empty() { text } else { want });
         }
         let mut name = |text: &str| {
@@ -396,7 +396,7 @@ mod tests {
             let secret: Vec<u8> = text.bytes().skip(from).take(length).collect();
             secrets.add(Secrecy::Secret("X"), &secret);
             redactor.enter_record(secrets.finish());
-            let shown = redactor.searched(Search::Prose, text.as_bytes());
+            let shown = redactor.searched(SearchMode::Prose, text.as_bytes());
             assert!(std::str::from_utf8(&shown).is_ok());
             assert!(secret.len() < SHORTEST_COPY || !shown.windows(secret.len()).any(|part| part == secret));
         }

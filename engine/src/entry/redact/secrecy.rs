@@ -60,7 +60,7 @@ pub enum Form {
 
 /// How a text is searched for credentials.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Search {
+pub(super) enum SearchMode {
     /// A message or a description. Any word can be a token.
     Prose,
     /// A path, a host or an expression. A word is only taken for a token inside a URL.
@@ -77,7 +77,7 @@ pub(super) enum Search {
 pub(super) enum TextClass {
     Public,
     Secret(&'static str),
-    Searched(Search),
+    Searched(SearchMode),
 }
 
 impl Secrecy {
@@ -100,9 +100,9 @@ impl Secrecy {
 
     /// A name or an ID, which is always shown. A map in its place is a struct.
     pub(super) const NAME: Secrecy = Secrecy::Partly("(name)");
-    /// See [`Search::Setting`]. A map in its place is a struct.
+    /// See [`SearchMode::Setting`]. A map in its place is a struct.
     pub(super) const SETTING: Secrecy = Secrecy::Partly("(setting)");
-    /// See [`Search::Reference`]. A map in its place is an unknown struct.
+    /// See [`SearchMode::Reference`]. A map in its place is an unknown struct.
     pub(super) const REFERENCE: Secrecy = Secrecy::Partly("(reference)");
     /// ACL rules and selectors. They are full of `=` and of names, and people need to read them exactly.
     pub(super) const ACL_RULES: Secrecy = Secrecy::Partly("(rules)");
@@ -152,7 +152,7 @@ impl Secrecy {
     /// In an unknown struct, a known name can mean something else. So only a class that hides is taken over.
     fn in_unknown_struct(self) -> Secrecy {
         match self.class() {
-            TextClass::Secret(_) | TextClass::Searched(Search::Address(_)) => self,
+            TextClass::Secret(_) | TextClass::Searched(SearchMode::Address(_)) => self,
             TextClass::Public => Secrecy::REFERENCE,
             TextClass::Searched(_) => Secrecy::UNKNOWN,
         }
@@ -188,11 +188,11 @@ impl Secrecy {
             Secrecy::Secret(name) | Secrecy::Closed(_, name) => TextClass::Secret(name),
             Secrecy::Secrets | Secrecy::SecretList => TextClass::Secret("Secrets"),
             Secrecy::CREDENTIAL => TextClass::Secret("Token"),
-            Secrecy::SETTING => TextClass::Searched(Search::Setting),
-            Secrecy::REFERENCE => TextClass::Searched(Search::Reference),
-            Secrecy::ACL_RULES => TextClass::Searched(Search::AclRules),
-            Secrecy::Partly(name) => TextClass::Searched(Search::Address(name)),
-            Secrecy::Fields(_) | Secrecy::Named | Secrecy::Attributes => TextClass::Searched(Search::Prose),
+            Secrecy::SETTING => TextClass::Searched(SearchMode::Setting),
+            Secrecy::REFERENCE => TextClass::Searched(SearchMode::Reference),
+            Secrecy::ACL_RULES => TextClass::Searched(SearchMode::AclRules),
+            Secrecy::Partly(name) => TextClass::Searched(SearchMode::Address(name)),
+            Secrecy::Fields(_) | Secrecy::Named | Secrecy::Attributes => TextClass::Searched(SearchMode::Prose),
         }
     }
 
@@ -290,10 +290,10 @@ mod tests {
             assert!(matches!(class(kind, path), TextClass::Secret(_)), "{path}");
         }
         for path in ["Job.Owner", "Job.Mirror.Description", "Job.PasswordFile", "Job.Keyboard"] {
-            assert_eq!(class(4, path), TextClass::Searched(Search::Prose), "{path}");
+            assert_eq!(class(4, path), TextClass::Searched(SearchMode::Prose), "{path}");
         }
         for path in ["Job.TeamName", "Job.WrappingKeyID", "Job.Mirror.Name"] {
-            assert_eq!(class(4, path), TextClass::Searched(Search::Reference), "{path}");
+            assert_eq!(class(4, path), TextClass::Searched(SearchMode::Reference), "{path}");
         }
         assert_eq!(Secrecy::ROW.value(b"MaxTokens").0.hides_number(), None);
     }

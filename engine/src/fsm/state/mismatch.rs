@@ -98,7 +98,7 @@ impl State {
                 let is_kept = |key, row| saved.row(table, key).is_some_and(|saved| is_same_row(row, saved));
                 let changed = self.rows(table).filter(|(key, row)| !is_kept(key, row));
                 let missing = saved.rows(table).filter(|(key, _)| self.row(table, key).is_none());
-                changed.chain(missing).map(|(key, _)| row_name(key)).collect()
+                changed.chain(missing).map(|(key, _)| row_name(table, key)).collect()
             }
         }
     }
@@ -122,8 +122,10 @@ where
     super::differences::differing(ours, saved, is_same).iter().map(ToString::to_string).collect()
 }
 
-fn row_name(key: &RowKey) -> String {
+fn row_name(table: TableName, key: &RowKey) -> String {
     match (&*key.namespace, &*key.id) {
+        // Their keys are secret.
+        _ if matches!(table, TableName::SiTokenAccessors | TableName::VaultAccessors) => "an accessor".into(),
         (_, "") => "its only row".into(),
         ("", id) => id.into(),
         _ => key.to_string(),
