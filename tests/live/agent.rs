@@ -14,7 +14,7 @@ pub struct Agent {
     pub version: String,
     /// The bootstrap token, as the API returned it.
     pub root: Value,
-    ports: Ports,
+    pub ports: Ports,
     process: AgentProcess,
     dir: TempDir,
 }
@@ -76,6 +76,11 @@ impl Agent {
 
     pub fn path(&self, name: &str) -> String {
         self.dir.path().join(name).to_str().unwrap().to_owned()
+    }
+
+    /// Reads a file as the agent sees it: a task's secrets are on a mount of the agent's own namespace.
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(format!("/proc/{}/root{}", self.process.id(), self.path(name))).unwrap()
     }
 
     pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {

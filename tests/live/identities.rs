@@ -28,7 +28,7 @@ impl Identity {
             || Some(agent.get(&format!("job/{job}/allocations"))).filter(|a| a[0]["ClientStatus"] == "running");
         let allocs = eventually(running).expect("the workload does not start");
         let id = text(&allocs[0], "ID");
-        let secret = std::fs::read_to_string(agent.path(&format!("data/alloc/{id}/t/secrets/nomad_token"))).unwrap();
+        let secret = agent.read(&format!("data/alloc/{id}/t/secrets/nomad_token"));
         Identity { name: format!("job {job}, task t, allocation {}", &id[..8]), accessor: String::new(), secret }
     }
 }

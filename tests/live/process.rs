@@ -19,8 +19,8 @@ pub struct Ports {
     pub http: u16,
     pub rpc: u16,
     pub serf: u16,
-    /// Stands for Consul.
-    unused: u16,
+    /// The agent looks for Consul here, where nothing listens.
+    pub unused: u16,
 }
 
 impl Ports {

@@ -1,20 +1,20 @@
 //! A state restored from a snapshot is the state that the server held: its rows equal the recorded ones, those that a
 //! replay to the same index gives, and the replay goes on from it as recorded.
 
-use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::path::Path;
 
 use crate::support::answers::{Bounds, Row, differences, printed, recorded};
 use crate::support::cases::{self, Recording, fixtures};
 use crate::support::rows::whole_state;
+use crate::support::table_judge;
 use raftscope::entry::redact::Redactor;
 use raftscope::evidence::snapshot::Snapshot;
 use raftscope::evidence::{Evidence, LogType};
 use raftscope::fsm::Fsm;
 use raftscope::fsm::restore::Restore;
 use raftscope::fsm::rules::Rules;
-use raftscope::fsm::table::{Printed, TableName};
+use raftscope::fsm::table::TableName;
 use raftscope::questions::timeline::{TimelineRow, all_jobs, changed_jobs};
 use raftscope::replay::{self, Replayed, Subscriber, replay};
 use raftscope::rows::LogBodies;
@@ -23,23 +23,6 @@ use serde_json::Value;
 
 /// The message type of a reconcile.
 const RECONCILE: u8 = 10;
-
-/// Fields that a server fills from its own clock or by chance, or of what it makes by itself, before its first entry:
-/// where a replay has null, it cannot know them.
-const UNTOLD: &[(&str, &str)] = &[
-    ("PeriodicLaunches", ".Launch"),
-    ("Deployments", ".RequireProgressBy"),
-    ("JobSummaries", ".Queued"),
-    ("Namespaces", ".Description"),
-    ("Namespaces", ".Hash"),
-    ("ACLAuthMethods", ".Hash"),
-    ("NodePools", ".Description"),
-    ("NodePools", ".NodeIdentityTTL"),
-];
-
-/// Fields that Nomad has since 1.1 and 1.5: rows are printed in the newest shape, with the defaults that the FSM fills
-/// in where it writes a row and not where it restores one, so that what an older server wrote differs in them.
-const NEWER: &[&str] = &[".Identity", ".MemoryMaxMB"];
 
 fn rules(version: &str) -> Rules {
     Rules::for_version(version.parse().unwrap())
@@ -146,37 +129,10 @@ fn state(fsm: &Fsm, evidence: &Evidence) -> Value {
     serde_json::from_str(&whole_state(fsm.state(), &bodies, TableName::ALL, Redactor::showing())).unwrap()
 }
 
-fn compare(table: &str, path: String, replayed: &Value, restored: &Value, out: &mut BTreeSet<String>) {
-    let masked = UNTOLD.iter().any(|(t, field)| *t == table && path.ends_with(field));
-    match (replayed, restored) {
-        (Value::Null, _) if masked => {}
-        (Value::Object(a), Value::Object(b)) => {
-            for key in a.keys().chain(b.keys()).collect::<BTreeSet<_>>() {
-                let of = |map: &serde_json::Map<String, Value>| map.get(key).cloned().unwrap_or(Value::Null);
-                compare(table, format!("{path}.{key}"), &of(a), &of(b), out);
-            }
-        }
-        (Value::Array(a), Value::Array(b)) if a.len() == b.len() => {
-            a.iter().zip(b).enumerate().for_each(|(i, (x, y))| compare(table, format!("{path}[{i}]"), x, y, out));
-        }
-        (a, b) if is_zero(a) && is_zero(b) => {}
-        (a, b) if a != b => {
-            let cut = |v: &Value| v.to_string().chars().take(300).collect::<String>();
-            out.insert(format!("{path}: {} replayed, {} restored", cut(a), cut(b)));
-        }
-        _ => {}
-    }
-}
-
-fn is_zero(value: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Bool(b) => !b,
-        Value::Number(n) => n.as_f64() == Some(0.0),
-        Value::String(s) => s.is_empty() || s == "0001-01-01T00:00:00Z",
-        Value::Array(items) => items.is_empty(),
-        Value::Object(map) => map.values().all(is_zero),
-    }
+/// In all tables that a snapshot holds.
+fn table_differences(replayed: &Value, restored: &Value, version: &str) -> Vec<String> {
+    let version = version.parse().unwrap();
+    table_judge::differences(replayed, restored, &table_judge::saved_tables(version), version)
 }
 
 /// Holds every snapshot of `with` against a replay of the log of `of`, which begins at 1, to its index.
@@ -190,16 +146,7 @@ fn hold(of: &Path, with: &Path, version: &str) -> usize {
         assert_eq!((reached.index, reached.term), (info.index, info.term));
         let replayed = state(&fsm, &whole);
         let restored = state(&Fsm::from_state(rules.clone(), restore(snapshot, &rules).state), &evidence);
-        let mut found = BTreeSet::new();
-        for table in TableName::ALL.iter().map(|table| table.name()) {
-            // Neither is in a snapshot.
-            if !["AutopilotConfig", "OneTimeTokens"].contains(&table) {
-                compare(table, table.to_owned(), &replayed[table], &restored[table], &mut found);
-            }
-        }
-        if version != "2.0.5" {
-            found.retain(|told: &String| !NEWER.iter().any(|field| told.contains(&format!("{field}: "))));
-        }
+        let found = table_differences(&replayed, &restored, version);
         assert!(found.is_empty(), "{} against {}: {found:#?}", info.path, of.display());
     }
     evidence.snapshots.len()
@@ -238,11 +185,8 @@ fn the_snapshot_with_secrets_goes_on_as_its_log_does() {
     replay(&*evidence.log, &mut fsm, base, Index(u64::MAX), &mut (), &mut []).unwrap();
     let mut other = Fsm::new(rules);
     replay(&*whole.log, &mut other, (Index(0), Term(0)), Index(u64::MAX), &mut (), &mut []).unwrap();
-    let mut found = BTreeSet::new();
     let (restored, replayed) = (state(&fsm, &evidence), state(&other, &whole));
-    for table in TableName::ALL.iter().filter(|table| table.printed() != Printed::OnRequest).map(|table| table.name()) {
-        compare(table, table.to_owned(), &replayed[table], &restored[table], &mut found);
-    }
+    let found = table_differences(&replayed, &restored, "2.0.5");
     assert!(found.is_empty(), "{found:#?}");
     assert_eq!(replayed["CSIVolumes"].as_array().map(Vec::len), Some(1));
 }

@@ -255,9 +255,7 @@ impl<'a> Planter<'a> {
 
 /// A server writes an ingress gateway to Consul before it accepts the job. This answers at the agent's Consul port.
 fn stand_in_for_consul(agent: &Agent) {
-    let config = fs::read_to_string(agent.path("agent.hcl")).unwrap();
-    let address = Regex::new(r"127\.0\.0\.1:\d+").unwrap().find(&config).unwrap().as_str().to_owned();
-    let listener = TcpListener::bind(address).unwrap();
+    let listener = TcpListener::bind(("127.0.0.1", agent.ports.unused)).unwrap();
     std::thread::spawn(move || listener.incoming().flatten().for_each(|stream| _ = accept_config_entry(&stream)));
 }
 

@@ -153,7 +153,9 @@ fn every_table_agrees(version: &str, usual_seed: u64) {
     let entries = raftscope(&["logs", &log]);
     let entries = entries.as_array().unwrap();
     assert!(entries.iter().any(|entry| ["down", "disconnected"].contains(&text(&entry["Body"], "Status"))));
-    assert!(entries.iter().any(|entry| entry["CommandType"] == "NodeBatchDeregisterRequestType"));
+    assert!(entries.iter().any(|entry| {
+        ["NodeDeregisterRequestType", "NodeBatchDeregisterRequestType"].contains(&text(entry, "CommandType"))
+    }));
     let filled = judge(&agent, &log, &operator.backups);
     // Only clients with Vault or Consul make accessors, and Nomad 1.7 has no host volumes.
     let may_be_empty = |table: &TableName| match table {

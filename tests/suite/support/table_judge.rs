@@ -23,6 +23,7 @@ const ALL_LATER: Version = Version::new(99, 0, 0);
 
 /// All that a replay cannot know (docs/nomad/state-rows.md 9), by table and end of the field's path.
 pub const UNKNOWABLE: &[(&str, &str, Unknowable)] = &[
+    ("ACLAuthMethods", ".Hash", Unknowable::PrintedAsNull),
     ("Allocs", ".Resources.MemoryMaxMB", Unknowable::Since(Version::new(1, 1, 0))),
     ("Allocs", ".RescheduleTracker", Unknowable::ChangedInMemory(Version::new(1, 8, 0), Version::new(1, 11, 3))),
     ("CSIPlugins", ".CreateTime", Unknowable::PrintedAsNull),
