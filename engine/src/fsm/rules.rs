@@ -209,6 +209,8 @@ switches! {
 
     // A new field would break users of the library, so later switches are methods.
     methods {
+        /// A scaling policy targets the group that it is in, whatever it names.
+        scaling_target_rebuilt: [(1, 9, 0)], "#24065";
         /// A deleted node takes its host volumes with it, if it has asked for that.
         volumes_end_with_node: [(1, 10, 2)], "";
         /// Service registrations outlast their node going down, and end when a plan writes their allocation as ended.

@@ -407,6 +407,21 @@ fn a_variable_is_written_only_where_its_index_and_lock_allow() {
 }
 
 #[test]
+fn before_1_9_a_child_shares_the_scaling_policy_of_its_parent() {
+    for (version, target) in [("1.7.7", "shop"), ("1.9.0", "shop/dispatch-1")] {
+        let mut server = Server::new(version);
+        let scaling =
+            json!({"ID": "p", "Type": "horizontal", "Target": {"Namespace": "default", "Job": "shop", "Group": "g"}});
+        let mut job = job(json!({"Name": "g", "Scaling": scaling}));
+        server.register(&job);
+        job["ID"] = "shop/dispatch-1".into();
+        server.register(&job);
+        assert_eq!(server.printed(TableName::ScalingPolicies)[0]["Target"]["Job"], target);
+        assert_eq!(server.printed(TableName::Jobs)[1]["TaskGroups"][0]["Scaling"]["Target"]["Job"], target);
+    }
+}
+
+#[test]
 fn service_registrations_end_with_their_allocation() {
     let mut server = with_volume();
     let services = json!({"Services": [{"ID": "s", "Namespace": "default", "AllocID": "a", "NodeID": "node-1"}]});

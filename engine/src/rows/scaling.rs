@@ -28,10 +28,6 @@ pub fn policy(row: &Scaling, bodies: &dyn Bodies) -> Result<Row, RowError> {
     let mut policy = object(bodies, "ScalingPolicy", Some(row.origin))?;
     overlay(&mut policy, row);
     policy.set("Type", &*row.kind);
-    // Sorted by key, without what is empty.
-    let target = [("Group", &row.group), ("Job", &row.job.id), ("Namespace", &row.job.namespace), ("Task", &row.task)];
-    let target = target.iter().filter(|(_, value)| !value.is_empty()).map(|(key, value)| (*key, &***value));
-    policy.set("Target", Row::object(target));
     Ok(policy)
 }
 
@@ -39,5 +35,9 @@ pub fn policy(row: &Scaling, bodies: &dyn Bodies) -> Result<Row, RowError> {
 pub(super) fn overlay(policy: &mut Row, row: &Scaling) {
     policy.set("ID", &*row.id);
     policy.set("Enabled", row.enabled);
+    // Sorted by key, without what is empty.
+    let target = [("Group", &row.group), ("Job", &row.job.id), ("Namespace", &row.job.namespace), ("Task", &row.task)];
+    let target = target.iter().filter(|(_, value)| !value.is_empty()).map(|(key, value)| (*key, &***value));
+    policy.set("Target", Row::object(target));
     set_indexes(policy, row.indexes);
 }

@@ -155,6 +155,7 @@ impl<'a> Planter<'a> {
         FAILING_TASKS.iter().for_each(|(name, _, words)| await_event(name, words));
         // For `restarts` to have something to print.
         self.nomad("job restart -yes -on-error=fail quoted-script");
+        await_event("script", "Restart Signaled");
     }
 
     fn access(&mut self) {

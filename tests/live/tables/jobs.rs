@@ -33,12 +33,11 @@ impl Operator<'_> {
             let tag = self.pick(&["blue", "green"]);
             group["Services"] = json!([{"Name": name, "Provider": "nomad", "PortLabel": "http", "Tags": [tag]}]);
         }
+        if ["web", "work"].contains(&name) {
+            group["Scaling"] = json!({"Min": 0, "Max": 3 + self.dice.below(2), "Enabled": true, "Policy": {"a": 1}});
+        }
         match name {
-            "web" => {
-                group["Update"] = json!({"MaxParallel": 0});
-                group["Scaling"] =
-                    json!({"Min": 0, "Max": 3 + self.dice.below(2), "Enabled": true, "Policy": {"a": 1}});
-            }
+            "web" => group["Update"] = json!({"MaxParallel": 0}),
             "canary" => group["Update"] = json!({"Canary": 1, "MinHealthyTime": SECOND / 10, "AutoRevert": true}),
             "edge" if self.has_host_volumes() => group["Disconnect"] = json!({"LostAfter": 20 * SECOND}),
             "edge" => group["MaxClientDisconnect"] = json!(20 * SECOND),

@@ -10,7 +10,7 @@ impl Txn<'_> {
     /// `of` is the policy's job and group if the state machine fills in defaults.
     pub(in crate::fsm) fn scaling_row(&self, body: &ScalingBody<'_>, of: Option<(&JobKey, &str)>) -> Scaling {
         let target = &body.target;
-        let (job, group, task) = match of {
+        let (job, group, task) = match of.filter(|_| self.rules.scaling_target_rebuilt()) {
             Some((job, group)) => (job.clone(), group, ""),
             None => (JobKey::new(&*target.namespace, &*target.job), &*target.group, &*target.task),
         };

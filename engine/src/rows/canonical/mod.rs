@@ -104,7 +104,6 @@ fn group(job: &Job, group: &mut Row) {
     let name = group.text("Name").to_owned();
     if let Some(scaling) = group.get_mut("Scaling").filter(|block| block.is_object()) {
         default(scaling, "Type", "horizontal");
-        scaling.set("Target", json!({"Group": name, "Job": job.id, "Namespace": job.namespace}));
     }
     group.list_mut("Networks").iter_mut().for_each(task::network);
     for one in group.list_mut("Services") {
