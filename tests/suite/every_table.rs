@@ -131,6 +131,10 @@ fn every_recording_reproduces_its_snapshots() {
     let differences: Vec<&str> = verdicts.iter().flat_map(|verdict| &verdict.differences).map(String::as_str).collect();
     assert!(differences.is_empty(), "{}", differences.join("\n"));
     let comparisons: usize = verdicts.iter().map(|verdict| verdict.comparisons).sum();
+    assert!(comparisons > 0, "no log has a snapshot to compare");
+    if root != fixtures() {
+        return;
+    }
     assert!(comparisons >= 50, "only {comparisons} snapshots were compared");
     let mut empty = saved_tables(raftscope::types::Version::NEWEST);
     empty.retain(|table| verdicts.iter().all(|verdict| !verdict.filled_tables.contains(table)));

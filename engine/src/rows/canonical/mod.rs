@@ -47,7 +47,6 @@ const DAY: i64 = 24 * HOUR;
 
 /// The job fields that its groups, tasks and services refer to. The cache in `print/groups.rs` has to know each.
 struct Job {
-    id: String,
     name: String,
     namespace: String,
     kind: String,
@@ -76,7 +75,7 @@ pub fn job(job: &mut Row, defaults: JobDefaults) {
         default(multiregion, "Regions", json!([]));
     }
     let text = |key| job.text(key).to_owned();
-    let facts = Job { id: text("ID"), name: text("Name"), namespace: text("Namespace"), kind: text("Type"), defaults };
+    let facts = Job { name: text("Name"), namespace: text("Namespace"), kind: text("Type"), defaults };
     for one in job.list_mut("TaskGroups") {
         group(&facts, one);
     }
