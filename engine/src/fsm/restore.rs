@@ -102,7 +102,9 @@ impl Txn<'_> {
         match kind {
             0 => self.restore_node(&read(value)?, indexes()?),
             1 => {
-                let mut row = self.job_row(&read(value)?, true);
+                let body = read(value)?;
+                let mut row = self.job_row(&body, true);
+                self.state.note_reschedule_policies(&row, &body);
                 if self.rules.node_pools && row.node_pool.is_empty() {
                     row.node_pool = "default".into();
                 }
@@ -127,12 +129,15 @@ impl Txn<'_> {
                     ..row
                 };
                 self.state.put_alloc(&row.id.clone(), Some(Arc::new(row)));
+                self.state.note_reschedule_tracker(&body);
             }
             // The time table, which newer servers do not have.
             5 => {}
             7 => self.restore_summary(&read(value)?, indexes()?),
             9 => {
-                let row = self.job_row(&read(value)?, false);
+                let body = read(value)?;
+                let row = self.job_row(&body, false);
+                self.state.note_reschedule_policies(&row, &body);
                 self.state.put_version(&fold(&row.key), row.version, Some(Arc::new(row)));
             }
             10 => {

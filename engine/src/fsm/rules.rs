@@ -209,6 +209,8 @@ switches! {
 
     // A new field would break users of the library, so later switches are methods.
     methods {
+        /// A CSI volume can be registered again while it is in use.
+        claimed_volume_updated: [(1, 6, 3)], "#18359";
         /// A scaling policy targets the group that it is in, whatever it names.
         scaling_target_rebuilt: [(1, 9, 0)], "#24065";
         /// A deleted node takes its host volumes with it, if it has asked for that.

@@ -3,7 +3,7 @@
 use super::deployment::{DeploymentBody, DeploymentUpdateBody};
 use super::eval::EvalBody;
 use super::job::JobBody;
-use crate::entry::wire::{Pairs, Wire, WireOffset, WireText, kept_struct, wire_struct};
+use crate::entry::wire::{NotEmpty, Pairs, Wire, WireOffset, WireText, kept_struct, wire_struct};
 use crate::evidence::msgpack::{Reader, Result};
 use crate::evidence::time::GoTime;
 use crate::types::Index;
@@ -36,6 +36,11 @@ wire_struct! {
         alloc_modify_index: u64 = "AllocModifyIndex",
         task_states: WireOffset = "TaskStates",
         allocated_resources: WireOffset = "AllocatedResources",
+        reschedule_tracker: RescheduleTrackerBody<'a> = "RescheduleTracker",
+    }
+    #[doc(hidden)]
+    RescheduleTrackerBody {
+        events: NotEmpty = "Events",
     }
     AllocStateBody {
         /// 0 is the client status.

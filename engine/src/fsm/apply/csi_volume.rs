@@ -33,6 +33,9 @@ impl Txn<'_> {
         if old.is_some_and(|old| identity(old) != identity(&volume)) {
             refuse!("volume {key} is another one: its identity cannot be changed");
         }
+        if old.is_some_and(Volume::is_in_use) && !self.switch(Rules::claimed_volume_updated) {
+            refuse!("volume cannot be updated while in use ({key})");
+        }
         // An update carries its CreateIndex.
         let indexes = self.written(old.map(|_| Index(body.create_index)));
         let row = TableRow { indexes, ..self.made(body.at, Detail::Volume(volume)) };

@@ -161,7 +161,8 @@ impl Txn<'_> {
     /// Writes what a message carries beside the deployment: the job to go back to, and an evaluation.
     fn deployment_job_and_eval(&mut self, job: Option<&JobBody<'_>>, eval: Option<&EvalBody<'_>>) -> Done {
         if let Some(body) = job {
-            self.upsert_job(self.job_row(body, false), false, None)?;
+            let job = self.upsert_job(self.job_row(body, false), false, None)?;
+            self.state.note_reschedule_policies(&job, body);
         }
         self.nest_evals(eval);
         Ok(())

@@ -152,7 +152,7 @@ impl Txn<'_> {
         Ok(Outcome::applied_if(deleted > 0, "no evaluation matches"))
     }
 
-    /// The job is gone or dead, or none of the evaluation's allocations runs or waits for a replacement.
+    /// The job is gone or dead, or none of the evaluation's allocations runs or counts towards a reschedule policy.
     fn may_be_deleted(&self, eval: &Eval, allocs: &[Arc<Alloc>]) -> bool {
         let Some(job) = self.state.job(&eval.job).filter(|job| !job.stop && job.status != "dead") else {
             return true;
@@ -161,7 +161,9 @@ impl Txn<'_> {
             "running" | "unknown" => false,
             "failed" => {
                 let group = job.groups.iter().find(|g| g.name == alloc.task_group);
-                !group.is_some_and(|g| g.reschedules) || !alloc.next.is_empty()
+                let is_replaced = !alloc.next.is_empty() && self.state.was_rescheduled(alloc);
+                !group.is_some_and(|g| g.reschedules)
+                    || (is_replaced && !self.state.reschedules_without_limit(job, &alloc.task_group))
             }
             _ => true,
         })

@@ -15,6 +15,7 @@ impl Txn<'_> {
             return Ok(Outcome::NoEffect(format!("the dispatch made {twin} already (same idempotency token)")));
         }
         let job = self.atomically(|t| t.upsert_job(job, false, Some(request)))?;
+        self.state.note_reschedule_policies(&job, body);
         let namespace = &*request.namespace;
         if job.is_periodic_active() {
             self.note_first_launch(namespace, &job);

@@ -5,6 +5,7 @@
 
 mod differences;
 mod mismatch;
+mod rescheduling;
 mod write;
 
 use std::borrow::Cow;
@@ -79,6 +80,7 @@ pub struct State {
     /// The nodes that last registered with `GCVolumesOnNodeGC`. It is outside the journal, so a deleted node stays: its
     /// deletion can be undone.
     pub(super) nodes_with_volume_gc: Set<Id>,
+    rescheduling: rescheduling::Rescheduling,
     table_indexes: Map<Cow<'static, str>, Index>,
     journal: Vec<RowChange>,
     pub(super) moves: Vec<CountMove>,

@@ -44,6 +44,7 @@ impl State {
             }
         }
         if after.is_none() {
+            self.rescheduling.unlimited.remove(key);
             self.drop_empty(key);
         }
         self.journal.push(RowChange::Job { key: key.clone(), before });
@@ -89,6 +90,9 @@ impl State {
 
     pub(in crate::fsm) fn put_alloc(&mut self, id: &Id, row: Option<Arc<Alloc>>) {
         let before = replace(&mut self.allocs, id, row.clone());
+        if row.is_none() {
+            self.rescheduling.allocs.remove(id);
+        }
         let jobs = [&before, &row].map(|row| row.as_ref().map(|row| (&row.job_key, !row.is_terminal())));
         self.refer(|slot| &mut slot.allocs, id, jobs);
         self.journal.push(RowChange::Alloc { id: id.clone(), before });
