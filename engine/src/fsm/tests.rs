@@ -422,6 +422,17 @@ fn before_1_9_a_child_shares_the_scaling_policy_of_its_parent() {
 }
 
 #[test]
+fn before_1_8_a_purge_moves_the_index_of_allocations_only_if_it_deletes_some() {
+    for (allocs, index) in [(vec![], 11), (vec![alloc("a", "shop", "g")], 12)] {
+        let (mut server, job) = (Server::new("1.7.7"), job(json!({"Name": "g", "Count": 1})));
+        server.register(&job);
+        server.place(&job, &allocs);
+        server.apply(5, deregister(true));
+        assert_eq!(server.table("allocs"), index);
+    }
+}
+
+#[test]
 fn service_registrations_end_with_their_allocation() {
     let mut server = with_volume();
     let services = json!({"Services": [{"ID": "s", "Namespace": "default", "AllocID": "a", "NodeID": "node-1"}]});

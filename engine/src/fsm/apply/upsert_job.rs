@@ -268,7 +268,7 @@ impl Txn<'_> {
         for id in &allocs {
             self.state.put_alloc(id, None);
         }
-        if self.rules.purge_moves_allocs {
+        if self.rules.purge_moves_allocs || !allocs.is_empty() {
             self.bump("allocs");
         }
     }
