@@ -13,6 +13,7 @@ pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;
 pub use raftscope_engine::{error, replay, rows, types};
 
+mod acts;
 #[cfg(unix)]
 pub mod api;
 pub mod audit;
@@ -30,3 +31,5 @@ pub mod render;
 pub mod report;
 pub mod restarts;
 pub mod shell;
+#[doc(hidden)]
+pub mod words;

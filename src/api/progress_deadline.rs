@@ -6,12 +6,12 @@
 use std::ops::ControlFlow;
 
 use super::ApiCall;
+use crate::acts::decode;
 use crate::entry::message::Message;
 use crate::evidence::Scanned;
 use crate::evidence::time::GoTime;
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
-use crate::history::decode;
 
 /// The deployment with the deadlines that the log's times give.
 pub(super) fn filled_in(call: &ApiCall<'_>, deployment: &Deployment) -> Deployment {

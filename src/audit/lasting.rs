@@ -7,7 +7,7 @@ use foldhash::fast::RandomState;
 
 use super::fault::{self, FaultEnd};
 use super::finding::{Finding, FindingKind, Until};
-use crate::history::senders::Senders;
+use crate::acts::senders::Senders;
 use crate::replay::clock::EntryRef;
 use crate::types::{Index, JobKey};
 

@@ -23,11 +23,11 @@ mod lasting;
 
 use std::collections::BTreeSet;
 
+use crate::acts::senders::Senders;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, DamageKind, Record};
 use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
-use crate::history::senders::Senders;
 use crate::replay::clock::{self, EntryRef, EntryTime, entry_name};
 use crate::replay::committed::{self, Committed};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};

@@ -4,7 +4,7 @@ use clap::Parser;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::doctor::{Doctor, Problem};
 use raftscope::error::Error;
-use raftscope::history::{History, Wanted};
+use raftscope::history::{ActHistory, Wanted};
 use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::clock::EntryTime;
@@ -59,7 +59,7 @@ impl FrontPage {
         let plan = AuditPlan { fail_on, filter: &rows.filter, types: &rows.types };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut history = History::answering(&Wanted::default(), &replay, &bodies);
+        let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
         let mut doctor = Doctor::new(&replay, &bodies);
         let also: &mut [&mut dyn Subscriber] = &mut [&mut history, &mut doctor];
         let report = audit::audit_replay(&plan, &mut replay, AuditOptions::default(), also, &reporter.quieter())?;

@@ -7,7 +7,7 @@ use raftscope::error::Error;
 use raftscope::history::chain::ChainTracer;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
-use raftscope::history::{History, Wanted};
+use raftscope::history::{ActHistory, Wanted};
 use raftscope::render::Format;
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
@@ -90,7 +90,7 @@ impl WhyCommand {
     fn print(&self, wanted: Wanted, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let history = History::answering(&wanted, replay, &bodies);
+        let history = ActHistory::answering(&wanted, replay, &bodies);
         if !EventLines::new(wanted, &self.output).of_replay(history, replay, reporter)? {
             reporter.note("the log mentions it, but no entry changed it");
         }
@@ -101,7 +101,7 @@ impl WhyCommand {
     fn refusals(&self, error: &str, replay: &mut Replay, reporter: &Reporter) -> Result<bool, Error> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let history = History::of_error(error, replay, &bodies);
+        let history = ActHistory::of_error(error, replay, &bodies);
         let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
         EventLines::new(wanted, &self.output).of_replay(history, replay, reporter)
     }

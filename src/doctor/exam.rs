@@ -7,14 +7,15 @@ use super::charts::acts::{ActTarget, RecentAct};
 use super::charts::nodes::NodeChart;
 use super::stored::StoredValues;
 use super::{Mark, ProblemCause, ProblemEvidence, ProblemSeverity};
+use crate::acts::short;
 use crate::entry::body::details::{AllocDetails, EvalDetails};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Node};
 use crate::fsm::state::State;
 use crate::history::authors::Authors;
-use crate::history::short;
 use crate::shell;
 use crate::types::{Index, JobKey};
+pub(super) use crate::words::counted;
 
 /// What changed the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -225,14 +226,8 @@ impl<'e> Diagnosis<'e> {
     }
 }
 
-/// `1 restart`, `11 restarts`.
-pub(super) fn counted(number: impl ToString, noun: &str) -> String {
-    let number = number.to_string();
-    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
-}
-
 /// The names in order, each once; of many, the first few.
 pub(super) fn listed(names: impl IntoIterator<Item = String>) -> String {
     let names: std::collections::BTreeSet<String> = names.into_iter().collect();
-    crate::history::first_few(&Vec::from_iter(names))
+    crate::words::first_few(&Vec::from_iter(names))
 }

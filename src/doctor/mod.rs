@@ -19,10 +19,11 @@ mod stored;
 
 use std::collections::BTreeSet;
 
+use crate::acts::decode;
 use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::fsm::state::State;
-use crate::history::{self, authors::Authors};
+use crate::history::authors::Authors;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
@@ -127,7 +128,7 @@ impl Subscriber for Doctor<'_> {
         }
         let time = EntryTime::of_record(record).map(|at| at.time).or(self.charts.last_entry().time);
         self.charts.advance(Mark { index: record.index, time, or_earlier: false });
-        if let Some(message) = &history::decode(record) {
+        if let Some(message) = &decode(record) {
             self.authors.unreplayed(message, record.data);
             let (stored, authors) = (&self.stored, &self.authors);
             self.charts.request(ChartedRequest { message, data: record.data, state: None, stored, authors });

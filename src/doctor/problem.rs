@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::history::time_span;
 use crate::types::Index;
+use crate::words::time_span;
 
 /// Durations are in nanoseconds, as in Nomad.
 pub(super) const SECOND: i64 = 1_000_000_000;

@@ -5,9 +5,9 @@ use super::exam::{Diagnosis, Exam, Symptom};
 use super::job_exam::JobExam;
 use super::patient::Patient;
 use super::{Problem, ProblemObject};
+use crate::acts::{job_name, short};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, global};
-use crate::history::{job_name, short};
 use crate::shell;
 
 /// A position in [`CHECKS`].

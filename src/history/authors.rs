@@ -1,6 +1,6 @@
 //! Senders, for readers of a log that need no history.
 
-use super::senders::{Sender, Senders};
+use crate::acts::senders::{Sender, Senders};
 use crate::entry::message::Message;
 use crate::fsm::state::State;
 use crate::replay::{Replay, Replayed};

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::{Event, Scope, carried_lives, decode, job_key};
+use super::{Event, Scope};
+use crate::acts::{carried_evals, decode, is_placement, job_key};
 use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::filter::carried;
@@ -108,7 +109,7 @@ impl Subscriber for ChainTracer {
                 self.nodes.extend(carried::facts(record).0.nodes.iter().map(|id| (Id::new(id), at)));
             }
             Message::ApplyPlanResults(plan) => {
-                let placed = plan.updated.iter().filter(|alloc| carried_lives::is_placement(alloc));
+                let placed = plan.updated.iter().filter(|alloc| is_placement(alloc));
                 self.plans.extend(placed.chain(&plan.stopped).chain(&plan.preempted).map(|alloc| PlannedAlloc {
                     at,
                     eval: Id::new(&plan.eval_id),
@@ -118,7 +119,7 @@ impl Subscriber for ChainTracer {
             }
             _ => {}
         }
-        for eval in carried_lives::evals(record).iter().filter(|eval| ["pending", "blocked"].contains(&&*eval.status)) {
+        for eval in carried_evals(record).iter().filter(|eval| ["pending", "blocked"].contains(&&*eval.status)) {
             let cause = match JOB_TRIGGERS.contains(&&*eval.triggered_by) {
                 true => self.jobs.get(&job_key(&eval.namespace, &eval.job_id)),
                 false => self.nodes.get(&Id::new(&eval.node_id)),

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::object::{self, ClusterObject, ObjectKind};
-use super::senders::{self, Senders};
 use super::subject::{Haystack, Subject};
-use super::{Event, decode, job_key};
+use crate::acts::object::{self, ClusterObject, ObjectKind};
+use crate::acts::senders::{self, Sender, Senders};
+use crate::acts::{Act, Action, Target, TargetKind, decode, job_key};
 use crate::entry::message::Message;
 use crate::error::Error;
 use crate::evidence::Record;
@@ -45,16 +45,16 @@ impl<'t> Search<'t> {
         let mut search = Search::new(text, namespace);
         match haystack {
             Haystack::Log(replay) => search.log(replay)?,
-            Haystack::Ledger(events) => events.iter().for_each(|event| search.event(event)),
+            Haystack::Ledger(events) => events.iter().for_each(|event| search.act(&Act::of_event(event.clone()))),
         }
         Ok(search)
     }
 
-    /// Whether the event adds a match, or a name for the hint.
-    pub fn learns_from(&mut self, event: &Event) -> bool {
+    /// Whether the act adds a match, or a name for the hint.
+    pub fn learns_from(&mut self, act: &Act) -> bool {
         let size = |search: &Self| search.names.len() + search.found.values().map(BTreeSet::len).sum::<usize>();
         let before = size(self);
-        self.event(event);
+        self.act(act);
         size(self) > before
     }
 
@@ -115,19 +115,28 @@ impl<'t> Search<'t> {
         }
     }
 
-    fn event(&mut self, event: &Event) {
-        self.job(&event.namespace, &event.job);
-        match ObjectKind::of_event(event) {
-            Some(kind) => self.object(ClusterObject::new(kind, &RowKey::new(&*event.namespace, &*event.object), None)),
-            None if event.kind == super::kind::REFUSED => {}
-            None if event.object.contains('/') => self.job(&event.namespace, &event.object),
-            None => match event.text.strip_prefix("node ").and_then(|rest| rest.split(' ').next()) {
-                Some(name) if event.job.is_empty() => self.node(&event.object, name),
-                _ => self.id(&event.object, Subject::Alloc),
-            },
+    fn act(&mut self, act: &Act) {
+        if !matches!(act.action, Action::Refused(_)) {
+            self.target(&act.target());
         }
-        if !event.accessor.is_empty() || !(event.by.is_empty() || senders::RESERVED.contains(&&*event.by)) {
-            self.token(&event.accessor, &event.by);
+        if let Sender::Token(owner) = &act.sender {
+            self.token(&owner.accessor, owner.shown());
+        }
+    }
+
+    pub fn target(&mut self, Target { kind, namespace, job, object, name }: &Target) {
+        self.job(namespace, job);
+        match *kind {
+            TargetKind::Job if object.contains('/') => self.job(namespace, object),
+            TargetKind::Cluster | TargetKind::Job => {}
+            TargetKind::Allocation => self.id(object, Subject::Alloc),
+            TargetKind::Evaluation => self.id(object, Subject::Eval),
+            TargetKind::Deployment => self.id(object, Subject::Deployment),
+            TargetKind::Node => self.node(object, name),
+            TargetKind::Object(kind) => {
+                let name = if name.is_empty() { object } else { name }.clone();
+                self.object(ClusterObject { kind, key: RowKey::new(&**namespace, &**object), name });
+            }
         }
     }
 
@@ -226,7 +235,7 @@ impl<'t> Search<'t> {
             }
             _ => {
                 let names: Vec<String> = found.iter().map(ToString::to_string).collect();
-                Err(Error::Usage(format!("`{text}` can be {}; write more of it", super::words::first_few(&names))))
+                Err(Error::Usage(format!("`{text}` can be {}; write more of it", crate::words::first_few(&names))))
             }
         }
     }
@@ -235,8 +244,7 @@ impl<'t> Search<'t> {
 /// Whether two subjects are one thing under two names.
 fn is_renamed(a: &Subject, b: &Subject) -> bool {
     match (a, b) {
-        // In a ledger, any ID passes for an allocation's.
-        (Subject::Node(a, _), Subject::Node(b, _) | Subject::Alloc(b)) => a == b,
+        (Subject::Node(a, _), Subject::Node(b, _)) => a == b,
         (Subject::Token(a, _), Subject::Token(b, _)) => a == b,
         (Subject::Object(a), Subject::Object(b)) => a.kind == b.kind && a.key == b.key,
         _ => false,

@@ -2,11 +2,13 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::act::{Act, Action, AllocAction, NodeAction, Stamp};
-use super::object::ObjectKind;
-use super::senders::Sender;
-use super::words::line;
-use super::{Event, History, Scope, short};
+use super::ActHistory;
+use crate::acts::object::ObjectKind;
+use crate::acts::senders::Sender;
+use crate::acts::{
+    Act, Action, AllocAction, NodeAction, RestartSummary, RestartedStep, RunningCount, Scope, ShortfallCause,
+    ShortfallCourse, ShortfallSummary, Stamp, Summary,
+};
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 use crate::fsm::state::State;
@@ -15,12 +17,38 @@ use crate::restarts::counts::{Loss, LossKind, Shortfall};
 use crate::restarts::{Collector, Member, Moment, Restart, RestartKind, RestartStatus};
 use crate::types::{Index, JobKey};
 
-/// A restart or a shortfall. Its event is at its first entry.
+/// A restart or a shortfall. Its act is at its first entry.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Stretch {
-    pub event: Event,
+pub(crate) struct SummedUp {
+    pub act: Act,
     /// Its last entry so far.
     pub last: Index,
+}
+
+/// The restarts and shortfalls that a history lists, from a log or a ledger.
+#[derive(Default)]
+pub(crate) struct Summaries {
+    pub acts: Vec<Act>,
+    steps: HashSet<RestartedStep>,
+}
+
+impl Summaries {
+    /// In the history of a job, a restart stands for the stops and restarts of single allocations.
+    pub fn new(acts: Vec<Act>, is_of_job: bool) -> Self {
+        let steps = acts.iter().filter(|_| is_of_job).flat_map(|act| match &act.action {
+            Action::Summary(_, Summary::Restarted(restart)) => restart.steps.clone(),
+            _ => Vec::new(),
+        });
+        Summaries { steps: steps.collect(), acts }
+    }
+
+    pub fn stand_for(&self, act: &Act) -> bool {
+        !self.steps.is_empty() && self.has_step(act.scope(), act.at.index, &act.target().object)
+    }
+
+    pub(super) fn has_step(&self, scope: Scope, index: Index, object: &str) -> bool {
+        scope == Scope::Cluster && self.steps.contains(&RestartedStep { index, object: object.to_owned() })
+    }
 }
 
 /// The acts and deployments that can explain a stretch.
@@ -33,13 +61,6 @@ pub(super) struct Causes {
     /// `nomad-restart` writes a variable before each batch.
     variable_writers: HashMap<Index, Sender>,
     rollouts: HashMap<JobKey, HashMap<Id, Rollout>>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Telling {
-    /// Only what was known at the first entry.
-    Beginning,
-    Whole,
 }
 
 struct SentAt {
@@ -125,128 +146,105 @@ impl Causes {
     }
 }
 
-impl History<'_> {
-    /// All events that wait, in order, with job restarts and shortfalls if they are wanted. A restart stands for the stops
-    /// and restarts of single allocations that it consists of.
-    pub fn finish(&mut self) -> Vec<Event> {
-        let mut events = std::mem::take(&mut self.events);
-        if self.scope < Scope::Job {
-            return events;
-        }
-        let restarts = self.wanted_restarts();
-        let mut steps = HashSet::new();
-        for restart in restarts.iter().filter(|_| self.groups_restarts) {
-            for member in members(restart) {
-                steps.extend(self.causes.steps(restart, member).map(|at| (at.index, member.alloc.to_string())));
-            }
-        }
-        events.retain(|event| event.scope > Scope::Cluster || !steps.contains(&(event.index, event.object.clone())));
-        events.extend(self.stretches(&restarts).into_iter().map(|stretch| stretch.event));
-        events.sort_by_key(|event| event.index);
-        events
-    }
-
-    pub(super) fn wanted_restarts(&self) -> Vec<Restart> {
-        let mut restarts = self.restarts.finish(None).restarts;
+impl ActHistory<'_> {
+    pub(super) fn wanted_restarts(&self, job: Option<&JobKey>) -> Vec<Restart> {
+        let mut restarts = self.restarts.restarts_of(job);
         // The record of nomad-restart adds what no single allocation shows: the sender and the ending.
         restarts.retain(|restart| self.groups_restarts || !restart.driver.entries.is_empty());
         restarts
     }
 
-    /// The restarts, and the shortfalls outside of them.
-    pub(super) fn stretches(&self, restarts: &[Restart]) -> Vec<Stretch> {
-        if self.scope < Scope::Job {
+    /// The restarts of one job or of all, and the shortfalls outside of them.
+    pub(crate) fn stretches(&self, job: Option<&JobKey>) -> Vec<SummedUp> {
+        if self.reader.scope < Scope::Job {
             return Vec::new();
         }
-        let mut stretches: Vec<Stretch> =
-            restarts.iter().map(|restart| Stretch { event: self.restarted(restart), last: restart.last }).collect();
-        for (job, shortfall) in self.restarts.shortfalls() {
+        let restarts = self.wanted_restarts(job);
+        let mut stretches: Vec<SummedUp> =
+            restarts.iter().map(|restart| SummedUp { act: self.restarted(restart), last: restart.last }).collect();
+        for (job, shortfall) in self.restarts.shortfalls(job) {
             let at = shortfall.from.index;
             if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
-                let event = self.shortfall(&job, &shortfall, Telling::Whole);
-                stretches.push(Stretch { event, last: shortfall.until.unwrap_or(self.restarts.now()).index });
+                let course = match shortfall.until {
+                    Some(_) => ShortfallCourse::Lasted { nanos: shortfall.lasted },
+                    None => ShortfallCourse::Open(self.horizon),
+                };
+                let last = shortfall.until.unwrap_or(self.restarts.now()).index;
+                stretches.push(SummedUp { act: self.shortfall(&job, &shortfall, course), last });
             }
         }
         stretches
     }
 
-    /// An event for each beginning and each end of a shortfall after an entry.
-    pub(super) fn shortfall_edges(&self, after: Index) -> Vec<Event> {
-        let mut events = Vec::new();
+    /// An act for each beginning and each end of a shortfall after an entry.
+    pub(super) fn shortfall_edges(&self, after: Index) -> Vec<Act> {
+        let mut acts = Vec::new();
         for (job, shortfall) in self.restarts.single_shortfalls() {
             // Without a loss, only its length tells a shortfall from an ordinary start.
             if shortfall.from.index > after && shortfall.loss.is_some() {
-                events.push(moved(self.shortfall(&job, &shortfall, Telling::Beginning), shortfall.from));
+                let began = self.shortfall(&job, &shortfall, ShortfallCourse::Began);
+                acts.push(Act { at: stamp(shortfall.from), ..began });
             }
             if let Some(until) = shortfall.until.filter(|until| until.index > after) {
-                let event = line("shortfall_ended", format!("shortfall ended: {}", running(&shortfall)));
-                events.push(
-                    Event { scope: Scope::Job, ..event }.of_job(Some(&job)).stamped(stamp(until), &Sender::Unnamed),
-                );
+                let action = summary(&job, &shortfall, ShortfallCourse::Ended { nanos: shortfall.lasted }, None);
+                acts.push(Act::new(stamp(until), Sender::Unnamed, action));
             }
         }
-        events
+        acts
     }
 
-    /// A restart as an event of its last step.
-    pub(super) fn restart_ended(&self, restart: &Restart) -> Event {
+    /// A restart as an act of its last step.
+    pub(super) fn restart_ended(&self, restart: &Restart) -> Act {
         let steps = members(restart).flat_map(|member| [Some(member.asked), member.planned, member.down, member.back]);
         let steps = steps.flatten().chain(restart.recorded.iter().map(|recorded| recorded.at));
-        moved(self.restarted(restart), steps.max_by_key(|at| (at.index, at.time)).unwrap_or(self.restarts.now()))
+        let last = steps.max_by_key(|at| (at.index, at.time)).unwrap_or(self.restarts.now());
+        Act { at: stamp(last), ..self.restarted(restart) }
     }
 
-    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall, telling: Telling) -> Event {
-        let what = match (telling, &shortfall.group) {
-            (Telling::Whole, _) => running(shortfall),
-            (Telling::Beginning, Some(group)) => format!("too few allocations of {group} running"),
-            (Telling::Beginning, None) => "too few allocations running".to_owned(),
-        };
-        let said =
-            |cause: &str| Event { scope: Scope::Job, ..line("shortfall", format!("{what}{cause}")) }.of_job(Some(job));
+    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall, course: ShortfallCourse) -> Act {
+        let act = |at, sender, cause| Act::new(at, sender, summary(job, shortfall, course, cause));
         let at = stamp(shortfall.from);
-        let Some(Loss { kind, object }) = &shortfall.loss else { return said("").stamped(at, &Sender::Server) };
-        let alloc =
-            if shortfall.times > 1 { "allocations".to_owned() } else { format!("allocation {}", short(object)) };
+        let Some(Loss { kind, object }) = shortfall.loss.clone() else { return act(at, Sender::Server, None) };
         let (sender, cause) = match kind {
             LossKind::Drain => {
-                let event = said(&format!(", during the drain of node {}", self.node(object).name));
-                let event = Event { object: object.to_string(), ..event };
-                let mut drains = self.causes.drains.get(object).into_iter().flatten();
+                let cause = Some(ShortfallCause::Drain(self.reader.node(&object)));
+                let mut drains = self.causes.drains.get(&object).into_iter().flatten();
                 return match drains.rfind(|drain| drain.at.index <= at.index) {
-                    Some(drain) => event.stamped(drain.at, &drain.sender),
-                    None => event.stamped(at, &Sender::Unnamed),
+                    Some(drain) => act(drain.at, drain.sender.clone(), cause),
+                    None => act(at, Sender::Unnamed, cause),
                 };
             }
             LossKind::Update => match self.causes.rollout(job, at.index) {
-                Some(Rollout { version, has_failed, .. }) => {
-                    let end = if *has_failed && telling == Telling::Whole { ", which failed" } else { "" };
-                    (Sender::Server, format!("during the deployment of version {version}{end}"))
+                Some(&Rollout { version, has_failed, .. }) => {
+                    let has_failed = has_failed && course != ShortfallCourse::Began;
+                    (Sender::Server, ShortfallCause::Deployment { version, has_failed })
                 }
-                None => (Sender::Server, format!("after the scheduler stopped {alloc}")),
+                None => (Sender::Server, ShortfallCause::StoppedByScheduler(object)),
             },
-            LossKind::LostNode => (Sender::Server, format!("after node {} was lost", self.node(object).name)),
-            LossKind::Preemption => (Sender::Server, format!("after the preemption of {alloc}")),
-            LossKind::Request => (Sender::Unnamed, format!("after the stop of {alloc}")),
-            LossKind::Failure => (Sender::Client, format!("after {alloc} failed")),
-            LossKind::Restart => (Sender::Client, format!("while {alloc} restarted")),
-            LossKind::End => (Sender::Client, format!("after {alloc} ended")),
+            LossKind::LostNode => (Sender::Server, ShortfallCause::LostNode(self.reader.node(&object))),
+            LossKind::Preemption => (Sender::Server, ShortfallCause::Preemption(object)),
+            LossKind::Request => (Sender::Unnamed, ShortfallCause::Request(object)),
+            LossKind::Failure => (Sender::Client, ShortfallCause::Failure(object)),
+            LossKind::Restart => (Sender::Client, ShortfallCause::Restart(object)),
+            LossKind::End => (Sender::Client, ShortfallCause::End(object)),
         };
-        said(&format!(", {cause}")).stamped(at, &sender)
+        act(at, sender, Some(cause))
     }
 
-    fn restarted(&self, restart: &Restart) -> Event {
-        let what = match (restart.kind, members(restart).count()) {
-            (RestartKind::Reschedule, 1) => "1 allocation replaced".to_owned(),
-            (RestartKind::Reschedule, count) => format!("{count} allocations replaced"),
-            _ => "restarted in place".to_owned(),
-        };
-        let size = restart.batch_size.map(|size| format!(", {size} at a time")).unwrap_or_default();
+    fn restarted(&self, restart: &Restart) -> Act {
         let worst = restart.batches.iter().filter_map(|batch| batch.worst).min_by_key(|w| w.running - w.count);
-        let worst = worst.map(|w| format!("; at least {} of {} running (not necessarily serving)", w.running, w.count));
-        let status = match &restart.status {
-            RestartStatus::Complete if restart.driver.entries.is_empty() => String::new(),
-            status if *status == RestartStatus::unknown() => "; ending unknown".to_owned(),
-            status => format!("; {status}"),
+        let steps = members(restart).flat_map(|member| {
+            let step = |at: &Stamp| RestartedStep { index: at.index, object: member.alloc.to_string() };
+            self.causes.steps(restart, member).map(step)
+        });
+        let summary = RestartSummary {
+            id: restart.id.clone(),
+            replaced: (restart.kind == RestartKind::Reschedule).then(|| members(restart).count()),
+            batch_size: restart.batch_size,
+            least: worst.map(|worst| RunningCount { running: worst.running, wanted: worst.count }),
+            status: (restart.status != RestartStatus::unknown()).then(|| restart.status.to_string()),
+            is_driven: !restart.driver.entries.is_empty(),
+            steps: steps.collect(),
         };
         // The times of its allocations are by the clients' clocks, so that of its first entry is better.
         let mut steps = members(restart).flat_map(|member| self.causes.steps(restart, member));
@@ -255,48 +253,22 @@ impl History<'_> {
             stamp(Moment { index: restart.first, time: restart.started, ..asked })
         });
         let sender = restart.driver.entries.first().and_then(|index| self.causes.variable_writers.get(index));
-        let event = line("restarted", format!("{what}{size}{}{status}", worst.unwrap_or_default()));
-        Event { object: restart.id.clone(), ..event }
-            .of_job(Some(&restart.job))
-            .stamped(at, sender.unwrap_or(&Sender::Unnamed))
+        let action = Action::Summary(restart.job.clone(), Summary::Restarted(summary));
+        Act::new(at, sender.cloned().unwrap_or(Sender::Unnamed), action)
     }
+}
+
+fn summary(job: &JobKey, shortfall: &Shortfall, course: ShortfallCourse, cause: Option<ShortfallCause>) -> Action {
+    let group = shortfall.group.as_deref().map(str::to_owned);
+    let least = RunningCount { running: shortfall.least, wanted: shortfall.wanted };
+    let summary = ShortfallSummary { group, least, times: shortfall.times, course, cause };
+    Action::Summary(job.clone(), Summary::Shortfall(summary))
 }
 
 fn members(restart: &Restart) -> impl Iterator<Item = &Member> {
     restart.batches.iter().flat_map(|batch| &batch.members)
 }
 
-fn moved(event: Event, to: Moment) -> Event {
-    let Stamp { index, term, time } = stamp(to);
-    Event { index, term, time, ..event }
-}
-
 fn stamp(moment: Moment) -> Stamp {
     Stamp { index: moment.index, term: moment.term, time: moment.time.and_then(EntryTime::of_nanos) }
-}
-
-/// `2 of 3 running for 8 s`.
-fn running(shortfall: &Shortfall) -> String {
-    let Shortfall { least, wanted, times, lasted, .. } = *shortfall;
-    let (at_least, often) = match times {
-        1 => ("", String::new()),
-        _ => ("at least ", format!(" in all, {times} times")),
-    };
-    let lasted = match shortfall.until {
-        Some(_) => format!("for {}{often}", lasted.map_or("an unknown time".to_owned(), duration)),
-        None => "to the end of the log".to_owned(),
-    };
-    let group = shortfall.group.iter().map(|group| format!(" {group}")).collect::<String>();
-    format!("{at_least}{least} of {wanted}{group} running {lasted}")
-}
-
-/// `8 s`, `12 min`, `3 h`.
-fn duration(nanos: i64) -> String {
-    let seconds = nanos.saturating_add(500_000_000) / 1_000_000_000;
-    match seconds {
-        0 => "less than a second".to_owned(),
-        1..=119 => format!("{seconds} s"),
-        120..=7199 => format!("{} min", seconds / 60),
-        _ => format!("{} h", seconds / 3600),
-    }
 }

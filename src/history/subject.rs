@@ -1,42 +1,12 @@
 //! WHAT: whatever a person has at hand, and what it names in this log.
 
-use std::fmt;
-
+use super::Event;
 use super::search::Search;
-use super::{ClusterObject, Event, senders};
+pub use crate::acts::Subject;
+use crate::acts::{Act, senders};
 use crate::error::Error;
-use crate::fsm::id::Id;
 use crate::replay::Replay;
 use crate::types::JobKey;
-
-/// One thing in a log that has a history.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Subject {
-    Job(JobKey),
-    Alloc(Id),
-    Eval(Id),
-    Deployment(Id),
-    /// Its ID and name; the name is empty if only the ID is known.
-    Node(Id, String),
-    /// An ACL token's accessor and name. An empty accessor stands for every token with the name.
-    Token(String, String),
-    Object(ClusterObject),
-}
-
-impl fmt::Display for Subject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Subject::Job(key) => write!(f, "job {key}"),
-            Subject::Alloc(id) => write!(f, "allocation {id}"),
-            Subject::Eval(id) => write!(f, "evaluation {id}"),
-            Subject::Deployment(id) => write!(f, "deployment {id}"),
-            Subject::Node(id, name) if name.is_empty() => write!(f, "node {id}"),
-            Subject::Node(id, name) => write!(f, "node {name} ({id})"),
-            Subject::Token(accessor, name) => write!(f, "token {name:?} ({accessor})"),
-            Subject::Object(object) => object.fmt(f),
-        }
-    }
-}
 
 /// Where names are looked up.
 #[derive(Clone, Copy)]
@@ -50,7 +20,7 @@ pub enum Haystack<'h> {
 /// A filter for a stream of events. A search for `text` finds the same among those that pass as among all.
 pub(crate) fn relevant_to<'t>(text: &'t str, namespace: Option<&'t str>) -> impl FnMut(&Event) -> bool + 't {
     let mut search = Search::new(text, namespace);
-    move |event| search.learns_from(event)
+    move |event| search.learns_from(&Act::of_event(event.clone()))
 }
 
 /// What `text` names: a job (`web`, `prod/web`), or anything else by its name or ID. An ID, and the name of a job, may

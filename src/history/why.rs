@@ -4,8 +4,9 @@ use std::borrow::Cow;
 
 use serde::{Serialize, Serializer};
 
-use super::senders::{Sender, Senders};
-use super::{Event, History, Scope, decode};
+use super::{Event, Scope};
+use crate::acts::senders::{Sender, Senders};
+use crate::acts::{ActReader, decode};
 use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
@@ -29,7 +30,7 @@ pub(crate) const UNKNOWN_OUTCOME: &str = "unknown";
 /// Keeps one entry and what it did.
 pub struct EntryProbe<'b> {
     at: Index,
-    history: History<'b>,
+    reader: ActReader<'b>,
     /// Set when the replay comes to the entry.
     pub entry: Option<AppliedEntry>,
 }
@@ -63,26 +64,25 @@ struct EntrySender {
 impl<'b> EntryProbe<'b> {
     /// For an entry after the base.
     pub fn new(at: Index, bodies: &'b dyn Bodies) -> Self {
-        EntryProbe { at, history: History::new(bodies, Scope::Cluster), entry: None }
+        EntryProbe { at, reader: ActReader::new(bodies, Scope::Cluster), entry: None }
     }
 
     /// For any entry in the log of `replay`, which has not run yet.
     pub fn in_log(at: Index, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
-        EntryProbe { at, history: History::of_log(replay, bodies, Scope::Cluster), entry: None }
+        EntryProbe { at, reader: ActReader::of_log(replay, bodies, Scope::Cluster), entry: None }
     }
 
     /// Earlier entries only supply names and context.
     fn approach(&mut self, index: Index) {
-        self.history.events.clear();
-        self.history.scope = if index == self.at { Scope::Object } else { Scope::Cluster };
+        self.reader.acts.clear();
+        self.reader.scope = if index == self.at { Scope::Object } else { Scope::Cluster };
     }
 
-    /// The entry that the history has just read, without what a state would add.
+    /// The entry that the reader has just read, without what a state would add.
     fn kept(&mut self, record: &Record<'_>) -> AppliedEntry {
         let Record { index, term, kind, data, .. } = *record;
-        let mut events = std::mem::take(&mut self.history.events);
-        events.retain(|event| event.index == index);
-        let sender = self.history.senders.of_entry(decode(record).as_ref(), data);
+        let events: Vec<_> = self.reader.acts.iter().filter(|act| act.at.index == index).map(Event::from).collect();
+        let sender = self.reader.senders.of_entry(decode(record).as_ref(), data);
         // A client's report can make the server write an evaluation, which is the first event then.
         let (by, accessor) = match events.first().filter(|_| matches!(sender, Sender::Unnamed | Sender::Server)) {
             Some(event) => (event.by.clone(), event.accessor.clone()),
@@ -94,7 +94,7 @@ impl<'b> EntryProbe<'b> {
             kind,
             data: data.to_vec(),
             time: EntryTime::of_record(record),
-            sender: EntrySender { distinct: self.history.namesakes().distinct(&by, &accessor), by, accessor },
+            sender: EntrySender { distinct: self.reader.senders.namesakes.distinct(&by, &accessor), by, accessor },
             events,
             outcome: UNKNOWN_OUTCOME,
             detail: Some("the state before this entry is not in the evidence".into()),
@@ -106,30 +106,30 @@ impl<'b> EntryProbe<'b> {
 
 impl Subscriber for EntryProbe<'_> {
     fn wants_unreplayed(&self) -> bool {
-        self.history.wants_unreplayed()
+        self.reader.wants_unreplayed()
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         self.approach(record.index);
-        self.history.unreplayed(record);
+        self.reader.unreplayed(record);
         if record.index == self.at {
             self.entry = Some(self.kept(record));
         }
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        self.history.at.index = index;
-        self.history.base(state, index, term);
+        self.reader.at.index = index;
+        self.reader.base(state, index, term);
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.history.rebase(rebased);
-        self.history.at.term = rebased.term;
+        self.reader.rebase(rebased);
+        self.reader.at.term = rebased.term;
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
         self.approach(entry.record.index);
-        self.history.entry(entry);
+        self.reader.entry(entry);
         if entry.record.index == self.at {
             self.entry = Some(AppliedEntry {
                 outcome: entry.step.outcome.word(),
@@ -145,19 +145,18 @@ impl Subscriber for EntryProbe<'_> {
 /// What happened with one entry, without those before it. `senders` know the tokens so far. The events of the entry's
 /// own sender come first.
 pub fn events<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Senders<'b>) -> Vec<Event> {
-    let mut history = History::new(bodies, Scope::Object);
+    let mut reader = ActReader::new(bodies, Scope::Object);
     let placed_on = entry.net.allocs.iter().filter_map(|row| Some(row.after?.node_id.clone()));
     for id in carried::facts(entry.record).0.nodes.iter().map(|id| Id::new(id)).chain(placed_on) {
-        entry.state.node(&id).into_iter().for_each(|node| history.learn_node(node));
+        entry.state.node(&id).into_iter().for_each(|node| reader.learn_node(node));
     }
-    std::mem::swap(&mut history.senders, senders);
-    history.entry(entry);
-    std::mem::swap(&mut history.senders, senders);
+    std::mem::swap(&mut reader.senders, senders);
+    reader.entry(entry);
+    std::mem::swap(&mut reader.senders, senders);
     if matches!(entry.message, Some(Ok(Message::AllocClientUpdate(_)))) {
-        let client = Sender::Client.to_string();
-        history.events.sort_by_key(|event| event.by != client);
+        reader.acts.sort_by_key(|act| act.sender != Sender::Client);
     }
-    history.events
+    reader.acts.iter().map(Event::from).collect()
 }
 
 /// An entry explained, its secrets hidden. Serialized it is the document of `docs/schema/why.schema.json`.

@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::migrate;
 use super::sql::{CachedQueries, index, time_at};
-use crate::history::{Event, kind};
 use crate::types::Index;
+use crate::words::{Event, kind};
 
 /// Entries that no copy of the log has contributed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

@@ -7,7 +7,7 @@ use crate::doctor::{Doctor, DoctorReport, Problem};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;
-use crate::history::{History, Scope};
+use crate::history::{ActHistory, Event, Scope, Stretch};
 use crate::ledger::{Ledger, LedgerWriter, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
@@ -24,7 +24,7 @@ pub struct LedgerOptions {
 
 pub struct Recorder<'b> {
     writer: LedgerWriter<'b>,
-    history: History<'b>,
+    history: ActHistory<'b>,
     doctor: Doctor<'b>,
     /// The audit's faults at the last commit.
     wrong_counts: Vec<Problem>,
@@ -50,7 +50,7 @@ impl<'b> Recorder<'b> {
         if options.keep_specs {
             writer.keep_specs(bodies);
         }
-        let history = History::of_log(replay, bodies, Scope::Job).with_older_versions(replay.state());
+        let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job);
         Ok(Recorder { writer, history, doctor: Doctor::new(replay, bodies), wrong_counts: Vec::new() })
     }
 
@@ -74,9 +74,11 @@ impl<'b> Recorder<'b> {
         audited_from: Index,
         notes: impl Notes,
     ) -> Result<(), Error> {
-        let drained = self.history.drain(state);
-        self.writer.write_events(&drained.acts);
-        self.writer.write_stretches(&drained.settled, &drained.open);
+        let drained = self.history.drain_stretches(state);
+        self.writer.write_events(&Vec::from_iter(self.history.acts.drain(..).map(|act| Event::from(&act))));
+        let [settled, open] = [drained.settled, drained.open]
+            .map(|all| Vec::from_iter(all.iter().map(|one| Stretch { event: Event::from(&one.act), last: one.last })));
+        self.writer.write_stretches(&settled, &open);
         if let Some(audited) = audited {
             self.writer.write_findings(audited, audited_from);
             self.wrong_counts =

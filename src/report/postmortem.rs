@@ -4,10 +4,10 @@ use std::collections::HashSet;
 
 use jiff::Timestamp;
 
+use crate::acts::senders::Namesakes;
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
-use crate::history::senders::Namesakes;
-use crate::history::{Event, kind};
 use crate::types::{Index, JobKey};
+use crate::words::{Event, kind};
 
 #[derive(Debug)]
 pub struct PostMortem {

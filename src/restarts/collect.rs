@@ -77,9 +77,25 @@ impl Collector {
 
     /// The restarts so far. `min_running` asks for the time below a threshold.
     pub fn finish(&self, min_running: Option<Amount>) -> FoundRestarts {
+        self.finish_among(self.jobs.iter(), min_running)
+    }
+
+    /// Those of one job, or of all.
+    pub(crate) fn restarts_of(&self, job: Option<&JobKey>) -> Vec<Restart> {
+        match job {
+            Some(job) => self.finish_among(self.jobs.get_key_value(job).into_iter(), None).restarts,
+            None => self.finish(None).restarts,
+        }
+    }
+
+    fn finish_among<'c>(
+        &self,
+        jobs: impl Iterator<Item = (&'c JobKey, &'c RestartTraces)>,
+        min_running: Option<Amount>,
+    ) -> FoundRestarts {
         let (mut found, mut singles) = (Vec::new(), Vec::new());
         let never_ran = JobCounts::default();
-        for (job, traces) in &self.jobs {
+        for (job, traces) in jobs {
             let counts = self.counts.jobs.get(job).unwrap_or(&never_ran);
             let (clocks, end) = (&self.clocks, self.last);
             let bench = |kind, rough| Bench { job, kind, counts, clocks, rough, end, min_running, variable: None };
@@ -125,14 +141,14 @@ impl Collector {
         FoundRestarts { restarts: found, singles, notes: self.notes() }
     }
 
-    /// Every time in which a service had too few allocations, whatever the reason.
-    pub(crate) fn shortfalls(&self) -> Vec<(JobKey, Shortfall)> {
-        self.counts.shortfalls(self.last, Shortfall::takes_in)
+    /// Every time in which this service, or any, had too few allocations, whatever the reason.
+    pub(crate) fn shortfalls(&self, job: Option<&JobKey>) -> Vec<(JobKey, Shortfall)> {
+        self.counts.shortfalls(job, self.last, Shortfall::takes_in)
     }
 
     /// The same without joining those that follow each other closely.
     pub(crate) fn single_shortfalls(&self) -> Vec<(JobKey, Shortfall)> {
-        self.counts.shortfalls(self.last, |_, _| false)
+        self.counts.shortfalls(None, self.last, |_, _| false)
     }
 
     fn notes(&self) -> Vec<String> {

@@ -176,9 +176,13 @@ impl Counts {
         }
     }
 
-    /// Every shortfall of a service, by job. `end` is the last entry of the log.
-    pub(super) fn shortfalls(&self, end: Moment, join: Join) -> Vec<(JobKey, Shortfall)> {
-        let services = self.jobs.iter().filter(|(_, counts)| counts.is_service);
+    /// Every shortfall of one service, or of all. `end` is the last entry of the log.
+    pub(super) fn shortfalls(&self, job: Option<&JobKey>, end: Moment, join: Join) -> Vec<(JobKey, Shortfall)> {
+        let jobs: Vec<_> = match job {
+            Some(job) => self.jobs.get_key_value(job).into_iter().collect(),
+            None => self.jobs.iter().collect(),
+        };
+        let services = jobs.into_iter().filter(|(_, counts)| counts.is_service);
         let found =
             services.flat_map(|(job, counts)| counts.shortfalls(end, join).into_iter().map(|s| (job.clone(), s)));
         let mut all: Vec<(JobKey, Shortfall)> = found.collect();

@@ -16,6 +16,8 @@ const ROOMS: &[&str] = &[
     "follow",
     "shell",
     "jq",
+    "acts",
+    "words",
     "filter",
     "questions",
     "compare",

@@ -7,7 +7,7 @@ use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::Subject;
-use raftscope::history::{Event, History, Scope, Wanted};
+use raftscope::history::{Act, ActHistory, Event, Scope, Standing, Wanted};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -20,6 +20,8 @@ use crate::cli::terminal::Reporter;
 struct Line {
     #[serde(flatten)]
     event: Event,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    standing: Option<Standing>,
     #[serde(skip)]
     is_new_day: bool,
     /// The sender, with the accessor if another token has the same name.
@@ -79,23 +81,29 @@ impl<'p> EventLines<'p> {
         EventLines { wanted, range, namespace: None, any: false, day: String::new(), output, rows }
     }
 
-    fn takes(&self, event: &Event) -> bool {
-        let is_in_namespace = self.namespace.as_ref().is_none_or(|namespace| *namespace == event.namespace);
-        self.range.contains(&event.index) && is_in_namespace && self.wanted.takes(event)
+    fn takes(&self, act: &Act) -> bool {
+        let is_in_namespace = self.namespace.as_ref().is_none_or(|namespace| *namespace == act.namespace());
+        self.range.contains(&act.index()) && is_in_namespace && self.wanted.takes_act(act)
     }
 
-    pub fn print(&mut self, events: Vec<Event>, namesakes: &Namesakes) -> Result<(), Error> {
-        for event in events {
-            if !self.takes(&event) {
+    pub fn print(&mut self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<(), Error> {
+        for act in acts {
+            if !self.takes(&act) {
                 continue;
             }
+            let (event, standing) = (Event::from(&act), Some(act.standing()).filter(|s| *s != Standing::Current));
             let day = event.time.map(|at| at.time.strftime("%F").to_string()).unwrap_or_default();
             let is_new_day = day != self.day && !day.is_empty();
             if is_new_day {
                 self.day = day;
             }
             self.any = true;
-            self.rows.row(&Line { sender: namesakes.distinct(&event.by, &event.accessor), event, is_new_day })?;
+            self.rows.row(&Line {
+                sender: namesakes.distinct(&event.by, &event.accessor),
+                event,
+                standing,
+                is_new_day,
+            })?;
         }
         Ok(())
     }
@@ -118,7 +126,12 @@ impl<'p> EventLines<'p> {
     }
 
     /// Runs a replay and prints its events; false if there are none.
-    pub fn of_replay(mut self, history: History<'p>, replay: &mut Replay, reporter: &Reporter) -> Result<bool, Error> {
+    pub fn of_replay(
+        mut self,
+        history: ActHistory<'p>,
+        replay: &mut Replay,
+        reporter: &Reporter,
+    ) -> Result<bool, Error> {
         self.range = replay.since().unwrap_or_default()..=replay.range.1;
         // Only the end of the log shows restarts and shortfalls, and which names a table has to tell apart.
         let streams = self.wanted.scope() == Scope::Cluster && self.output.style.format != Format::Table;
@@ -126,8 +139,8 @@ impl<'p> EventLines<'p> {
         reporter.run(replay, &mut [&mut printer])?;
         let Printer { mut history, mut lines, mut held, began, failed, .. } = printer;
         failed.map_or(Ok(()), Err)?;
-        held.append(&mut history.events);
-        history.events = held;
+        held.append(&mut history.acts);
+        history.acts = held;
         lines.begin(began, "log")?;
         lines.print(history.finish(), history.namesakes())?;
         lines.finish()
@@ -136,22 +149,22 @@ impl<'p> EventLines<'p> {
 
 /// Prints or holds the wanted events as the replay comes to them.
 struct Printer<'p> {
-    history: History<'p>,
+    history: ActHistory<'p>,
     lines: EventLines<'p>,
     streams: bool,
-    held: Vec<Event>,
+    held: Vec<Act>,
     began: Option<EntryTime>,
     failed: Option<Error>,
 }
 
 impl Printer<'_> {
     fn pass_on(&mut self) {
-        self.began = self.began.or(self.history.time);
-        let events = std::mem::take(&mut self.history.events);
+        self.began = self.began.or(self.history.time());
+        let acts = std::mem::take(&mut self.history.acts);
         if !self.streams {
-            self.held.extend(events.into_iter().filter(|event| self.lines.takes(event)));
+            self.held.extend(acts.into_iter().filter(|act| self.lines.takes(act)));
         } else if self.failed.is_none() {
-            self.failed = self.lines.print(events, self.history.namesakes()).err();
+            self.failed = self.lines.print(acts, self.history.namesakes()).err();
         }
     }
 }

@@ -9,7 +9,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::evidence;
 use raftscope::history::subject::{self, Haystack, Subject};
-use raftscope::history::{History, Wanted};
+use raftscope::history::{ActHistory, Wanted};
 use raftscope::ledger::LedgerFile;
 use raftscope::rows::LogBodies;
 
@@ -73,7 +73,7 @@ impl HistoryCommand {
         let wanted = self.wanted(what.as_deref(), Haystack::Log(&replay))?;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let history = History::answering(&wanted, &replay, &bodies);
+        let history = ActHistory::answering(&wanted, &replay, &bodies);
         if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
             let hint = if self.by.is_some() { "; some entries do not say who sent them" } else { "" };
             reporter.note(format!("there is no such event{hint}"));
@@ -123,14 +123,14 @@ impl HistoryCommand {
         if span.entries.is_some() {
             lines.begin(ledger.began()?, "ledger")?;
         }
-        ledger.history(subject.as_ref(), &span, |events| lines.print(events, &namesakes))?;
+        ledger.acts(subject.as_ref(), &span, |events| lines.print(events, &namesakes))?;
         lines.finish()?;
         Ok(judge(&span.gaps, &self.replay, reporter))
     }
 }
 
 /// Prints the last events of a history that has heard its replay.
-pub fn print_last(mut history: History<'_>, output: &Output) -> Result<(), Error> {
+pub fn print_last(mut history: ActHistory<'_>, output: &Output) -> Result<(), Error> {
     const SHOWN: usize = 5;
     let mut events = history.finish();
     if events.is_empty() {

@@ -2,6 +2,7 @@
 
 use super::versions::{self, PLACEMENT};
 use super::{Deed, nodes, tasks};
+use crate::acts::placement::UnplacedGroup;
 use crate::doctor::charts::acts::ActTarget;
 use crate::doctor::constraints::Requirements;
 use crate::doctor::exam::Exam;
@@ -9,7 +10,6 @@ use crate::doctor::job_exam::{AllocExam, JobExam};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::table::{RowKey, TableName};
-use crate::history::placement::UnplacedGroup;
 use crate::types::Index;
 
 pub fn of<'e>(job: &'e JobExam<'e>, group: &UnplacedGroup, since: Mark) -> Option<ProblemCause> {

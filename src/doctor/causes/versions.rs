@@ -1,15 +1,16 @@
 //! The version of a job that a problem goes back to. A later scaling, or a change to another group, is not to blame.
 
 use super::Deed;
+use crate::acts::job_name;
+use crate::acts::versions::{KeptVersion, is_same};
 use crate::doctor::charts::acts::ActTarget;
 use crate::doctor::exam::Exam;
 use crate::doctor::stored::named;
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Deployment;
-use crate::history::versions::{KeptVersion, is_same};
-use crate::history::{first_few, job_name};
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
+use crate::words::first_few;
 
 /// The fields of a job, of a group and of its tasks that bear on a kind of problem.
 pub struct Aspect {

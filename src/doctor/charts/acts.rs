@@ -3,12 +3,12 @@
 use foldhash::HashMap;
 
 use super::ChartedRequest;
+use crate::acts::job_key;
 use crate::doctor::Mark;
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::table::RowKey;
 use crate::history::authors::Author;
-use crate::history::job_key;
 use crate::types::{Index, JobKey};
 
 /// As many as a node has events, and more than a job has versions.

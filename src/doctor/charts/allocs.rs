@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use super::{ChartedRequest, Charts};
+use crate::acts::tasks::{ClientMessage, TaskFailure, TaskNews, TaskReader, TaskStep};
 use crate::doctor::Mark;
 use crate::doctor::problem::{MINUTE, SECOND};
 use crate::doctor::stored::{StoredValues, read_at};
@@ -12,7 +13,6 @@ use crate::entry::body::task_events::AllocTasks;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
-use crate::history::tasks::{ClientMessage, TaskFailure, TaskNews, TaskReader, TaskStep};
 use crate::rows::Row;
 use crate::types::Index;
 

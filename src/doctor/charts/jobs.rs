@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::Charts;
+use crate::acts::job_key;
 use crate::doctor::Mark;
 use crate::doctor::problem::MINUTE;
 use crate::doctor::stored::StoredValues;
@@ -11,7 +12,6 @@ use crate::entry::body::eval::EvalBody;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Eval, Job};
 use crate::fsm::state::State;
-use crate::history::job_key;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 

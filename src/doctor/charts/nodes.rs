@@ -1,10 +1,10 @@
 //! A node's properties, and what its last ten events say.
 
+use crate::acts::short;
 use crate::doctor::Mark;
 use crate::doctor::stored::StoredValues;
 use crate::entry::body::details::{NodeDetails, NodeEventDetails};
 use crate::fsm::row::{Node, NodeEvent};
-use crate::history::short;
 
 pub struct NodeChart {
     pub name: String,

@@ -1,9 +1,9 @@
 //! A node is draining.
 
 use super::*;
+use crate::acts::job_name;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
-use crate::history::job_name;
 
 pub struct DrainUnfinished;
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::doctor::charts::jobs::FLOOD_WINDOW;
-use crate::history::time_span;
+use crate::words::time_span;
 
 /// So many pending evaluations are a flood, whichever jobs they are for.
 const BACKLOG: usize = 1000;

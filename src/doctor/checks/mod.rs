@@ -34,8 +34,8 @@ use super::exam::{Diagnosis, Exam, NodeExam, Symptom, counted, listed, symptom};
 use super::job_exam::JobExam;
 use super::problem::{MINUTE, SECOND};
 use super::{Mark, causes};
+use crate::acts::short;
 use crate::fsm::table::{RowKey, TableRow};
-use crate::history::short;
 
 /// Each method answers for one kind of object: `None` if all is well. They run often, so whatever takes time belongs
 /// inside the symptom.

@@ -22,7 +22,7 @@ impl Check for NodeFlapping {
             return None;
         }
         symptom(move || {
-            let within = crate::history::time_span(last.since(first).unwrap_or(0));
+            let within = crate::words::time_span(last.since(first).unwrap_or(0));
             Diagnosis::error(first, format!("is flapping: it went down {times} times in {within}"))
                 .extent(times)
                 .because(move || causes::nodes::silence(node, first.index))

@@ -1,7 +1,7 @@
 //! Allocations made room for a job of higher priority, and no replacement runs yet.
 
 use super::*;
-use crate::history::job_name;
+use crate::acts::job_name;
 
 pub struct Preempted;
 

@@ -1,10 +1,10 @@
 //! A service is still registered for an allocation that has ended or no longer exists.
 
 use super::*;
+use crate::acts::{job_key, job_name};
 use crate::doctor::causes::Deed;
 use crate::doctor::charts::acts::ActTarget;
 use crate::entry::body::details::ServiceDetails;
-use crate::history::{job_key, job_name};
 
 /// How long a client may take to deregister a service.
 const GRACE: i64 = 10 * SECOND;

@@ -1,11 +1,11 @@
 //! The scheduler finds no node for a task group.
 
 use super::*;
+use crate::acts::job_name;
+use crate::acts::placement::{self, Obstacle, UnplacedGroup};
 use crate::doctor::constraints::Requirements;
 use crate::doctor::stored::named;
 use crate::fsm::state::fold;
-use crate::history::job_name;
-use crate::history::placement::{self, Obstacle, UnplacedGroup};
 use crate::rows::Row;
 
 pub struct Unplaceable;

@@ -6,15 +6,16 @@ use std::ops::RangeInclusive;
 use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
+use crate::acts::senders::Namesakes;
+use crate::acts::{Act, Scope};
 use crate::error::Error;
-use crate::history::senders::Namesakes;
 use crate::history::subject::{self, Subject};
-use crate::history::{Event, Scope, kind};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, migrate};
 use crate::replay::clock::EntryTime;
 use crate::types::{Index, JobKey, Term};
+use crate::words::{Event, kind};
 
 /// The event of a job restart, and those of its steps.
 const RESTART: &str = "restarted";
@@ -86,6 +87,17 @@ impl LedgerFile {
             }
             take(page)
         })
+    }
+
+    /// The same as acts.
+    #[doc(hidden)]
+    pub fn acts(
+        &self,
+        subject: Option<&Subject>,
+        span: &LedgerSpan,
+        mut take: impl FnMut(Vec<Act>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        self.history(subject, span, |events| take(events.into_iter().map(Act::of_event).collect()))
     }
 
     fn restarts_of(&self, key: &JobKey) -> Result<Vec<RangeInclusive<Index>>, LedgerError> {

@@ -3,9 +3,10 @@
 use rusqlite::{Result as Sqlite, params};
 
 use super::{LedgerWriter, sources};
-use crate::history::{Event, Scope, kind};
+use crate::acts::Scope;
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
+use crate::words::{Event, kind};
 
 impl LedgerWriter<'_> {
     /// Saves what people did, except at entries that a better-informed copy has described.

@@ -4,6 +4,7 @@ use rusqlite::{Result as Sqlite, params};
 use sha2::{Digest, Sha256};
 
 use super::LedgerWriter;
+use crate::acts::senders;
 use crate::entry::body::acl::TokenNames;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -13,10 +14,10 @@ use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::history::{Event, senders};
 use crate::ledger::sql::{CachedQueries, int};
 use crate::replay::Replayed;
 use crate::rows::{self, StateRow};
+use crate::words::Event;
 
 /// How events call a sender and an object whose name they lack.
 const UNKNOWN_SENDER: &str = "unknown token";

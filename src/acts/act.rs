@@ -1,24 +1,55 @@
-//! An act: what happened, to which object, by which sender. `words.rs` renders it as an [`Event`](super::Event).
+//! An act: what happened, to which object, by which sender. Ledgers store these types, so the names of
+//! their variants and fields must stay, and a new field needs a default.
 
-use super::Scope;
+use serde::{Deserialize, Serialize};
+
 use super::object::{ClusterObject, ObjectKind};
 use super::placement::UnplacedGroup;
+use super::released::ReleasedEvent;
 use super::senders::Sender;
+use super::{ObjectRef, Summary};
 use crate::fsm::id::{Id, Word};
 use crate::replay::clock::EntryTime;
 use crate::types::{Index, JobKey, Term};
 
-#[derive(Clone, Debug)]
-pub(super) struct Act {
-    pub at: Stamp,
-    pub sender: Sender,
-    pub action: Action,
-    pub effect: Effect,
+#[derive(Clone, Debug, PartialEq)]
+pub struct Act {
+    pub(crate) at: Stamp,
+    pub(crate) sender: Sender,
+    pub(crate) action: Action,
+    pub(crate) effect: Effect,
+    pub(crate) standing: Standing,
+    /// Other things whose history includes it.
+    pub(crate) related: Vec<ObjectRef>,
+}
+
+/// Who has to ask for an event to see it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Scope {
+    /// Everybody: a person or a tool did it, or the servers of the cluster changed.
+    #[default]
+    Cluster,
+    /// Somebody who looks at one job: a launch, the end of a deployment.
+    Job,
+    /// Somebody who looks at one allocation, evaluation, deployment or node.
+    Object,
+}
+
+/// Whether an act is part of the cluster's history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Standing {
+    Current,
+    /// A later leader may have overwritten its entry.
+    Unproven,
+    /// The cluster went back to an earlier state, and reused the index.
+    Undone,
 }
 
 /// When an act happened.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Stamp {
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(crate) struct Stamp {
     pub index: Index,
     /// 0 if the entry is not in the log.
     pub term: Term,
@@ -26,8 +57,9 @@ pub(super) struct Stamp {
 }
 
 /// What the evidence says about the outcome of an act.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Effect {
     Applied,
     Nothing,
     /// The outcome depends on a state that is not in the evidence.
@@ -38,8 +70,8 @@ pub(super) enum Effect {
     InGap,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum Action {
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Action {
     Cluster(ClusterAction),
     Job(JobTarget, JobAction),
     Alloc(JobPart, AllocAction),
@@ -48,17 +80,19 @@ pub(super) enum Action {
     Node(NodeTarget, NodeAction),
     Object(ClusterObject, ObjectAction),
     Refused(RefusedRequest),
+    Summary(JobKey, Summary),
+    Released(ReleasedEvent),
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct JobTarget {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct JobTarget {
     pub key: JobKey,
     pub parent: Option<JobKey>,
 }
 
 /// An allocation, evaluation or deployment, with its job if that is known.
-#[derive(Clone, Debug)]
-pub(super) struct JobPart {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct JobPart {
     pub id: Id,
     pub job: Option<JobKey>,
 }
@@ -69,15 +103,15 @@ impl JobPart {
     }
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct NodeTarget {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct NodeTarget {
     pub id: Id,
     /// The short ID if the name is unknown.
     pub name: String,
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct RefusedRequest {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RefusedRequest {
     pub error: String,
     pub job: Option<JobKey>,
     pub object: Option<ClusterObject>,
@@ -86,8 +120,9 @@ pub(super) struct RefusedRequest {
     pub is_stale_scaling: bool,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum ClusterAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ClusterAction {
     Elected,
     /// The addresses of all servers.
     Servers(Vec<String>),
@@ -112,30 +147,32 @@ pub(super) enum ClusterAction {
 }
 
 /// A job or object that a restore changed.
-#[derive(Clone, Debug)]
-pub(super) struct Undone {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Undone {
     pub name: String,
     pub how: Rollback,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rollback {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Rollback {
     BroughtBack,
     Removed,
     RolledBack,
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct GroupCount {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct GroupCount {
     pub name: String,
     pub count: i64,
 }
 
 /// What changed, a phrase each; `None` if the earlier version is not in the evidence.
-pub(super) type Phrases = Option<Vec<String>>;
+pub(crate) type Phrases = Option<Vec<String>>;
 
-#[derive(Clone, Debug)]
-pub(super) enum JobAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JobAction {
     Registered(Vec<GroupCount>),
     /// Nothing shows whether the job existed before.
     RegisteredOrUpdated(Vec<GroupCount>),
@@ -176,8 +213,9 @@ pub(super) enum JobAction {
     },
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum RunEnding {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RunEnding {
     Succeeded,
     /// The client reported no exit.
     Completed,
@@ -186,8 +224,9 @@ pub(super) enum RunEnding {
     Lost,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum JobEdit {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JobEdit {
     Updated,
     Scaled,
     Stopped,
@@ -196,15 +235,17 @@ pub(super) enum JobEdit {
     RevertedByScaling { to: u64 },
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum VersionSource {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum VersionSource {
     Submission,
     Stop,
     Unknown,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum AllocAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AllocAction {
     Placed {
         name: String,
         node: String,
@@ -245,16 +286,17 @@ pub(super) enum AllocAction {
     Purged,
 }
 
-#[derive(Clone, Debug)]
-pub(super) struct EvalAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct EvalAction {
     /// Set for a new evaluation.
     pub trigger: Option<Word>,
     pub status: Word,
     pub unplaced: Vec<UnplacedGroup>,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum DeploymentAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum DeploymentAction {
     Started { version: u64 },
     Ended { status: Word, description: String },
     Paused,
@@ -266,8 +308,9 @@ pub(super) enum DeploymentAction {
     Reverted { to: u64 },
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum NodeAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeAction {
     Joined,
     Rejoined,
     /// One of those two.
@@ -283,8 +326,9 @@ pub(super) enum NodeAction {
     Collected,
 }
 
-#[derive(Clone, Debug)]
-pub(super) enum ObjectAction {
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ObjectAction {
     Created,
     Changed(Phrases),
     /// One of those two.
@@ -323,6 +367,24 @@ pub(super) enum ObjectAction {
 }
 
 impl Act {
+    pub(crate) fn new(at: Stamp, sender: Sender, action: Action) -> Self {
+        Act { at, sender, action, effect: Effect::Applied, standing: Standing::Current, related: Vec::new() }
+    }
+
+    pub fn index(&self) -> Index {
+        self.at.index
+    }
+
+    pub fn standing(&self) -> Standing {
+        self.standing
+    }
+
+    /// Empty for what has no namespace.
+    pub fn namespace(&self) -> String {
+        self.target().namespace
+    }
+
+    /// The ID of a streamed act depends on this, so an act keeps its scope from release to release.
     pub fn scope(&self) -> Scope {
         use {AllocAction as A, DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
         match &self.action {
@@ -332,7 +394,10 @@ impl Act {
             {
                 Scope::Job
             }
-            Action::Job(_, J::Launched | J::RunEnded { .. } | J::Collected | J::Restored { .. })
+            Action::Released(event) => event.scope,
+            Action::Summary(_, Summary::Restarted(_)) => Scope::Cluster,
+            Action::Summary(_, Summary::Shortfall(_))
+            | Action::Job(_, J::Launched | J::RunEnded { .. } | J::Collected | J::Restored { .. })
             | Action::Alloc(_, A::TaskTrouble { .. })
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Object(_, O::Restored(_)) => Scope::Job,
@@ -348,6 +413,20 @@ impl Act {
             | Action::Node(_, N::DrainStarted | N::DrainDisabled { .. } | N::Eligibility(_) | N::Purged)
             | Action::Refused(RefusedRequest { is_by_user: true, .. }) => Scope::Cluster,
             Action::Alloc(..) | Action::Eval(..) | Action::Node(..) | Action::Refused(_) => Scope::Object,
+        }
+    }
+
+    /// The narrowest history that lists it.
+    pub(crate) fn listed_in(&self) -> Scope {
+        self.scope()
+    }
+
+    /// Anything can have happened there.
+    pub fn is_gap(&self) -> bool {
+        match &self.action {
+            Action::Cluster(ClusterAction::Missing { .. } | ClusterAction::RestoreUnexplained) => true,
+            Action::Released(event) => event.kind == "gap",
+            _ => false,
         }
     }
 

@@ -2,10 +2,15 @@
 
 use std::sync::Arc;
 
-use super::act::{Action, AllocAction, EvalAction, JobPart, RunEnding};
+use memchr::memmem;
+
+use super::ActReader;
 use super::requests::Request;
-use super::senders::Sender;
-use super::{History, Scope, job_key, placement};
+use crate::acts::senders::Sender;
+use crate::acts::tasks;
+use crate::acts::{Action, AllocAction, EvalAction, JobPart, RunEnding};
+use crate::acts::{Scope, job_key, placement};
+use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::task_events::{self, TaskEvent};
 use crate::entry::message::Message;
@@ -14,7 +19,7 @@ use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
         let id = Id::new(id);
         let stored = request.state().and_then(|state| state.alloc(&id)).map(|alloc| &alloc.job_key);
@@ -22,12 +27,10 @@ impl History<'_> {
     }
 
     pub(super) fn lives(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
-        for alloc in std::mem::take(&mut self.restarts.news).iter().filter_map(|id| entry.state.alloc(id)) {
-            if self.is_restart_listed(&alloc.id, request) {
-                continue;
-            }
-            // The client reports the restart, but not who asked for it.
-            self.add(Sender::Unnamed, Action::Alloc(JobPart::of(&alloc.id, &alloc.job_key), AllocAction::Restarted));
+        if let Message::AllocClientUpdate(update) = request.message
+            && memmem::find(request.record.data, tasks::RESTART_SIGNAL.as_bytes()).is_some()
+        {
+            update.allocs.iter().for_each(|body| self.requested_restart(body, entry));
         }
         if self.scope >= Scope::Job {
             self.deployment_lives(entry);
@@ -57,6 +60,19 @@ impl History<'_> {
         }
         if !matches!(request.message, Message::ServiceDeleteById(_)) {
             self.dropped_services(entry);
+        }
+    }
+
+    /// The client reports a restart, but not who asked for it.
+    fn requested_restart(&mut self, body: &AllocBody<'_>, entry: &Replayed<'_>) {
+        let id = Id::new(&body.id);
+        let Some(before) = entry.net.allocs.iter().find(|row| *row.key == id).and_then(|row| row.before) else {
+            return;
+        };
+        let earlier = before.task_states.and_then(|origin| self.bodies.body(origin).ok());
+        let known = earlier.map(|body| tasks::requested_restarts(&body.bytes, body.offset as u64)).unwrap_or_default();
+        if tasks::requested_restarts(entry.record.data, body.at).iter().any(|time| !known.contains(time)) {
+            self.add(Sender::Unnamed, Action::Alloc(JobPart::of(&id, &before.job_key), AllocAction::Restarted));
         }
     }
 

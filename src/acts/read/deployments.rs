@@ -1,10 +1,11 @@
 //! The acts of requests about deployments, and how deployments begin and end.
 
-use super::act::{Action, DeploymentAction, JobPart};
+use super::ActReader;
 use super::recall::{Prior, RecalledJob};
 use super::requests::Request;
-use super::senders::Sender;
-use super::{History, job_key};
+use crate::acts::job_key;
+use crate::acts::senders::Sender;
+use crate::acts::{Action, DeploymentAction, JobPart};
 use crate::entry::body::deployment::{DeploymentAllocHealth, DeploymentPromote, DeploymentStatusUpdate};
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::JobBody;
@@ -16,7 +17,7 @@ use crate::replay::Replayed;
 /// How the description of a deployment begins if somebody ended it.
 const MARKED: &str = "Deployment marked";
 
-impl History<'_> {
+impl ActReader<'_> {
     /// `eval` is the evaluation that the same request carries.
     fn deployment(&self, id: &str, eval: Option<&EvalBody<'_>>, request: &Request<'_>) -> JobPart {
         let id = Id::new(id);
@@ -70,7 +71,6 @@ impl History<'_> {
     pub(super) fn deployment_lives(&mut self, entry: &Replayed<'_>) {
         for row in &entry.net.deployments {
             let Some(after) = row.after else { continue };
-            self.causes.deployment(after);
             let action = match row.before {
                 None => Some(DeploymentAction::Started { version: after.job_version }),
                 Some(before) if before.status != after.status => ended(after.status.as_str(), &after.description),

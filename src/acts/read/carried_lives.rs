@@ -1,12 +1,13 @@
 //! What became of allocations and evaluations, from what a request without a state carries.
 
-use super::act::{Action, AllocAction, Effect, EvalAction, JobPart, RunEnding};
 use super::requests::Request;
-use super::senders::Sender;
-use super::{History, Scope, job_key, lives, placement};
+use super::{ActReader, lives};
+use crate::acts::senders::Sender;
+use crate::acts::tasks;
+use crate::acts::{Action, AllocAction, Effect, EvalAction, JobPart, RunEnding};
+use crate::acts::{Scope, job_key, placement};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::eval::{CarriedEvals, EvalBody};
-use crate::entry::body::task_events;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
 use crate::evidence::Record;
@@ -14,7 +15,7 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn carried_lives(&mut self, request: &Request<'_>) {
         if self.effect == Effect::Nothing {
             self.effect = Effect::Applied;
@@ -32,7 +33,7 @@ impl History<'_> {
         }
         self.carried_deployments(request);
         if self.scope == Scope::Object {
-            evals(request.record).iter().for_each(|eval| self.carried_eval(eval, request));
+            carried_evals(request.record).iter().for_each(|eval| self.carried_eval(eval, request));
         }
         match request.message {
             Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
@@ -116,34 +117,21 @@ impl History<'_> {
 
     /// Clients repeat the last events of each task, so only a later time shows a new restart.
     fn is_new_restart(&mut self, id: &Id, body: &AllocBody<'_>, request: &Request<'_>) -> bool {
-        let Some(time) = last_restart(body, request.record) else { return false };
+        let Some(time) = tasks::requested_restarts(request.record.data, body.at).into_iter().max() else {
+            return false;
+        };
         let is_in_log = self.recall.began.is_none_or(|began| i128::from(time) >= began);
         self.recall.restarts.insert(id.clone(), time).map_or(is_in_log, |known| time > known)
     }
-
-    /// Whether a replayed report only repeats a restart from before the snapshot.
-    pub(super) fn is_restart_listed(&self, id: &Id, request: &Request<'_>) -> bool {
-        let (Message::AllocClientUpdate(update), Some(known)) = (request.message, self.recall.restarts.get(id)) else {
-            return false;
-        };
-        update.allocs.iter().any(|body| Id::new(&body.id) == *id && last_restart(body, request.record) == Some(*known))
-    }
-}
-
-/// When somebody last asked to restart a task of the allocation, by the client's clock.
-fn last_restart(body: &AllocBody<'_>, record: &Record<'_>) -> Option<i64> {
-    let tasks = task_events::read(record.data, body.at).ok()?.tasks.0;
-    let events = tasks.iter().flat_map(|(_, task)| &task.events);
-    events.filter(|e| e.kind == "Restart Signaled" && e.reason().starts_with("User")).map(|event| event.time).max()
 }
 
 /// An allocation that a plan updates in place was stored before, and has indexes.
-pub(super) fn is_placement(alloc: &AllocBody<'_>) -> bool {
+pub(crate) fn is_placement(alloc: &AllocBody<'_>) -> bool {
     alloc.alloc_modify_index == 0 && alloc.desired_status == "run"
 }
 
 /// The evaluations that any command carries.
-pub(super) fn evals<'a>(record: &Record<'a>) -> Vec<EvalBody<'a>> {
+pub(crate) fn carried_evals<'a>(record: &Record<'a>) -> Vec<EvalBody<'a>> {
     let carried = CarriedEvals::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
     carried.eval.into_iter().chain(carried.evals).chain(carried.preemptions).collect()
 }

@@ -2,9 +2,10 @@
 
 use std::ops::ControlFlow;
 
-use super::act::NodeTarget;
-use super::senders::{self, Senders};
-use super::{History, short};
+use super::ActReader;
+use crate::acts::NodeTarget;
+use crate::acts::senders::{self, Senders};
+use crate::acts::short;
 use crate::entry::body::acl::NamedToken;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
@@ -19,7 +20,7 @@ const TOKEN_RECORD: u8 = 12;
 impl Senders<'_> {
     /// Learns the tokens of the base, and of older snapshots. Those can have a token that sent one of the first entries
     /// and was deleted before the base.
-    pub(super) fn up_to_base(&mut self, replay: &Replay) {
+    pub(crate) fn up_to_base(&mut self, replay: &Replay) {
         self.base(replay.state());
         let snapshots = replay.evidence.snapshots.iter().rev();
         for snapshot in snapshots.filter(|s| s.info().index < replay.base.index() && s.is_usable()) {
@@ -37,13 +38,13 @@ impl Senders<'_> {
     }
 }
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn learn_names(&mut self, state: &State) {
         self.senders.base(state);
         state.nodes().for_each(|node| self.learn_node(node));
     }
 
-    pub(super) fn learn_node(&mut self, node: &Node) {
+    pub fn learn_node(&mut self, node: &Node) {
         self.nodes.insert(node.id.clone(), self.name_at(node.origin));
     }
 
@@ -53,7 +54,7 @@ impl History<'_> {
         senders::text_at(&body.bytes, body.offset as u64, b"Name").unwrap_or_default().into_owned()
     }
 
-    pub(super) fn node(&self, id: &Id) -> NodeTarget {
+    pub fn node(&self, id: &Id) -> NodeTarget {
         let name = self.nodes.get(id).filter(|name| !name.is_empty());
         NodeTarget { id: id.clone(), name: name.cloned().unwrap_or_else(|| short(id)) }
     }

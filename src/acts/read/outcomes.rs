@@ -1,10 +1,11 @@
 //! The acts in a client's report: tasks that fail or wait, and the end of a periodic or dispatched run.
 
-use super::act::{Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding};
 use super::requests::Request;
-use super::senders::Sender;
-use super::tasks::{TaskNews, TaskReader, TaskStep};
-use super::{History, Scope, jobs};
+use super::{ActReader, jobs};
+use crate::acts::Scope;
+use crate::acts::senders::Sender;
+use crate::acts::tasks::{TaskNews, TaskReader, TaskStep};
+use crate::acts::{Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::task_events::{self, AllocTasks, TaskState};
 use crate::fsm::row::{Origin, Source};
@@ -19,7 +20,7 @@ pub(super) struct EarlierReport {
     pub has_ended: bool,
 }
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn outcomes(&mut self, body: &AllocBody<'_>, request: &Request<'_>) {
         if self.scope < Scope::Job {
             return;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use super::act::{Action, AllocAction, Effect, GroupCount, JobAction, JobEdit, JobTarget, Phrases};
+use super::ActReader;
 use super::recall::{Prior, RecalledJob, VersionPair};
 use super::requests::Request;
-use super::senders::Sender;
-use super::{History, job_key, job_words};
+use crate::acts::senders::Sender;
+use crate::acts::{Action, AllocAction, Effect, GroupCount, JobAction, JobEdit, JobTarget, Phrases};
+use crate::acts::{job_changes, job_key};
 use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobBody, JobRegister};
@@ -14,7 +15,7 @@ use crate::fsm::row::{Job, Origin, Source};
 use crate::rows::{StateRow, canonical};
 use crate::types::JobKey;
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn job_act(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
         let row = request.replayed.and_then(|entry| entry.net.jobs.iter().find(|row| *row.key == key));
         let parent = match row.and_then(|row| row.after.or(row.before)) {
@@ -105,7 +106,7 @@ impl History<'_> {
         let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
         let row = |origin: Option<Origin>| canonical::job_of(origin?, None, self.bodies).ok();
         let changes =
-            || Some(job_words::changes(&row(before.value()?.spec)?, &row(self.carried_spec(register, body))?));
+            || Some(job_changes::changes(&row(before.value()?.spec)?, &row(self.carried_spec(register, body))?));
         match (&before, edit, changes()) {
             (Prior::Absent, ..) => JobAction::Registered(groups),
             (_, JobEdit::Scaled, None) => JobAction::ScaledTo(groups),
@@ -118,7 +119,7 @@ impl History<'_> {
 
     pub(super) fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>) -> Phrases {
         let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
-        Some(job_words::changes(&row(before)?, &row(after)?))
+        Some(job_changes::changes(&row(before)?, &row(after)?))
     }
 
     /// A job that is submitted without a change gets an evaluation and no register. Old servers write both for every

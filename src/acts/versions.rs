@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use super::act::VersionSource;
-use super::job_words;
-pub(crate) use super::job_words::is_same;
+use super::VersionSource;
+use super::job_changes;
+pub(crate) use super::job_changes::is_same;
 use crate::fsm::row::Job;
 use crate::fsm::state::{State, fold};
 use crate::rows::{Bodies, Row, StateRow};
@@ -42,7 +42,7 @@ impl KeptVersion {
 
     /// A phrase each; `None` if the previous version is gone.
     pub fn changes(&self, older: &[KeptVersion]) -> Option<Vec<String>> {
-        self.previous(older).filter(|_| !self.job.stop).map(|previous| job_words::changes(&previous.row, &self.row))
+        self.previous(older).filter(|_| !self.job.stop).map(|previous| job_changes::changes(&previous.row, &self.row))
     }
 
     /// Unix nanoseconds; `None` if the version can have inherited its time.
@@ -59,10 +59,10 @@ impl KeptVersion {
 
     /// Stops, scalings, reverts and children copy a version together with its `NomadTokenID`. That field names the
     /// sender only if this version cannot be such a copy.
-    pub(super) fn source(&self, older: &[KeptVersion]) -> VersionSource {
+    pub(crate) fn source(&self, older: &[KeptVersion]) -> VersionSource {
         let is_original = |other: &KeptVersion| {
             other.row["NomadTokenID"] == self.row["NomadTokenID"]
-                && job_words::changes(&other.unscaled, &self.unscaled).is_empty()
+                && job_changes::changes(&other.unscaled, &self.unscaled).is_empty()
         };
         // A revert can have copied a version that Nomad has dropped since, file and all.
         let knows_all_older = older.len() as u64 == self.job.version;

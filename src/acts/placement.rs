@@ -2,20 +2,23 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::entry::body::details::{EvalDetails, PlacementMetric};
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::Origin;
 use crate::rows::Bodies;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnplacedGroup {
     pub name: String,
     /// Those of the nodes that came closest are first.
     pub obstacles: Vec<Obstacle>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(crate) enum Obstacle {
     Exhausted {
         resource: String,
@@ -72,7 +75,7 @@ pub(crate) fn of_stored(eval: Origin, bodies: &dyn Bodies) -> Vec<UnplacedGroup>
 }
 
 /// The same for the evaluation at `offset` of an entry.
-pub(super) fn of_eval(data: &[u8], offset: u64) -> Vec<UnplacedGroup> {
+pub(crate) fn of_eval(data: &[u8], offset: u64) -> Vec<UnplacedGroup> {
     let mut reader = Reader::at(data, usize::try_from(offset).unwrap_or(usize::MAX));
     let mut groups = EvalDetails::read(&mut reader).unwrap_or_default().failed_groups.0;
     groups.sort_by(|a, b| a.0.cmp(&b.0));

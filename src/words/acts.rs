@@ -1,44 +1,29 @@
 //! Renders an [`Act`] as an [`Event`].
 
-use super::act::{
+use super::summaries::summary;
+use super::{Event, first_few, kind, time_span};
+use crate::acts::{
     Act, Action, AllocAction, ClusterAction, DeploymentAction, Effect, EvalAction, GroupCount, JobAction, JobEdit,
-    JobPart, JobTarget, NodeAction, ObjectAction, Phrases, RefusedRequest, Rollback, RunEnding, Stamp, Undone,
-    VersionSource,
+    JobPart, JobTarget, NodeAction, ObjectAction, Phrases, RefusedRequest, Rollback, RunEnding, Stamp, Standing,
+    Target, Undone, VersionSource, short,
 };
-use super::object::ClusterObject;
-use super::senders::Sender;
-use super::{Event, short};
-use crate::types::JobKey;
-
-/// Kinds of events that readers of a ledger need to recognise.
-pub(crate) mod kind {
-    pub const GAP: &str = "gap";
-    pub const OLDER: &str = "older";
-    pub const REFUSED: &str = "refused";
-    pub const PURGED: &str = "purged";
-    pub const COLLECTED: &str = "collected";
-    pub const RESTORED: &str = "restored";
-    /// A restore removed the job or object.
-    pub const UNDONE: &str = "undone";
-}
 
 impl From<&Act> for Event {
     fn from(act: &Act) -> Self {
         let mut event = match &act.action {
             Action::Cluster(action) => cluster(action, act.at),
             Action::Job(target, action @ JobAction::RunEnded { .. }) => {
-                let (ending, run) = (job(action), line("run", "run").about_job(target));
-                Event { kind: ending.kind, text: format!("{} {}", run.text, ending.text), ..run }
+                job(action).after(&line("run", "run").with_child(target).text)
             }
-            Action::Job(target, action) => job(action).about_job(target),
-            Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))).about(part),
-            Action::Eval(part, action) => eval(action).after(&format!("evaluation {}", short(&part.id))).about(part),
-            Action::Deployment(part, action) => deployment(&short(&part.id), action).about(part),
-            Action::Node(target, action) => {
-                Event { object: target.id.to_string(), ..node(action).after(&format!("node {}", target.name)) }
-            }
-            Action::Object(target, action) => object(action).after(&target.title()).about_object(target),
+            Action::Job(target, action) => job(action).with_child(target),
+            Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))),
+            Action::Eval(part, action) => eval(action).after(&format!("evaluation {}", short(&part.id))),
+            Action::Deployment(part, action) => deployment(&short(&part.id), action),
+            Action::Node(target, action) => node(action).after(&format!("node {}", target.name)),
+            Action::Object(target, action) => object(action).after(&target.title()),
             Action::Refused(request) => refused(request),
+            Action::Summary(_, facts) => summary(facts),
+            Action::Released(event) => Event { kind: event.kind.clone().into(), ..line("", &event.text) },
         };
         match act.effect {
             Effect::Applied => {}
@@ -52,7 +37,14 @@ impl From<&Act> for Event {
                 }
             }
         }
-        Event { scope: act.scope(), ..event.stamped(act.at, &act.sender) }
+        event.text += match act.standing {
+            Standing::Current => "",
+            Standing::Unproven => " (unproven: the cluster may not have committed it)",
+            Standing::Undone => " (undone by the restore)",
+        };
+        let (Stamp { index, term, time }, Target { namespace, job, object, .. }) = (act.at, act.target());
+        let (by, accessor) = (act.sender.to_string(), act.sender.accessor().to_owned());
+        Event { index, term, time, by, accessor, namespace, job, object, scope: act.scope(), ..event }
     }
 }
 
@@ -61,33 +53,15 @@ pub(super) fn line(kind: &'static str, text: impl Into<String>) -> Event {
 }
 
 impl Event {
-    pub(super) fn stamped(self, Stamp { index, term, time }: Stamp, sender: &Sender) -> Self {
-        Event { index, term, time, by: sender.to_string(), accessor: sender.accessor().to_owned(), ..self }
-    }
-
-    pub(super) fn of_job(self, key: Option<&JobKey>) -> Self {
-        let Some(key) = key else { return self };
-        let namespace = if key.namespace.is_empty() { "default" } else { &*key.namespace };
-        Event { namespace: namespace.to_owned(), job: key.id.to_string(), ..self }
-    }
-
     fn after(self, subject: &str) -> Self {
         Event { text: format!("{subject} {}", self.text), ..self }
     }
 
-    fn about(self, part: &JobPart) -> Self {
-        Event { object: part.id.to_string(), ..self.of_job(part.job.as_ref()) }
-    }
-
     /// The event of a child belongs to its parent, and the text names the child.
-    fn about_job(self, JobTarget { key, parent }: &JobTarget) -> Self {
-        let Some(parent) = parent else { return self.of_job(Some(key)) };
+    fn with_child(self, JobTarget { key, parent }: &JobTarget) -> Self {
+        let Some(parent) = parent else { return self };
         let child = key.id.strip_prefix(&*parent.id).and_then(|id| id.strip_prefix('/')).unwrap_or(&key.id);
-        Event { text: format!("{} {child}", self.text), object: key.id.to_string(), ..self.of_job(Some(parent)) }
-    }
-
-    fn about_object(self, object: &ClusterObject) -> Self {
-        Event { namespace: object.key.namespace.to_string(), object: object.key.id.to_string(), ..self }
+        Event { text: format!("{} {child}", self.text), ..self }
     }
 }
 
@@ -145,15 +119,6 @@ fn rollback(how: Rollback, detail: &str) -> Event {
     line(kind, format!("{} by a snapshot restore{detail}", rollback_verb(how)))
 }
 
-/// `a, b, c and 4 more`.
-pub(crate) fn first_few(items: &[String]) -> String {
-    const SHOWN: usize = 8;
-    match items.split_at_checked(SHOWN) {
-        Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
-        _ => items.join(", "),
-    }
-}
-
 fn job(action: &JobAction) -> Event {
     let counts = |groups: &[GroupCount]| {
         groups.iter().map(|group| format!("{} ×{}", group.name, group.count)).collect::<Vec<_>>().join(", ")
@@ -205,18 +170,6 @@ fn run(ending: &RunEnding, nanos: Option<i64>) -> Event {
         RunEnding::Failed(reason) => line("run_failed", format!("failed{after}{}", colon(reason.as_deref()))),
         RunEnding::Stopped => line("run_stopped", format!("was stopped{after}")),
         RunEnding::Lost => line("run_lost", "was lost with its node"),
-    }
-}
-
-/// `8 s`, `12 min`, `3 h`, `5 days`.
-pub(crate) fn time_span(nanos: i64) -> String {
-    let seconds = nanos.saturating_add(500_000_000) / 1_000_000_000;
-    match seconds {
-        ..=0 => "less than a second".to_owned(),
-        1..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds / 60),
-        7200..259_200 => format!("{} h", seconds / 3600),
-        _ => format!("{} days", seconds / 86_400),
     }
 }
 
@@ -342,9 +295,8 @@ fn node(action: &NodeAction) -> Event {
 }
 
 fn object(action: &ObjectAction) -> Event {
-    let for_alloc = |kind, what: &str, alloc: &JobPart| {
-        line(kind, format!("{what} for allocation {}", short(&alloc.id))).of_job(alloc.job.as_ref())
-    };
+    let for_alloc =
+        |kind, what: &str, alloc: &JobPart| line(kind, format!("{what} for allocation {}", short(&alloc.id)));
     match action {
         ObjectAction::Created => line("created", "created"),
         ObjectAction::Changed(None) => line("changed", "changed"),
@@ -381,12 +333,9 @@ fn object(action: &ObjectAction) -> Event {
 }
 
 fn refused(request: &RefusedRequest) -> Event {
-    let mut event = line(kind::REFUSED, format!("request refused: {}", request.error)).of_job(request.job.as_ref());
+    let mut event = line(kind::REFUSED, format!("request refused: {}", request.error));
     if request.is_stale_scaling {
         event.text += "; Nomad 2.0.0 and older put the old version of the job back instead (nomad#27832)";
     }
-    match &request.object {
-        Some(object) => event.about_object(object),
-        None => event,
-    }
+    event
 }

@@ -1,13 +1,14 @@
 //! Turns a request into acts. An act comes from the entry alone; the state, where there is one, adds detail.
 
-use super::act::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest};
-use super::object::{self, ClusterObject};
-use super::senders::{self, Sender};
-use super::{History, Scope, job_key, jobs, object_acts};
+use super::{ActReader, jobs, object_acts};
+use crate::acts::carried;
+use crate::acts::object::{self, ClusterObject};
+use crate::acts::senders::{self, Sender};
+use crate::acts::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest};
+use crate::acts::{Scope, job_key};
 use crate::entry::body::node::NodeBody;
 use crate::entry::message::Message;
 use crate::evidence::Record;
-use crate::filter::carried;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::{Outcome, Refusal};
 use crate::fsm::state::State;
@@ -38,7 +39,7 @@ impl<'a> Request<'a> {
     }
 }
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn sender(&self, request: &Request<'_>) -> Sender {
         self.senders.of_entry(Some(request.message), request.record.data)
     }

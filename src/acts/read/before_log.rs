@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use super::act::{
+use super::{ActReader, deployments, lives, object_acts};
+use crate::acts::Subject;
+use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
+use crate::acts::placement;
+use crate::acts::senders::Sender;
+use crate::acts::tasks::{ClientMessage, TaskReader};
+use crate::acts::versions::KeptVersion;
+use crate::acts::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction, Stamp,
 };
-use super::object::{ClusterObject, ObjectId, ObjectKind};
-use super::senders::Sender;
-use super::subject::Subject;
-use super::tasks::{ClientMessage, TaskReader};
-use super::versions::KeptVersion;
-use super::{History, deployments, lives, object_acts, placement};
 use crate::entry::body::task_events;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::State;
@@ -19,7 +20,7 @@ use crate::replay::clock::EntryTime;
 use crate::rows::StateRow;
 use crate::types::{Index, JobKey};
 
-impl History<'_> {
+impl ActReader<'_> {
     /// `None` if the log has the entry.
     fn lacks(&self, index: Index) -> Option<Effect> {
         let is_in_gap = self.holes.iter().any(|hole| (hole.first..=hole.last).contains(&index));
@@ -30,18 +31,12 @@ impl History<'_> {
     fn older(&mut self, index: Index, nanos: i64, sender: Sender, action: Action) {
         if let Some(effect) = self.lacks(index) {
             let at = Stamp { index, time: EntryTime::of_nanos(nanos).filter(|_| nanos > 0), ..Stamp::default() };
-            self.push(Act { at, sender, action, effect });
+            self.push(Act { effect, ..Act::new(at, sender, action) });
         }
     }
 
-    /// Begins with the versions of jobs in `base` whose entries the log lacks.
-    pub(crate) fn with_older_versions(mut self, base: &State) -> Self {
-        self.before_log(base, None);
-        self
-    }
-
     /// Adds the versions of jobs, and what the state shows of `subject`.
-    pub(super) fn before_log(&mut self, state: &State, subject: Option<&Subject>) {
+    pub fn before_log(&mut self, state: &State, subject: Option<&Subject>) {
         match subject {
             None => self.older_jobs(state),
             Some(Subject::Token(accessor, _)) => {
@@ -69,8 +64,8 @@ impl History<'_> {
             }
             Some(Subject::Object(object)) => self.older_object(object.kind, &object.key, state),
         }
-        self.events.sort_by_key(|event| event.index);
-        self.in_gaps = self.events.split_off(self.events.partition_point(|event| event.index < self.first_entry));
+        self.acts.sort_by_key(|act| act.at.index);
+        self.in_gaps = self.acts.split_off(self.acts.partition_point(|act| act.at.index < self.first_entry));
     }
 
     fn older_jobs(&mut self, state: &State) {

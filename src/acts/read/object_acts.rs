@@ -1,11 +1,12 @@
 //! The acts of requests that write policies, tokens, variables, keys, services, volumes and settings.
 
-use super::act::{Action, Effect, JobPart, ObjectAction};
-use super::object::{self, ClusterObject, ObjectId, ObjectKind, ObjectWrite};
+use super::ActReader;
 use super::recall::Prior;
 use super::requests::Request;
-use super::senders::Sender;
-use super::{History, Scope, job_key, object_words};
+use crate::acts::object::{self, ClusterObject, ObjectId, ObjectKind, ObjectWrite};
+use crate::acts::senders::Sender;
+use crate::acts::{Action, Effect, JobPart, ObjectAction};
+use crate::acts::{Scope, job_key, object_changes};
 use crate::entry::body::volume::CsiVolumeClaim;
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
@@ -23,7 +24,7 @@ struct Revision {
     effect: Effect,
 }
 
-impl History<'_> {
+impl ActReader<'_> {
     pub(super) fn objects(&mut self, request: &Request<'_>) {
         for write in object::writes(request.message, self.at.index) {
             if write.id.kind == ObjectKind::Service && write.value.is_some() && self.scope < Scope::Object {
@@ -135,7 +136,7 @@ impl History<'_> {
         let is_setting = matches!(id.kind, ObjectKind::SchedulerConfig | ObjectKind::AutopilotConfig);
         special.unwrap_or_else(|| match before {
             Prior::Present(row) => {
-                ObjectAction::Changed(row.as_ref().and_then(|row| object_words::changes(id.kind, row, after)))
+                ObjectAction::Changed(row.as_ref().and_then(|row| object_changes::changes(id.kind, row, after)))
             }
             // Settings always exist, though snapshots leave out those of autopilot.
             _ if is_setting && *sender != Sender::Server => ObjectAction::Changed(None),
@@ -148,7 +149,7 @@ impl History<'_> {
     fn encrypted_with(&self, key: &ObjectId, request: &Request<'_>) -> Vec<String> {
         let variables = request.replayed.map(|entry| rows::all(TableName::Variables, entry.state)).unwrap_or_default();
         let needs_key = |(_, row): &&KeyedRow| self.build(row).is_some_and(|row| *row.text("KeyID") == *key.key.id);
-        variables.iter().filter(needs_key).map(|(id, _)| super::job_name(&id.key)).collect()
+        variables.iter().filter(needs_key).map(|(id, _)| crate::acts::job_name(&id.key)).collect()
     }
 
     pub(super) fn claim(&mut self, claim: &CsiVolumeClaim<'_>, request: &Request<'_>) {

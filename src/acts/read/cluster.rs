@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::act::{Action, ClusterAction, Effect, JobAction, JobTarget, ObjectAction, Rollback, Stamp, Undone};
-use super::object::{ClusterObject, ObjectId, ObjectKind};
 use super::recall::Prior;
-use super::senders::Sender;
-use super::{History, job_name, jobs};
+use super::{ActReader, jobs};
+use crate::acts::job_name;
+use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
+use crate::acts::senders::Sender;
+use crate::acts::{Act, Action, ClusterAction, Effect, JobAction, JobTarget, ObjectAction, Rollback, Stamp, Undone};
 use crate::evidence::configuration::{self, Server};
 use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::state::State;
@@ -20,7 +21,7 @@ pub(super) struct RestoreStates<'s> {
     pub after: Option<&'s State>,
 }
 
-impl History<'_> {
+impl ActReader<'_> {
     /// Moves on to an entry, and adds the acts of raft itself.
     pub(super) fn advance(&mut self, record: &Record<'_>, time: Option<EntryTime>) {
         self.skip_to(record.index.prev(), record.term, None);
@@ -45,7 +46,7 @@ impl History<'_> {
         if index <= self.at.index {
             return;
         }
-        self.events.extend(self.in_gaps.extract_if(.., |event| event.index <= index));
+        self.acts.extend(self.in_gaps.extract_if(.., |act| act.at.index <= index));
         if let Some(evidence) = self.evidence.as_ref().filter(|evidence| evidence.restored_at(index)) {
             if let Some((_, last)) = evidence.missed_before_restore(index) {
                 self.skip_to(last, term, None);
@@ -91,7 +92,7 @@ impl History<'_> {
             let time = EntryTime::at(&*evidence.log, start.first_index).ok().flatten();
             let action = Action::Cluster(ClusterAction::Recovered(addresses(&snapshot.servers, &[])));
             let at = Stamp { index: snapshot.index, term: snapshot.term, time };
-            self.push(super::Act { at, sender: Sender::Unnamed, action, effect: Effect::Applied });
+            self.push(Act::new(at, Sender::Unnamed, action));
         }
     }
 

@@ -3,8 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::words::kind;
-use super::{Event, short};
+use serde::{Deserialize, Serialize};
+
+use super::short;
 use crate::entry::message::Message;
 use crate::entry::wire::WireText;
 use crate::fsm::row::{Origin, Source};
@@ -14,8 +15,9 @@ use crate::types::Index;
 
 macro_rules! kinds {
     ($($kind:ident $table:ident $noun:literal $prefix:literal,)*) => {
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub(super) enum ObjectKind {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        pub(crate) enum ObjectKind {
             $($kind,)*
         }
 
@@ -67,43 +69,32 @@ impl ObjectKind {
         use ObjectKind::{AuthMethod, BindingRule, Namespace, NodePool, Policy, Role, Token};
         matches!(self, Policy | Token | Role | AuthMethod | BindingRule | Namespace | NodePool)
     }
-
-    /// Ledgers store events, in which the first words give the kind.
-    pub fn of_event(event: &Event) -> Option<Self> {
-        let begins = |kind: &Self| event.text.strip_prefix(kind.noun()).is_some_and(|rest| rest.starts_with(' '));
-        Self::ALL.iter().copied().find(begins)
-    }
 }
 
 /// A policy, variable, root key, service, volume or the like.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClusterObject {
-    pub(super) kind: ObjectKind,
+    pub(crate) kind: ObjectKind,
     /// The key of its row. A service has many rows, so its name is the key.
-    pub(super) key: RowKey,
-    pub(super) name: String,
+    pub(crate) key: RowKey,
+    pub(crate) name: String,
 }
 
 impl ClusterObject {
     /// Takes the name from `row`; without one, the ID is the name.
-    pub(super) fn new(kind: ObjectKind, key: &RowKey, row: Option<&Row>) -> Self {
+    pub(crate) fn new(kind: ObjectKind, key: &RowKey, row: Option<&Row>) -> Self {
         let field = if kind == ObjectKind::Service { "ServiceName" } else { "Name" };
         let name = row.map(|row| row.text(field)).filter(|name| !name.is_empty()).unwrap_or(&key.id);
         let key = if kind == ObjectKind::Service { RowKey::new(key.namespace.clone(), name) } else { key.clone() };
         ClusterObject { kind, key, name: name.to_owned() }
     }
 
-    pub(super) fn title(&self) -> String {
+    pub(crate) fn title(&self) -> String {
         match self.kind {
             _ if self.name.is_empty() => self.kind.noun().to_owned(),
             ObjectKind::RootKey => format!("{} {}", self.kind.noun(), short(&self.name)),
             kind => format!("{} {}", kind.noun(), self.name),
         }
-    }
-
-    pub(super) fn has(&self, event: &Event) -> bool {
-        let is_kind = || event.kind == kind::REFUSED || ObjectKind::of_event(event) == Some(self.kind);
-        *event.object == *self.key.id && *event.namespace == *self.key.namespace && is_kind()
     }
 }
 
@@ -118,14 +109,14 @@ impl fmt::Display for ClusterObject {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) struct ObjectId {
+pub(crate) struct ObjectId {
     pub kind: ObjectKind,
     pub key: RowKey,
 }
 
 /// One row that a request writes or deletes.
 #[derive(Clone, Debug)]
-pub(super) struct ObjectWrite {
+pub(crate) struct ObjectWrite {
     pub id: ObjectId,
     /// Where the request has the new value; `None` for a deletion.
     pub value: Option<Origin>,
@@ -142,7 +133,7 @@ impl ObjectWrite {
 }
 
 /// The rows that the request at `index` asks to write or delete.
-pub(super) fn writes(message: &Message<'_>, index: Index) -> Vec<ObjectWrite> {
+pub(crate) fn writes(message: &Message<'_>, index: Index) -> Vec<ObjectWrite> {
     use ObjectKind as K;
     let write = |kind, namespace: &str, id: &str, at: Option<u64>| ObjectWrite {
         id: ObjectId { kind, key: RowKey::new(namespace, id) },

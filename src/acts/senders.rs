@@ -8,7 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 
-use super::{Event, job_key, job_name, short};
+use super::{job_key, job_name, short};
 use crate::entry::body::acl::{NamedToken, TokenNames};
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -21,7 +21,7 @@ use crate::rows::{self, Bodies, StateRow};
 use crate::types::JobKey;
 
 /// What `by` says for senders without a known token.
-pub(super) const RESERVED: [&str; 3] = ["server", "client", "unknown token"];
+pub(crate) const RESERVED: [&str; 3] = ["server", "client", "unknown token"];
 
 /// An ACL token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ impl TokenOwner {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Sender {
+pub(crate) enum Sender {
     Token(TokenOwner),
     Workload {
         job: JobKey,
@@ -57,6 +57,15 @@ pub(super) enum Sender {
 impl Sender {
     pub fn accessor(&self) -> &str {
         if let Sender::Token(owner) = self { &owner.accessor } else { "" }
+    }
+
+    /// `name` is an accessor, the name of a token, a job's [`workload_name`], or one of [`RESERVED`].
+    pub fn is(&self, name: &str) -> bool {
+        match self {
+            Sender::Token(owner) => owner.accessor == name || (owner.shown() == name && !RESERVED.contains(&name)),
+            Sender::Workload { job, .. } => workload_name(job) == name || self.to_string() == name,
+            other => other.to_string() == name,
+        }
     }
 
     pub fn is_user(&self) -> bool {
@@ -100,7 +109,7 @@ impl fmt::Display for Sender {
 }
 
 /// How `by` begins for the workload identities of a job.
-pub(super) fn workload_name(job: &JobKey) -> String {
+pub(crate) fn workload_name(job: &JobKey) -> String {
     format!("job {}", job_name(job))
 }
 
@@ -111,13 +120,7 @@ pub struct Namesakes {
 }
 
 impl Namesakes {
-    pub fn among(events: &[Event]) -> Self {
-        let mut namesakes = Namesakes::default();
-        events.iter().filter(|event| !event.accessor.is_empty()).for_each(|e| namesakes.add(&e.by, &e.accessor));
-        namesakes
-    }
-
-    fn add(&mut self, name: &str, accessor: &str) {
+    pub(crate) fn add(&mut self, name: &str, accessor: &str) {
         self.accessors.entry(name.to_owned()).or_default().insert(accessor.to_owned());
     }
 
@@ -145,7 +148,7 @@ pub struct Senders<'b> {
     secrets: HashMap<String, String>,
     /// Accessors, in order of deletion.
     deleted: Vec<RowKey>,
-    pub(super) namesakes: Namesakes,
+    pub(crate) namesakes: Namesakes,
 }
 
 impl<'b> Senders<'b> {
@@ -184,7 +187,7 @@ impl<'b> Senders<'b> {
     }
 
     /// Learns the tokens of a request that is not replayed.
-    pub(super) fn request(&mut self, message: &Message<'_>, data: &[u8]) {
+    pub(crate) fn request(&mut self, message: &Message<'_>, data: &[u8]) {
         if matches!(message, Message::AclTokenUpsert(_) | Message::AclTokenBootstrap(_))
             && let Ok(names) = TokenNames::read(&mut Reader::at(data, 1))
         {
@@ -199,7 +202,7 @@ impl<'b> Senders<'b> {
         self.learn(&NamedToken { accessor, name, secret, ..NamedToken::default() });
     }
 
-    pub(super) fn learn(&mut self, token: &NamedToken<'_>) {
+    pub(crate) fn learn(&mut self, token: &NamedToken<'_>) {
         let owner = TokenOwner { accessor: token.accessor.to_string(), name: token.name.to_string() };
         self.namesakes.add(owner.shown(), &owner.accessor);
         // Nomad ignores the secret in an update, so a known secret keeps its owner.
@@ -217,7 +220,7 @@ impl<'b> Senders<'b> {
     }
 
     /// A token that was deleted is known by its accessor alone.
-    pub(super) fn of_accessor(&self, accessor: &str) -> Sender {
+    pub(crate) fn of_accessor(&self, accessor: &str) -> Sender {
         let nameless = || TokenOwner { accessor: accessor.to_owned(), name: String::new() };
         Sender::Token(self.by_accessor(accessor).cloned().unwrap_or_else(nameless))
     }
@@ -226,28 +229,28 @@ impl<'b> Senders<'b> {
         self.owners.get(self.secrets.get(&secret.to_ascii_lowercase())?)
     }
 
-    pub(super) fn owners(&self) -> impl Iterator<Item = &TokenOwner> {
+    pub(crate) fn owners(&self) -> impl Iterator<Item = &TokenOwner> {
         self.owners.values()
     }
 
-    pub(super) fn distinct_name(&self, owner: &TokenOwner) -> String {
+    pub(crate) fn distinct_name(&self, owner: &TokenOwner) -> String {
         self.namesakes.distinct(owner.shown(), &owner.accessor)
     }
 
-    /// The token or workload that sent a command, as [`Event::by`] has it.
+    /// The token or workload that sent a command, as the `by` of an event has it.
     pub fn name(&self, data: &[u8]) -> String {
         self.of_token(data).to_string()
     }
 
     /// Whoever owns the token that a command carries.
-    pub(super) fn of_token(&self, data: &[u8]) -> Sender {
+    pub(crate) fn of_token(&self, data: &[u8]) -> Sender {
         let Some(token) = token(data) else { return Sender::Unnamed };
         let owner = self.by_secret(&token).cloned().map(Sender::Token);
         owner.or_else(|| Sender::of_identity(&token)).unwrap_or(Sender::UnknownToken)
     }
 
     /// The owner of the token, or else whoever sends messages of this type.
-    pub(super) fn of_entry(&self, message: Option<&Message<'_>>, data: &[u8]) -> Sender {
+    pub(crate) fn of_entry(&self, message: Option<&Message<'_>>, data: &[u8]) -> Sender {
         use Message as M;
         let (Some(message), sender) = (message, self.of_token(data)) else { return Sender::Unnamed };
         match message {
@@ -287,7 +290,7 @@ pub fn token(data: &[u8]) -> Option<String> {
 }
 
 /// True if the leader wrote the command without an RPC, which would have a region.
-pub(super) fn is_internal(data: &[u8]) -> bool {
+pub(crate) fn is_internal(data: &[u8]) -> bool {
     token(data).is_none() && text_field(data, b"Region").is_some_and(|region| region.is_empty())
 }
 
@@ -296,7 +299,7 @@ fn text_field<'d>(data: &'d [u8], name: &[u8]) -> Option<Cow<'d, str>> {
 }
 
 /// A text field of the map at `offset`; `None` if it has none or cannot be read.
-pub(super) fn text_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Cow<'d, str>> {
+pub(crate) fn text_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Cow<'d, str>> {
     let mut reader = Reader::at(data, usize::try_from(offset).ok()?);
     for _ in 0..reader.map().ok()?? {
         if reader.key().ok()? == Some(name) {

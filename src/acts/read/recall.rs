@@ -5,10 +5,10 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::act::Effect;
 use super::decode;
-use super::object::{self, ObjectId, ObjectKind, ObjectWrite};
 use super::outcomes::EarlierReport;
+use crate::acts::Effect;
+use crate::acts::object::{self, ObjectId, ObjectKind, ObjectWrite};
 use crate::entry::message::Message;
 use crate::evidence::Log;
 use crate::fsm::id::{Id, Word};

@@ -1,0 +1,30 @@
+//! Acts: what happened, to which object, by which sender. They are facts; `words/` turns them into sentences last.
+//!
+//! [`ActReader`] subscribes to a replay and reads the acts of each entry. `senders.rs` is the registry of who sent
+//! what, and `tasks.rs` reads the task events that clients report.
+
+mod act;
+pub mod carried;
+mod facts;
+mod job_changes;
+mod names;
+pub(crate) mod object;
+mod object_changes;
+pub(crate) mod placement;
+mod read;
+pub(crate) mod released;
+pub(crate) mod senders;
+mod subject;
+mod summary;
+mod target;
+pub(crate) mod tasks;
+pub(crate) mod versions;
+
+pub(crate) use act::*;
+pub use act::{Act, Scope, Standing};
+pub use facts::{EntryType, Facts, JobFact};
+pub(crate) use names::{job_key, job_name, short};
+pub(crate) use read::{ActReader, carried_evals, decode, is_placement};
+pub use subject::Subject;
+pub(crate) use summary::*;
+pub(crate) use target::{ObjectRef, Target, TargetKind};

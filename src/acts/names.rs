@@ -1,0 +1,17 @@
+//! Names and IDs as Nomad shows them.
+
+use crate::types::JobKey;
+
+/// The beginning of an ID.
+pub(crate) fn short(id: &impl ToString) -> String {
+    id.to_string().chars().take(8).collect()
+}
+
+pub(crate) fn job_key(namespace: &str, id: &str) -> JobKey {
+    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+}
+
+/// `web` or `prod/web`.
+pub(crate) fn job_name(key: &JobKey) -> String {
+    if *key.namespace == *"default" { key.id.to_string() } else { key.to_string() }
+}

@@ -1,0 +1,209 @@
+//! Reads the acts of each entry of a replay. An act comes from the entry alone, because a server keeps thousands of
+//! entries that are older than any of its snapshots. A state adds detail.
+
+mod before_log;
+mod carried_lives;
+mod cluster;
+mod deployments;
+mod jobs;
+mod lives;
+mod names;
+mod object_acts;
+mod outcomes;
+mod recall;
+mod requests;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use super::object::ObjectId;
+use super::senders::{Sender, Senders};
+use super::{Act, Action, Effect, Scope, Stamp};
+use crate::entry::message::Message;
+use crate::evidence::configuration::Server;
+use crate::evidence::{Evidence, LogType, Record};
+use crate::fsm::id::Id;
+use crate::fsm::state::State;
+use crate::fsm::table::TableRow;
+use crate::replay::base::Hole;
+use crate::replay::clock::EntryTime;
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::rows::{Bodies, Row, StateRow};
+use crate::types::{Index, JobKey, Term};
+pub(crate) use carried_lives::{carried_evals, is_placement};
+use cluster::RestoreStates;
+use recall::Recall;
+use requests::Request;
+
+pub(crate) struct ActReader<'b> {
+    /// In order of index, until somebody takes them.
+    pub acts: Vec<Act>,
+    /// Acts of a wider scope can be missing, since they take time to read.
+    pub scope: Scope,
+    pub senders: Senders<'b>,
+    /// That of the last entry, or of the latest before it that has one.
+    pub time: Option<EntryTime>,
+    /// The current entry.
+    pub at: Stamp,
+    /// The effect of the current entry.
+    effect: Effect,
+    bodies: &'b dyn Bodies,
+    /// Without it, only replayed entries count.
+    evidence: Option<Arc<Evidence>>,
+    /// The state machine, not the leader, checks the index that a register enforces.
+    checks_job_index: bool,
+    /// Only a snapshot shows what happened before this entry.
+    first_entry: Index,
+    holes: Vec<Hole>,
+    /// What the snapshot shows of those holes; it waits until the log comes to them.
+    in_gaps: Vec<Act>,
+    /// The last entry that is asked for.
+    last_entry: Index,
+    nodes: HashMap<Id, String>,
+    servers: Option<Vec<Server>>,
+    /// Jobs that were registered without an evaluation, which then has an entry of its own.
+    without_eval: HashSet<JobKey>,
+    recall: Recall,
+}
+
+impl<'b> ActReader<'b> {
+    /// For the entries after the base. `bodies` are those of the replayed log.
+    pub fn new(bodies: &'b dyn Bodies, scope: Scope) -> Self {
+        ActReader {
+            acts: Vec::new(),
+            scope,
+            senders: Senders::out_of(bodies),
+            time: None,
+            at: Stamp::default(),
+            effect: Effect::Applied,
+            bodies,
+            evidence: None,
+            checks_job_index: false,
+            first_entry: Index(0),
+            holes: Vec::new(),
+            in_gaps: Vec::new(),
+            last_entry: Index(u64::MAX),
+            nodes: HashMap::new(),
+            servers: None,
+            without_eval: HashSet::new(),
+            recall: Recall::default(),
+        }
+    }
+
+    /// For every entry in the log of `replay`, which has not run yet.
+    pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
+        let after_base = replay.base.index().next();
+        let mut reader = ActReader {
+            evidence: Some(replay.evidence.clone()),
+            checks_job_index: replay.chosen.rules.enforce_index_in_fsm,
+            first_entry: replay.holdings.bounds.map_or(after_base, |(first, _)| first.min(after_base)),
+            holes: replay.holdings.holes.clone(),
+            last_entry: replay.range.1,
+            ..ActReader::new(bodies, scope)
+        };
+        if reader.first_entry < after_base {
+            let holes = replay.holdings.holes.iter().filter(|hole| hole.first < after_base);
+            let unbroken_from = holes.map(|hole| hole.last.next()).max().unwrap_or_default();
+            reader.recall = Recall::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
+            reader.senders.up_to_base(replay);
+        }
+        reader.learn_names(replay.state());
+        reader.first_servers(&replay.evidence);
+        reader
+    }
+
+    /// Whether the state at `index` is within the range that was asked for.
+    pub fn reaches(&self, index: Index) -> bool {
+        index <= self.last_entry
+    }
+
+    /// Bounds the memory of a reader that follows a log. `state` is the replay's, which has come to `replayed`.
+    pub fn forget_unused(&mut self, state: &State, replayed: Index, is_node_needed: impl Fn(&Id) -> bool) {
+        self.nodes.retain(|id, _| state.node(id).is_some() || is_node_needed(id));
+        self.without_eval.retain(|key| state.job(key).is_some());
+        if replayed == self.at.index {
+            self.recall = Recall::default();
+        }
+    }
+
+    /// Adds an act of the current entry.
+    fn add(&mut self, sender: Sender, action: Action) {
+        self.add_with(self.effect, sender, action);
+    }
+
+    fn add_with(&mut self, effect: Effect, sender: Sender, action: Action) {
+        self.push(Act { effect, ..Act::new(self.at, sender, action) });
+    }
+
+    fn push(&mut self, act: Act) {
+        self.acts.push(act);
+    }
+
+    /// `None` if the evidence cannot be read again; the act then has less detail.
+    fn build(&self, row: &StateRow) -> Option<Row> {
+        row.build(self.bodies).ok()
+    }
+
+    fn object_row(&self, id: &ObjectId, row: &Arc<TableRow>) -> Option<Row> {
+        self.build(&StateRow::Other(id.kind.table(), id.key.clone(), row.clone()))
+    }
+}
+
+/// The message of an entry that is not replayed; `None` for raft's own entries and for one that cannot be decoded.
+pub(crate) fn decode<'a>(record: &Record<'a>) -> Option<Message<'a>> {
+    (record.kind == LogType::Command).then(|| Message::read(record.data)?.ok()).flatten()
+}
+
+impl Subscriber for ActReader<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        self.evidence.is_some()
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.evidence.iter_mut().for_each(|own| own.clone_from(evidence));
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        if !self.wants_unreplayed() {
+            return;
+        }
+        self.advance(record, EntryTime::of_record(record));
+        self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
+        if let Some(message) = &decode(record) {
+            self.senders.request(message, record.data);
+            self.request(&Request { record, message, replayed: None });
+        }
+    }
+
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        if !self.reaches(index) {
+            return;
+        }
+        self.learn_names(state);
+        if self.evidence.is_none() && self.at.index < index {
+            self.first_entry = index.next();
+            self.before_log(state, None);
+        }
+        self.skip_to(index, term, Some(state));
+        self.at.term = term;
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.learn_names(rebased.state);
+        self.skip_to(rebased.index, rebased.term, Some(rebased.state));
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.learn_names(restored.state);
+        let states = RestoreStates { before: Some(restored.before), after: Some(restored.state) };
+        self.restored(restored.index, restored.term, states);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.advance(entry.record, EntryTime::of(&entry));
+        self.senders.entry(&entry);
+        if let Some(Ok(message)) = entry.message {
+            self.request(&Request { record: entry.record, message, replayed: Some(&entry) });
+        }
+    }
+}

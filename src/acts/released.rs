@@ -1,0 +1,120 @@
+//! Migrates events to acts. Ledgers up to schema 9 and programs that use the library have only the sentence of an act.
+//!
+//! Nothing else reads our own sentences. The words here are those of the releases that wrote them, so they never change.
+
+use super::object::ObjectKind;
+use super::senders::{Sender, TokenOwner};
+use super::{Scope, Target, TargetKind, job_key};
+
+/// An act of which only the rendered form is known.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct ReleasedEvent {
+    pub target: Target,
+    pub kind: String,
+    pub text: String,
+    pub scope: Scope,
+}
+
+/// How the sentence about each kind of object begins.
+const NOUNS: [(&str, TargetKind); 18] = [
+    ("ACL policy ", TargetKind::Object(ObjectKind::Policy)),
+    ("ACL token ", TargetKind::Object(ObjectKind::Token)),
+    ("ACL role ", TargetKind::Object(ObjectKind::Role)),
+    ("ACL auth method ", TargetKind::Object(ObjectKind::AuthMethod)),
+    ("ACL binding rule ", TargetKind::Object(ObjectKind::BindingRule)),
+    ("namespace ", TargetKind::Object(ObjectKind::Namespace)),
+    ("node pool ", TargetKind::Object(ObjectKind::NodePool)),
+    ("variable ", TargetKind::Object(ObjectKind::Variable)),
+    ("root key ", TargetKind::Object(ObjectKind::RootKey)),
+    ("service ", TargetKind::Object(ObjectKind::Service)),
+    ("volume ", TargetKind::Object(ObjectKind::CsiVolume)),
+    ("host volume ", TargetKind::Object(ObjectKind::HostVolume)),
+    ("scheduler configuration ", TargetKind::Object(ObjectKind::SchedulerConfig)),
+    ("autopilot configuration ", TargetKind::Object(ObjectKind::AutopilotConfig)),
+    ("node ", TargetKind::Node),
+    ("allocation ", TargetKind::Allocation),
+    ("evaluation ", TargetKind::Evaluation),
+    ("deployment ", TargetKind::Deployment),
+];
+
+/// The words that follow the name of a node or object. A name can have spaces.
+const VERBS: [&str; 24] = [
+    " created",
+    " changed",
+    " written again",
+    " deleted",
+    " left unchanged",
+    " locked",
+    " unlocked",
+    " removed",
+    " brought back",
+    " rolled back",
+    " joined",
+    " registered",
+    " began draining",
+    " made ",
+    " no longer draining",
+    " finished draining",
+    " purged",
+    " ready",
+    " down",
+    " disconnected",
+    " initializing",
+    " deregistered",
+    " claimed",
+    " released",
+];
+
+impl ReleasedEvent {
+    /// Adds the kind and the name of the object to a target that has only its IDs.
+    pub fn new(mut target: Target, kind: String, text: String, scope: Scope) -> Self {
+        let noun = NOUNS.iter().find_map(|(noun, kind)| Some((*kind, text.strip_prefix(noun)?)));
+        target.kind = match noun {
+            Some((kind, _)) => kind,
+            None if target.job.is_empty() => TargetKind::Cluster,
+            None if !target.object.is_empty() && ["health", "reverted"].contains(&&*kind) => TargetKind::Deployment,
+            None => TargetKind::Job,
+        };
+        let has_name = |kind| match kind {
+            TargetKind::Object(kind) => kind != ObjectKind::RootKey,
+            kind => kind == TargetKind::Node,
+        };
+        if let Some((_, rest)) = noun.filter(|(kind, rest)| has_name(*kind) && !rest.starts_with(&target.object)) {
+            let end = VERBS.iter().filter_map(|verb| rest.find(verb)).min();
+            target.name = end.and_then(|end| rest.get(..end)).unwrap_or_default().to_owned();
+        }
+        ReleasedEvent { target, kind, text, scope }
+    }
+
+    /// Gives a name to the object, which the sentence calls by its ID.
+    pub fn name_object(&mut self, name: &str) {
+        self.text = self.text.replace(&self.target.object, name);
+        name.clone_into(&mut self.target.name);
+    }
+
+    /// A shortfall that lasted to the end of one log was seen only up to the entry `last`.
+    pub fn cut_off(&mut self, last: u64) {
+        self.text = self.text.replace("to the end of the log", &format!("at least until entry {last}"));
+    }
+}
+
+/// The sender of an event.
+pub(crate) fn sender(by: &str, accessor: &str) -> Sender {
+    let token = || Sender::Token(TokenOwner { accessor: accessor.to_owned(), name: by.to_owned() });
+    match by {
+        _ if !accessor.is_empty() => token(),
+        "" => Sender::Unnamed,
+        "server" => Sender::Server,
+        "client" => Sender::Client,
+        "unknown token" => Sender::UnknownToken,
+        // Schema 7 has no accessors.
+        _ => workload(by).unwrap_or_else(token),
+    }
+}
+
+fn workload(by: &str) -> Option<Sender> {
+    let (job, alloc) = by.strip_prefix("job ")?.rsplit_once(", allocation ")?;
+    let (job, task) = job.rsplit_once(", task ").unwrap_or((job, ""));
+    // `prod/web` and a child in the default namespace look alike, and are shown alike.
+    Some(Sender::Workload { job: job_key("", job), task: task.to_owned(), alloc: alloc.to_owned() })
+}

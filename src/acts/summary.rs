@@ -1,0 +1,93 @@
+//! Acts that sum up several entries: a job restart, and a time in which too few allocations ran.
+
+use serde::{Deserialize, Serialize};
+
+use super::NodeTarget;
+use crate::fsm::id::Id;
+use crate::types::Index;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Summary {
+    Restarted(RestartSummary),
+    Shortfall(ShortfallSummary),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RestartSummary {
+    pub id: String,
+    /// How many allocations were replaced; `None` for a restart in place.
+    pub replaced: Option<usize>,
+    pub batch_size: Option<u64>,
+    pub least: Option<RunningCount>,
+    /// The status, as `restarts` prints it; `None` if nothing shows how it ended.
+    pub status: Option<String>,
+    /// `nomad-restart` ran it.
+    pub is_driven: bool,
+    /// The acts that it stands for.
+    pub steps: Vec<RestartedStep>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct RestartedStep {
+    pub index: Index,
+    /// The object of the act.
+    pub object: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RunningCount {
+    pub running: i64,
+    pub wanted: i64,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ShortfallSummary {
+    /// If the job has several.
+    pub group: Option<String>,
+    pub least: RunningCount,
+    /// How often it happened in a row.
+    pub times: usize,
+    pub course: ShortfallCourse,
+    pub cause: Option<ShortfallCause>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ShortfallCourse {
+    /// It lasted so long in all; `None` if the log has no times.
+    Lasted {
+        nanos: Option<i64>,
+    },
+    /// It had not ended by then.
+    Open(Horizon),
+    /// A stream reports the beginning and the end separately.
+    Began,
+    Ended {
+        nanos: Option<i64>,
+    },
+}
+
+/// How far an account reaches.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Horizon {
+    Log,
+    Range,
+    /// The evidence goes on, but no replay saw both this entry and the next.
+    Entry(Index),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ShortfallCause {
+    Drain(NodeTarget),
+    LostNode(NodeTarget),
+    Deployment { version: u64, has_failed: bool },
+    StoppedByScheduler(Id),
+    Preemption(Id),
+    Request(Id),
+    Failure(Id),
+    Restart(Id),
+    End(Id),
+}

@@ -1,0 +1,114 @@
+//! What an act is about, in one shape for all kinds of acts.
+
+use serde::{Deserialize, Serialize};
+
+use super::object::{ClusterObject, ObjectKind};
+use super::{Act, Action, JobPart, ObjectAction, ShortfallCause, Summary};
+use crate::types::JobKey;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TargetKind {
+    #[default]
+    Cluster,
+    Job,
+    Allocation,
+    Evaluation,
+    Deployment,
+    Node,
+    #[serde(untagged)]
+    Object(ObjectKind),
+}
+
+/// Fields that do not apply, or are unknown, are empty.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Target {
+    pub kind: TargetKind,
+    pub namespace: String,
+    /// For a child as a whole, its parent.
+    pub job: String,
+    /// The ID of the child, allocation, node, token or the like.
+    pub object: String,
+    /// The name of a node or object, if that is not its ID.
+    pub name: String,
+}
+
+/// Something that has a history.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct ObjectRef {
+    pub kind: TargetKind,
+    /// Empty for what has no namespace.
+    pub namespace: String,
+    pub id: String,
+}
+
+impl ObjectRef {
+    pub fn of(object: &ClusterObject) -> Self {
+        let (namespace, id) = (object.key.namespace.to_string(), object.key.id.to_string());
+        ObjectRef { kind: TargetKind::Object(object.kind), namespace, id }
+    }
+}
+
+impl Target {
+    fn in_job(kind: TargetKind, job: Option<&JobKey>) -> Self {
+        let Some(job) = job else { return Target { kind, ..Target::default() } };
+        let namespace = if job.namespace.is_empty() { "default" } else { &*job.namespace };
+        Target { kind, namespace: namespace.to_owned(), job: job.id.to_string(), ..Target::default() }
+    }
+
+    fn of_part(kind: TargetKind, part: &JobPart) -> Self {
+        Target { object: part.id.to_string(), ..Target::in_job(kind, part.job.as_ref()) }
+    }
+
+    fn of_object(object: &ClusterObject, job: Option<&JobKey>) -> Self {
+        let ObjectRef { kind, namespace, id } = ObjectRef::of(object);
+        let name = if object.name == id { String::new() } else { object.name.clone() };
+        Target { namespace, object: id, name, ..Target::in_job(kind, job) }
+    }
+}
+
+impl Act {
+    pub(crate) fn target(&self) -> Target {
+        let of_job = |key| Target::in_job(TargetKind::Job, Some(key));
+        match &self.action {
+            Action::Cluster(_) => Target::default(),
+            Action::Job(job, _) => match &job.parent {
+                Some(parent) => Target { object: job.key.id.to_string(), ..of_job(parent) },
+                None => of_job(&job.key),
+            },
+            Action::Alloc(part, _) => Target::of_part(TargetKind::Allocation, part),
+            Action::Eval(part, _) => Target::of_part(TargetKind::Evaluation, part),
+            Action::Deployment(part, _) => Target::of_part(TargetKind::Deployment, part),
+            Action::Node(node, _) => Target {
+                kind: TargetKind::Node,
+                object: node.id.to_string(),
+                name: node.name.clone(),
+                ..Target::default()
+            },
+            Action::Object(object, action) => Target::of_object(object, action.job()),
+            Action::Refused(request) => match (&request.object, &request.job) {
+                (Some(object), job) => Target::of_object(object, job.as_ref()),
+                (None, Some(job)) => of_job(job),
+                (None, None) => Target::default(),
+            },
+            Action::Summary(job, Summary::Restarted(restart)) => Target { object: restart.id.clone(), ..of_job(job) },
+            Action::Summary(job, Summary::Shortfall(shortfall)) => match &shortfall.cause {
+                Some(ShortfallCause::Drain(node)) => Target { object: node.id.to_string(), ..of_job(job) },
+                _ => of_job(job),
+            },
+            Action::Released(event) => event.target.clone(),
+        }
+    }
+}
+
+impl ObjectAction {
+    /// The job of the allocation that serves or claims the object.
+    fn job(&self) -> Option<&JobKey> {
+        match self {
+            ObjectAction::Serving { alloc, .. }
+            | ObjectAction::NotServing { alloc }
+            | ObjectAction::Claimed { alloc, .. } => alloc.job.as_ref(),
+            _ => None,
+        }
+    }
+}

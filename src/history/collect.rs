@@ -1,0 +1,159 @@
+//! Collects the acts of a replay: those of single entries, and the restarts and shortfalls that sum up several.
+
+use std::sync::Arc;
+
+use super::Wanted;
+use super::error_text::ErrorText;
+use super::live::Announced;
+use super::stretches::{Causes, Summaries};
+use crate::acts::senders::Namesakes;
+use crate::acts::{Act, ActReader, Action, Horizon, Scope, Subject};
+use crate::evidence::{Evidence, Record};
+use crate::fsm::state::State;
+use crate::replay::clock::EntryTime;
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::restarts::Collector;
+use crate::rows::Bodies;
+use crate::types::{Index, Term};
+
+pub struct ActHistory<'b> {
+    /// In order of index, until somebody takes them.
+    pub acts: Vec<Act>,
+    pub(super) reader: ActReader<'b>,
+    /// Keeps only the requests that were refused with this error.
+    error: Option<ErrorText>,
+    /// One act stands for all allocations of a job restart.
+    pub(super) groups_restarts: bool,
+    /// Where the replay ends.
+    pub(super) horizon: Horizon,
+    pub(super) restarts: Collector,
+    pub(super) causes: Causes,
+    pub(super) announced: Announced,
+}
+
+impl<'b> ActHistory<'b> {
+    pub(super) fn around(reader: ActReader<'b>) -> Self {
+        let (acts, restarts, causes, announced) = Default::default();
+        let horizon = Horizon::Log;
+        ActHistory { acts, reader, error: None, groups_restarts: true, horizon, restarts, causes, announced }
+    }
+
+    /// For every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left out.
+    pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
+        let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope));
+        history.collect();
+        history
+    }
+
+    /// The same for somebody's question, with what the snapshot shows of the time before the log.
+    pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let mut history = ActHistory::with_older_acts(wanted.subject.as_ref(), replay, bodies, wanted.scope());
+        history.groups_restarts = matches!(wanted.subject, Some(Subject::Job(_)));
+        if replay.holdings.bounds.is_some_and(|(_, last)| replay.range.1 < last) {
+            history.horizon = Horizon::Range;
+        }
+        history
+    }
+
+    /// Begins with what the base shows of `subject`, or of the versions of all jobs, if the log lacks the entries.
+    pub(crate) fn with_older_acts(
+        subject: Option<&Subject>,
+        replay: &Replay,
+        bodies: &'b dyn Bodies,
+        scope: Scope,
+    ) -> Self {
+        let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope));
+        history.reader.before_log(replay.state(), subject);
+        history.collect();
+        history
+    }
+
+    /// Only the requests that were refused with the error `text`: some of its words, or the line that a server logged.
+    pub fn of_error(text: &str, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let history = ActHistory::of_log(replay, bodies, Scope::Cluster);
+        ActHistory { error: Some(ErrorText::new(text)), acts: Vec::new(), ..history }
+    }
+
+    /// The tokens that were seen so far and share a name.
+    pub fn namesakes(&self) -> &Namesakes {
+        &self.reader.senders.namesakes
+    }
+
+    /// That of the last entry, or of the latest before it that has one.
+    pub fn time(&self) -> Option<EntryTime> {
+        self.reader.time
+    }
+
+    /// All acts that wait, in order, with job restarts and shortfalls if they are wanted.
+    pub fn finish(&mut self) -> Vec<Act> {
+        let summaries = self.summaries();
+        let mut acts = std::mem::take(&mut self.acts);
+        acts.retain(|act| !summaries.stand_for(act));
+        acts.extend(summaries.acts);
+        acts.sort_by_key(Act::index);
+        acts
+    }
+
+    pub(super) fn summaries(&self) -> Summaries {
+        Summaries::new(self.stretches(None).into_iter().map(|stretch| stretch.act).collect(), self.groups_restarts)
+    }
+
+    fn collect(&mut self) {
+        for act in self.reader.acts.drain(..) {
+            if self.reader.scope >= Scope::Job {
+                self.causes.act(&act);
+            }
+            let is_wanted = match &self.error {
+                Some(text) => matches!(&act.action, Action::Refused(request) if text.matches(&request.error)),
+                None => act.listed_in() <= self.reader.scope,
+            };
+            if is_wanted {
+                self.acts.push(act);
+            }
+        }
+    }
+}
+
+impl Subscriber for ActHistory<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        self.reader.wants_unreplayed()
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.reader.refreshed(evidence);
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        self.reader.unreplayed(record);
+        self.collect();
+    }
+
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        if self.reader.reaches(index) {
+            self.restarts.base(state, index, term);
+        }
+        self.reader.base(state, index, term);
+        self.collect();
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.restarts.rebase(rebased);
+        self.reader.rebase(rebased);
+        self.collect();
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.restarts.restore(restored);
+        self.reader.restore(restored);
+        self.collect();
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.restarts.entry(entry);
+        self.reader.entry(entry);
+        if self.reader.scope >= Scope::Job {
+            entry.net.deployments.iter().filter_map(|row| row.after).for_each(|after| self.causes.deployment(after));
+        }
+        self.collect();
+    }
+}

@@ -1,0 +1,35 @@
+//! Sentences, times, durations and plurals. They are made last, from facts, and no code reads them back.
+
+mod acts;
+mod event;
+mod summaries;
+
+pub use event::Event;
+pub(crate) use event::kind;
+
+/// `1 restart`, `11 restarts`.
+pub fn counted(number: impl ToString, noun: &str) -> String {
+    let number = number.to_string();
+    format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
+}
+
+/// `a, b, c and 4 more`.
+pub(crate) fn first_few(items: &[String]) -> String {
+    const SHOWN: usize = 8;
+    match items.split_at_checked(SHOWN) {
+        Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
+        _ => items.join(", "),
+    }
+}
+
+/// `8 s`, `12 min`, `3 h`, `5 days`.
+pub(crate) fn time_span(nanos: i64) -> String {
+    let seconds = nanos.saturating_add(500_000_000) / 1_000_000_000;
+    match seconds {
+        ..=0 => "less than a second".to_owned(),
+        1..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..259_200 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}

@@ -1,0 +1,71 @@
+//! The sentences of job restarts and shortfalls.
+
+use super::acts::line;
+use super::{Event, counted, time_span};
+use crate::acts::{
+    Horizon, RestartSummary, RunningCount, ShortfallCause, ShortfallCourse, ShortfallSummary, Summary, short,
+};
+
+pub(super) fn summary(summary: &Summary) -> Event {
+    match summary {
+        Summary::Restarted(restart) => line("restarted", restarted(restart)),
+        Summary::Shortfall(summary) => shortfall(summary),
+    }
+}
+
+fn restarted(restart: &RestartSummary) -> String {
+    let what = match restart.replaced {
+        Some(count) => format!("{} replaced", counted(count, "allocation")),
+        None => "restarted in place".to_owned(),
+    };
+    let size = restart.batch_size.map(|size| format!(", {size} at a time")).unwrap_or_default();
+    let least = restart.least.map(|RunningCount { running, wanted }| {
+        format!("; at least {running} of {wanted} running (not necessarily serving)")
+    });
+    let status = match restart.status.as_deref() {
+        Some("complete") if !restart.is_driven => String::new(),
+        Some(status) => format!("; {status}"),
+        None => "; ending unknown".to_owned(),
+    };
+    format!("{what}{size}{}{status}", least.unwrap_or_default())
+}
+
+fn shortfall(shortfall: &ShortfallSummary) -> Event {
+    let ShortfallSummary { group, least: RunningCount { running, wanted }, times, course, cause } = shortfall;
+    let (at_least, often) = match times {
+        1 => ("", String::new()),
+        _ => ("at least ", format!(" in all, {times} times")),
+    };
+    let named = |before: &str| group.iter().map(|group| format!("{before}{group}")).collect::<String>();
+    let running = format!("{at_least}{running} of {wanted}{} running", named(" "));
+    let lasted = |nanos: &Option<i64>| nanos.map_or("an unknown time".to_owned(), time_span);
+    let what = match course {
+        ShortfallCourse::Began => format!("too few allocations{} running", named(" of ")),
+        ShortfallCourse::Lasted { nanos } => format!("{running} for {}{often}", lasted(nanos)),
+        ShortfallCourse::Open(Horizon::Log) => format!("{running} to the end of the log"),
+        ShortfallCourse::Open(Horizon::Range) => format!("{running} to the end of the range"),
+        ShortfallCourse::Open(Horizon::Entry(last)) => format!("{running} at least until entry {last}"),
+        ShortfallCourse::Ended { nanos } => {
+            return line("shortfall_ended", format!("shortfall ended: {running} for {}{often}", lasted(nanos)));
+        }
+    };
+    let cause = cause.as_ref().map(|cause| format!(", {}", shortfall_cause(cause, *times)));
+    line("shortfall", what + &cause.unwrap_or_default())
+}
+
+fn shortfall_cause(cause: &ShortfallCause, times: usize) -> String {
+    let alloc = |id| if times > 1 { "allocations".to_owned() } else { format!("allocation {}", short(id)) };
+    match cause {
+        ShortfallCause::Drain(node) => format!("during the drain of node {}", node.name),
+        ShortfallCause::LostNode(node) => format!("after node {} was lost", node.name),
+        ShortfallCause::Deployment { version, has_failed } => {
+            format!("during the deployment of version {version}{}", if *has_failed { ", which failed" } else { "" })
+        }
+        ShortfallCause::StoppedByScheduler(id) => format!("after the scheduler stopped {}", alloc(id)),
+        ShortfallCause::Preemption(id) => format!("after the preemption of {}", alloc(id)),
+        ShortfallCause::Request(id) => format!("after the stop of {}", alloc(id)),
+        ShortfallCause::Failure(id) => format!("after {} failed", alloc(id)),
+        ShortfallCause::Restart(id) => format!("while {} restarted", alloc(id)),
+        ShortfallCause::End(id) => format!("after {} ended", alloc(id)),
+    }
+}
