@@ -37,14 +37,16 @@ pub enum Scope {
 }
 
 /// Whether an act is part of the cluster's history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Standing {
     Current,
     /// A later leader may have overwritten its entry.
     Unproven,
-    /// The cluster went back to an earlier state, and reused the index.
+    /// The cluster was rebuilt from an earlier backup, and reused the index.
     Undone,
+    /// The cluster reused the index for an unknown reason.
+    Replaced,
 }
 
 /// When an act happened.

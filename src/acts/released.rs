@@ -92,6 +92,11 @@ impl ReleasedEvent {
         name.clone_into(&mut self.target.name);
     }
 
+    /// That of a refused request.
+    pub fn error(&self) -> &str {
+        self.text.strip_prefix("request refused: ").unwrap_or(&self.text)
+    }
+
     /// A shortfall that lasted to the end of one log was seen only up to the entry `last`.
     pub fn cut_off(&mut self, last: u64) {
         self.text = self.text.replace("to the end of the log", &format!("at least until entry {last}"));

@@ -42,6 +42,10 @@ pub(crate) struct ObjectRef {
     pub id: String,
 }
 
+impl TargetKind {
+    pub const TOKEN: Self = TargetKind::Object(ObjectKind::Token);
+}
+
 impl ObjectRef {
     pub fn of(object: &ClusterObject) -> Self {
         let (namespace, id) = (object.key.namespace.to_string(), object.key.id.to_string());

@@ -79,7 +79,14 @@ pub struct Audit<'b> {
     undated_restore: Option<Index>,
     audited: Audited,
     forgotten: ForgottenFindings,
+    /// Only for a ledger.
+    pub(crate) fault_observer: Option<FaultObserver>,
+    /// The revision of the findings that the observer has seen.
+    observed: u64,
 }
+
+/// Gets the faults after each entry that changed a finding.
+pub(crate) type FaultObserver = Box<dyn FnMut(Index, &[Fault])>;
 
 /// What [`Audit::forget_settled`] has dropped.
 #[derive(Clone, Copy, Debug, Default)]
@@ -134,6 +141,16 @@ impl<'b> Audit<'b> {
         for detector in &mut self.detectors {
             detector.base(state, at, &mut self.findings);
         }
+        self.show_faults(state);
+    }
+
+    fn show_faults(&mut self, state: &State) {
+        let Some(observer) = self.fault_observer.as_mut().filter(|_| self.observed != self.findings.revision) else { return };
+        self.observed = self.findings.revision;
+        let is_count = |finding: &&Finding| matches!(finding.kind, FindingKind::Negative | FindingKind::Drift | FindingKind::GroupDrift);
+        let mut findings: Vec<Finding> = self.findings.list.values().filter(is_count).cloned().collect();
+        findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        observer(self.last, &fault::join(findings, state).0);
     }
 
     pub fn finish(mut self, state: &State) -> Audited {
@@ -249,6 +266,7 @@ impl Subscriber for Audit<'_> {
         for detector in &mut self.detectors {
             detector.entry(&entry, &at, &mut self.findings);
         }
+        self.show_faults(entry.state);
         self.restarts.iter_mut().for_each(|(collector, _)| collector.entry(entry));
     }
 

@@ -21,6 +21,24 @@ pub(super) struct Episodes {
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<Patient>,
     resolved: Vec<Problem>,
+    /// Only for a ledger.
+    revisions: Option<Revisions>,
+}
+
+/// What the doctor said of a problem after an entry, and until its next revision.
+#[derive(Clone, Debug)]
+pub(crate) struct ProblemRevision {
+    pub at: Index,
+    pub problem: Problem,
+}
+
+#[derive(Default)]
+struct Revisions {
+    list: Vec<ProblemRevision>,
+    /// The last description of each open episode.
+    latest: BTreeMap<EpisodeKey, Problem>,
+    /// The episodes that were examined since the last revision.
+    examined: BTreeSet<EpisodeKey>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +64,25 @@ fn updated(old: &Problem, new: Problem) -> Problem {
     Problem { since: old.since, cause: old.cause.clone(), ..new }
 }
 
+impl Episode {
+    /// The problem as it is now.
+    fn describe(&self, key: &EpisodeKey, exam: &Exam<'_>) -> Problem {
+            let mut problem = self.problem.clone();
+            if let Some(example) = self.example.as_ref().or_else(|| self.patients.iter().min()) {
+                run_checks(example, exam, &mut |sighting| {
+                    if sighting.check == key.check {
+                        problem = updated(&problem, sighting.describe(false).problem);
+                    }
+                });
+                if let others @ 1.. = self.patients.len().saturating_sub(1) {
+                    let noun = if matches!(example, Patient::Job(_)) { "other run" } else { "other" };
+                    problem.text += &format!("; the same goes for {}", counted(others, noun));
+                }
+            }
+            problem
+    }
+}
+
 impl Episodes {
     pub fn has_problem(&self, patient: &Patient) -> bool {
         self.of_patient.contains_key(patient)
@@ -58,6 +95,7 @@ impl Episodes {
     pub fn examine(&mut self, patient: &Patient, exam: &Exam<'_>) {
         let mut before = self.of_patient.remove(patient).unwrap_or_default();
         let mut now = Vec::new();
+        self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(before.iter().cloned()));
         run_checks(patient, exam, &mut |sighting| {
             let is_held =
                 |key: &EpisodeKey| key.check.role() == CheckRole::ExplainsShortfall && self.is_held(key, patient, exam);
@@ -78,6 +116,7 @@ impl Episodes {
                 now.push(key);
             }
         }
+        self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(now.iter().cloned()));
         if !now.is_empty() {
             now.shrink_to_fit();
             self.of_patient.insert(patient.clone(), now);
@@ -170,29 +209,41 @@ impl Episodes {
         if episode.patients.is_empty()
             && let Some(episode) = self.open.remove(key)
         {
-            self.resolved.push(Problem { open: false, until: Some(now), ..episode.problem });
+            let problem = Problem { open: false, until: Some(now), ..episode.problem };
+            if let Some(revisions) = &mut self.revisions {
+                revisions.latest.remove(key);
+                revisions.list.push(ProblemRevision { at: now.index, problem: problem.clone() });
+            }
+            self.resolved.push(problem);
         }
     }
 
     pub fn problems(&self, exam: &Exam<'_>) -> Vec<Problem> {
-        let open = self.open.iter().map(|(key, episode)| {
-            let mut problem = episode.problem.clone();
-            if let Some(example) = episode.example.as_ref().or_else(|| episode.patients.iter().min()) {
-                run_checks(example, exam, &mut |sighting| {
-                    if sighting.check == key.check {
-                        problem = updated(&problem, sighting.describe(false).problem);
-                    }
-                });
-                if let others @ 1.. = episode.patients.len().saturating_sub(1) {
-                    let noun = if matches!(example, Patient::Job(_)) { "other run" } else { "other" };
-                    problem.text += &format!("; the same goes for {}", counted(others, noun));
-                }
-            }
-            problem
-        });
+        let open = self.open.iter().map(|(key, episode)| episode.describe(key, exam));
         let mut problems: Vec<Problem> = self.resolved.iter().cloned().chain(open).collect();
         problems.iter_mut().for_each(|problem| problem.measure(exam.now));
         problems
+    }
+
+    pub fn keep_revisions(&mut self) {
+        self.revisions = Some(Revisions::default());
+    }
+
+    /// Notes each description that has changed. The problems of jobs quote nodes, so a change of one can reword all.
+    pub fn revise(&mut self, exam: &Exam<'_>, has_node_changed: bool) {
+        let Some(Revisions { list, latest, examined }) = &mut self.revisions else { return };
+        examined.extend(self.open.keys().take(if has_node_changed { usize::MAX } else { 0 }).cloned());
+        for key in std::mem::take(examined) {
+            let Some(problem) = self.open.get(&key).map(|episode| episode.describe(&key, exam)) else { continue };
+            if latest.get(&key) != Some(&problem) {
+                list.push(ProblemRevision { at: exam.now.index, problem: problem.clone() });
+                latest.insert(key, problem);
+            }
+        }
+    }
+
+    pub fn take_revisions(&mut self) -> Vec<ProblemRevision> {
+        self.revisions.as_mut().map(|revisions| std::mem::take(&mut revisions.list)).unwrap_or_default()
     }
 
     pub fn forget_resolved(&mut self) {

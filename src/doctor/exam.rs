@@ -35,7 +35,7 @@ pub(super) struct Exam<'e> {
     pub authors: &'e Authors<'e>,
     pub now: Mark,
     pub occasion: Occasion,
-    appointment: Cell<Option<i64>>,
+    pub appointment: Cell<Option<i64>>,
 }
 
 #[derive(Clone, Copy)]

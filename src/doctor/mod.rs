@@ -30,6 +30,8 @@ use crate::rows::Bodies;
 use crate::types::{Index, Term};
 use charts::{ChartedRequest, Charts};
 use episodes::Episodes;
+pub(crate) use episodes::ProblemRevision;
+pub(crate) use checks::wrong_count;
 use exam::{Exam, Occasion};
 use patient::Patient;
 pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
@@ -81,6 +83,15 @@ impl<'b> Doctor<'b> {
         self.episodes.problems(&exam)
     }
 
+    /// From now on, notes each change in the description of a problem.
+    pub(crate) fn keep_revisions(&mut self) {
+        self.episodes.keep_revisions();
+    }
+
+    pub(crate) fn take_revisions(&mut self) -> Vec<ProblemRevision> {
+        self.episodes.take_revisions()
+    }
+
     pub fn forget_resolved(&mut self) {
         self.episodes.forget_resolved();
     }
@@ -96,11 +107,13 @@ impl<'b> Doctor<'b> {
 
     fn examine(&mut self, patients: Vec<Patient>, state: &State, occasion: Occasion) {
         let exam = Exam::new(state, &self.charts, &self.stored, &self.authors, self.now, occasion);
+        let has_node_changed = patients.iter().any(|patient| matches!(patient, Patient::Node(_)));
         for patient in patients {
             self.episodes.examine(&patient, &exam);
             self.appointments.extend(exam.take_appointment().map(|time| (time, patient)));
         }
         self.episodes.release_nodes(self.now);
+        self.episodes.revise(&Exam { occasion: Occasion::Entry, ..exam }, has_node_changed);
     }
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {

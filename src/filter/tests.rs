@@ -1,4 +1,5 @@
 use super::*;
+use crate::evidence::LogType;
 use crate::entry::message_type::MessageTypes;
 
 fn parsed(arguments: &[&str]) -> Filter {

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use super::Wanted;
 use super::error_text::ErrorText;
 use super::live::Announced;
+use super::revisions::SummaryRevisions;
 use super::stretches::{Causes, Summaries};
 use crate::acts::senders::Namesakes;
-use crate::acts::{Act, ActReader, Action, Horizon, Scope, Subject};
+use crate::acts::{Act, ActReader, Action, Horizon, ObjectAction, Scope, Subject};
+use crate::acts::object::ObjectKind;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
@@ -29,13 +31,15 @@ pub struct ActHistory<'b> {
     pub(super) restarts: Collector,
     pub(super) causes: Causes,
     pub(super) announced: Announced,
+    /// Only for a ledger.
+    pub(crate) revisions: Option<SummaryRevisions>,
 }
 
 impl<'b> ActHistory<'b> {
     pub(super) fn around(reader: ActReader<'b>) -> Self {
         let (acts, restarts, causes, announced) = Default::default();
         let horizon = Horizon::Log;
-        ActHistory { acts, reader, error: None, groups_restarts: true, horizon, restarts, causes, announced }
+        ActHistory { acts, reader, error: None, groups_restarts: true, horizon, restarts, causes, announced, revisions: None }
     }
 
     /// For every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left out.
@@ -55,8 +59,14 @@ impl<'b> ActHistory<'b> {
         history
     }
 
+    /// For a ledger, which has the histories of jobs, nodes and settings, and the revisions of restarts and shortfalls.
+    pub(crate) fn recording(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job);
+        ActHistory { revisions: Some(SummaryRevisions::default()), ..history }
+    }
+
     /// Begins with what the base shows of `subject`, or of the versions of all jobs, if the log lacks the entries.
-    pub(crate) fn with_older_acts(
+    fn with_older_acts(
         subject: Option<&Subject>,
         replay: &Replay,
         bodies: &'b dyn Bodies,
@@ -105,12 +115,24 @@ impl<'b> ActHistory<'b> {
             }
             let is_wanted = match &self.error {
                 Some(text) => matches!(&act.action, Action::Refused(request) if text.matches(&request.error)),
-                None => act.listed_in() <= self.reader.scope,
+                None => {
+ act.listed_in() <= self.reader.scope || (self.revisions.is_some() && is_of_node_or_setting(&act))
+}
             };
             if is_wanted {
                 self.acts.push(act);
             }
         }
+    }
+}
+
+/// Services and claims come and go with allocations, so they are as many.
+fn is_of_node_or_setting(act: &Act) -> bool {
+    match &act.action {
+        Action::Object(object, action) => {
+            object.kind != ObjectKind::Service && !matches!(action, ObjectAction::Claimed { .. })
+        }
+        action => matches!(action, Action::Node(..)),
     }
 }
 
@@ -155,5 +177,9 @@ impl Subscriber for ActHistory<'_> {
             entry.net.deployments.iter().filter_map(|row| row.after).for_each(|after| self.causes.deployment(after));
         }
         self.collect();
+        if let Some(mut revisions) = self.revisions.take() {
+            revisions.entry(&entry, self);
+            self.revisions = Some(revisions);
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 /// Words of an error, or a whole line of a server's log. Case, quotes and punctuation do not matter.
 #[derive(Clone, Debug)]
-pub(super) struct ErrorText(String);
+pub(crate) struct ErrorText(String);
 
 impl ErrorText {
     pub fn new(text: &str) -> Self {

@@ -11,7 +11,8 @@ mod error_text;
 mod event_id;
 mod live;
 mod rendered;
-mod search;
+pub(crate) mod revisions;
+pub(crate) mod search;
 mod stretches;
 pub mod subject;
 mod wanted;
@@ -29,6 +30,8 @@ pub use crate::acts::{Act, Standing};
 pub use crate::words::Event;
 #[doc(hidden)]
 pub use collect::ActHistory;
+pub(crate) use error_text::ErrorText;
 pub use event_id::EventId;
 pub use rendered::{Drained, History, Stretch};
+pub(crate) use stretches::{SummedUp, Summaries};
 pub use wanted::{EventTest, Wanted};

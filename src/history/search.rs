@@ -15,7 +15,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{self, LogBodies};
-use crate::types::{Index, suggest};
+use crate::types::{Index, JobKey, suggest};
 
 /// How well a subject fits the text, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,7 +26,7 @@ enum Fit {
     BeginningOfObject,
 }
 
-pub(super) struct Search<'t> {
+pub(crate) struct Search<'t> {
     text: &'t str,
     /// `None` searches all namespaces.
     namespace: Option<&'t str>,
@@ -178,7 +178,7 @@ impl<'t> Search<'t> {
         self.suggest(name);
     }
 
-    fn token(&mut self, accessor: &str, name: &str) {
+    pub fn token(&mut self, accessor: &str, name: &str) {
         let fit = if self.is_named("token", "", name) { Some(Fit::Whole) } else { self.id_fit(accessor) };
         self.add(fit, || Subject::Token(accessor.to_owned(), name.to_owned()));
         self.suggest(name);
@@ -213,6 +213,28 @@ impl<'t> Search<'t> {
     fn suggest(&mut self, name: &str) {
         if !self.names.contains(name) {
             self.names.insert(name.to_owned());
+        }
+    }
+
+    pub fn has_whole_match(&self) -> bool {
+        self.found.contains_key(&Fit::Whole)
+    }
+
+    /// The accessor of an ACL token, the name that several tokens share, or the workload identities of a job.
+    pub fn sender(&self) -> Result<String, Error> {
+        // Only the prefix asks for a job: a mistyped token must not pass for one.
+        let is_job = self.text.starts_with("job:");
+        match self.best(|subject| matches!((subject, is_job), (Subject::Token(..), _) | (Subject::Job(_), true)))? {
+            Subject::Token(accessor, name) => Ok(if accessor.is_empty() { name } else { accessor }),
+            Subject::Job(key) => Ok(senders::workload_name(&key)),
+            other => Err(Error::Usage(format!("`{}` is not a token but {other}", self.text))),
+        }
+    }
+
+    pub fn job_key(&self) -> Result<JobKey, Error> {
+        match self.best(|subject| matches!(subject, Subject::Job(_)))? {
+            Subject::Job(key) => Ok(key),
+            other => Err(Error::Usage(format!("`{}` is not a job but {other}", self.text))),
         }
     }
 

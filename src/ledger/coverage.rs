@@ -9,7 +9,10 @@ use serde::Serialize;
 use super::migrate;
 use super::sql::{CachedQueries, index, time_at};
 use crate::types::Index;
-use crate::words::{Event, kind};
+use crate::acts::released::ReleasedEvent;
+use crate::acts::senders::Sender;
+use crate::acts::{Act, Action, Scope, Stamp, Target};
+use crate::words::kind;
 
 /// Entries that no copy of the log has contributed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -29,9 +32,11 @@ impl LedgerGap {
     }
 
     /// Its line in a history that ends at `until`.
-    pub(super) fn event(&self, until: Index) -> Event {
+    pub(super) fn act(&self, until: Index) -> Act {
         let text = format!("the ledger lacks {}", LedgerGap { after: None, ..*self });
-        Event { index: self.last_index.min(until), kind: kind::GAP.into(), text, ..Event::default() }
+        let event = ReleasedEvent { target: Target::default(), kind: kind::GAP.into(), text, scope: Scope::Cluster };
+        let at = Stamp { index: self.last_index.min(until), ..Stamp::default() };
+        Act::new(at, Sender::Unnamed, Action::Released(event))
     }
 }
 

@@ -1,9 +1,11 @@
 //! Brings the ledgers of earlier releases up to date. Readers leave them as they are.
 
-use rusqlite::{Connection, Result};
+use rusqlite::{Connection, Result, params};
 
+use super::act_row::{self, ActRow};
+use super::sql::CachedQueries;
 use super::unrecorded::Unrecorded;
-use super::{GAPS, RECORDING_TABLES, SCHEMA_VERSION, TABLES, create_views};
+use super::{FACT_TABLES, GAPS, RECORDING_TABLES, SCHEMA_VERSION, TABLES, create_views};
 
 /// The first schema with events, specifications and faults.
 pub(super) const WITH_EVENTS: i64 = 7;
@@ -14,8 +16,11 @@ pub(super) const WITH_ACCESSORS: i64 = 8;
 /// The first schema with sources, tokens and problems.
 pub(super) const WITH_SOURCES: i64 = 9;
 
+/// The first schema with the facts of events, revisions, and undone entries.
+pub(super) const WITH_FACTS: i64 = 10;
+
 /// The schemas that can be read and migrated.
-pub(super) const RELEASED: [i64; 4] = [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES];
+pub(super) const RELEASED: [i64; 5] = [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES, WITH_FACTS];
 
 /// The views of older schemas. Those that users added stay.
 const OLD_VIEWS: [&str; 8] = [
@@ -40,6 +45,15 @@ pub(super) fn to_newest(conn: &Connection) -> Result<bool> {
         return Ok(false);
     }
     Unrecorded::save(conn)?;
+    if version < WITH_SOURCES {
+        to_9(conn, version)?;
+    }
+    from_9(conn)?;
+    conn.pragma_update(None, "user_version", SCHEMA_VERSION)?;
+    Ok(true)
+}
+
+fn to_9(conn: &Connection, version: i64) -> Result<()> {
     for view in OLD_VIEWS {
         conn.execute_batch(&format!("DROP VIEW IF EXISTS {view}"))?;
     }
@@ -50,9 +64,24 @@ pub(super) fn to_newest(conn: &Connection) -> Result<bool> {
     }?;
     conn.execute_batch(RECORDING_TABLES)?;
     conn.execute_batch(&format!("INSERT INTO source {}", sources(version)))?;
-    create_views(conn)?;
-    conn.pragma_update(None, "user_version", SCHEMA_VERSION)?;
-    Ok(true)
+    create_views(conn)
+}
+
+/// Older events have no facts. Their sentences show the kind and the name of the object.
+fn from_9(conn: &Connection) -> Result<()> {
+    conn.execute_batch(FACT_TABLES)?;
+    let page = format!("SELECT {} FROM event WHERE id > ? ORDER BY id LIMIT 4096", act_row::columns(WITH_SOURCES));
+    let fill = "UPDATE event SET verb = kind, object_kind = ?, object_name = nullif(?, ''), sender_kind = ? WHERE id = ?";
+    let mut last = Some(i64::MIN);
+    while let Some(after) = last.take() {
+        for ActRow { id, act, .. } in conn.rows(&page, [after], act_row::read)? {
+            let (target, sender) = (act.target(), act_row::sender_kind(&act.sender));
+            conn.run(fill, params![act_row::kind_name(target.kind), target.name, sender, id])?;
+            act_row::save_names(conn, &act)?;
+            last = id;
+        }
+    }
+    Ok(())
 }
 
 /// Gives the reader of an older schema a temporary `source` and `gap`.

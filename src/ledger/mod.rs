@@ -4,6 +4,7 @@
 //! file grows from run to run, while the server itself keeps only its last entries. The ledger can tell its own cluster's
 //! log from another one's; it must not know what a command prints.
 
+mod act_row;
 mod coverage;
 mod error;
 mod export;
@@ -38,21 +39,24 @@ pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;
 pub use output::OutputFile;
 pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
+#[doc(hidden)]
+pub use reader::StoredEntry;
 pub use retention::Retention;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 9;
+pub const SCHEMA_VERSION: i64 = 10;
 
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;
 
 const TABLES: &str = include_str!("schema.sql");
 const RECORDING_TABLES: &str = include_str!("recording.sql");
+const FACT_TABLES: &str = include_str!("facts.sql");
 const GAPS: &str = include_str!("gap.sql");
 
 /// More than a writer uses.
-const CACHED_STATEMENTS: usize = 128;
+const CACHED_STATEMENTS: usize = 192;
 
 /// An open ledger, in one transaction until [`LedgerWriter::finish`] ends it.
 #[derive(Debug)]
@@ -183,6 +187,7 @@ fn create(conn: &Connection) -> rusqlite::Result<()> {
     )?;
     conn.execute_batch(TABLES)?;
     conn.execute_batch(RECORDING_TABLES)?;
+    conn.execute_batch(FACT_TABLES)?;
     create_views(conn)?;
     conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
     conn.pragma_update(None, "application_id", APPLICATION_ID)?;

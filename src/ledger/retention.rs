@@ -71,7 +71,7 @@ const REBASE: [&str; 5] = [
     "UPDATE count_row SET idx = ?1, child = NULL, old_status = NULL, new_status = NULL WHERE idx <= ?1",
 ];
 
-const REMOVE: [&str; 14] = [
+const REMOVE: &[&str] = &[
     "DELETE FROM snapshot WHERE idx <= ?1 AND id IS NOT (SELECT max(id) FROM snapshot WHERE idx = ?1)",
     "DELETE FROM job_row WHERE idx < ?1",
     "DELETE FROM count_row WHERE idx < ?1",
@@ -88,6 +88,22 @@ const REMOVE: [&str; 14] = [
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
     "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1",
     "DELETE FROM problem WHERE until_idx <= ?1",
+    "DELETE FROM event_link WHERE idx <= ?1",
+    "DELETE FROM event_revision WHERE until_idx <= ?1",
+    // A problem that lasts keeps the wording that it had at the start.
+    "DELETE FROM problem_revision AS old WHERE idx <= ?1 AND (NOT json ->> 'open' OR EXISTS (
+         SELECT 1 FROM problem_revision WHERE object = old.object AND check_name = old.check_name
+            AND namespace IS old.namespace AND idx > old.idx AND idx <= ?1))",
+    "DELETE FROM undone_entry WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
+    "DELETE FROM undone_event WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
+    "DELETE FROM undone_spec WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
+    "DELETE FROM undone_problem WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
+    "DELETE FROM undone WHERE after_idx < ?1",
+    "DELETE FROM name WHERE ?1 > 0 AND NOT EXISTS (SELECT 1 FROM event WHERE job = name.object)
+        AND NOT EXISTS (SELECT 1 FROM event WHERE object = name.object)
+        AND NOT EXISTS (SELECT 1 FROM event WHERE done_by = name.name AND coalesce(accessor, '') = name.object)
+        AND NOT EXISTS (SELECT 1 FROM event_link WHERE object = name.object)
+        AND NOT EXISTS (SELECT 1 FROM undone_event WHERE name.object IN (job, object, accessor))",
     "DELETE FROM token WHERE until_idx <= ?1",
     "DELETE FROM unknown_token WHERE idx <= ?1",
     "DELETE FROM source WHERE last_idx < ?1",
@@ -97,7 +113,7 @@ const REMOVE: [&str; 14] = [
 
 fn remove_through(conn: &Connection, last: i64) -> Result<()> {
     let rebase: &[&str] = if conn.knows_state(last)? { &REBASE } else { &[] };
-    for sql in rebase.iter().chain(&REMOVE) {
+    for sql in rebase.iter().chain(REMOVE) {
         conn.execute(sql, [last])?;
     }
     Unrecorded::ALL.into_iter().try_for_each(|what| what.filled(conn, index(0), index(last)))

@@ -11,8 +11,8 @@
 CREATE TABLE meta (
     key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx, base_kind, base_idx, base_term;
                                -- export if `raftscope export` wrote the file and may replace it;
-                               -- no_events_through, no_specs_through, no_accessors_through, no_problems_through: the last
-                               -- entry for which an older schema did not record them;
+                               -- no_events_through, no_specs_through, no_accessors_through, no_problems_through,
+                               -- no_facts_through: the last entry for which an older schema did not record them;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number
@@ -76,7 +76,7 @@ CREATE TABLE event (
     job TEXT,
     object TEXT,               -- the allocation, node, deployment, …
     text TEXT NOT NULL,        -- what happened, for people
-    scope TEXT NOT NULL,       -- cluster: somebody did it; job: only the history of its job has it
+    scope TEXT NOT NULL,       -- cluster: somebody did it; job, object: only the history of its job or object has it
     accessor TEXT,             -- of the ACL token; schema 7 did not record it
     term INTEGER,
     until_idx INTEGER,         -- for a job restart or a shortfall, which sum up several entries: the first one after it

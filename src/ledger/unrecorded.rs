@@ -12,10 +12,12 @@ pub(super) enum Unrecorded {
     Specs,
     Accessors,
     Problems,
+    /// With them, the events of nodes and the revisions of problems.
+    Facts,
 }
 
 impl Unrecorded {
-    pub(super) const ALL: [Self; 4] = [Self::Events, Self::Specs, Self::Accessors, Self::Problems];
+    pub(super) const ALL: [Self; 5] = [Self::Events, Self::Specs, Self::Accessors, Self::Problems, Self::Facts];
 
     fn key(self) -> &'static str {
         match self {
@@ -23,6 +25,7 @@ impl Unrecorded {
             Unrecorded::Specs => "no_specs_through",
             Unrecorded::Accessors => "no_accessors_through",
             Unrecorded::Problems => "no_problems_through",
+            Unrecorded::Facts => "no_facts_through",
         }
     }
 
@@ -33,6 +36,7 @@ impl Unrecorded {
             Unrecorded::Events | Unrecorded::Specs => version < migrate::WITH_EVENTS,
             Unrecorded::Accessors => (migrate::WITH_EVENTS..migrate::WITH_ACCESSORS).contains(&version),
             Unrecorded::Problems => version < migrate::WITH_SOURCES,
+            Unrecorded::Facts => version < migrate::WITH_FACTS,
         };
         let sql = "SELECT iif(?, (SELECT max(idx) FROM entry), (SELECT value FROM meta WHERE key = ?))";
         let last = conn.query_row(sql, params![schema_lacks_it, self.key()], |row| row.get::<_, Option<i64>>(0))?;
@@ -62,6 +66,7 @@ impl Unrecorded {
             Unrecorded::Specs => ("specifications", "--keep-specs --db"),
             Unrecorded::Accessors => ("token accessors", "--db"),
             Unrecorded::Problems => ("problems", "--db"),
+            Unrecorded::Facts => ("the events of nodes and the earlier wordings of problems", "--db"),
         };
         Ok(self.through(conn)?.map(|last| {
             format!(

@@ -56,6 +56,9 @@ pub fn subscribers<'s>(
     audit: &'s mut Audit<'_>,
     recorder: Option<&'s mut Recorder<'_>>,
 ) -> Vec<&'s mut dyn Subscriber> {
+    if audit.fault_observer.is_none() {
+        audit.fault_observer = recorder.as_deref().map(Recorder::fault_observer);
+    }
     let mut all: Vec<&mut dyn Subscriber> = vec![audit];
     all.extend(recorder.into_iter().flat_map(Recorder::subscribers));
     all

@@ -1,13 +1,15 @@
 //! Everything that fills a ledger during one replay.
 
-use std::path::Path;
+use std::cell::RefCell;
+use std::rc::Rc;
 
-use crate::audit::Audited;
-use crate::doctor::{Doctor, DoctorReport, Problem};
+use crate::audit::fault::Fault;
+use crate::audit::{Audited, FaultObserver};
+use crate::doctor::{Doctor, Problem, ProblemRevision, wrong_count};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;
-use crate::history::{ActHistory, Event, Scope, Stretch};
+use crate::history::ActHistory;
 use crate::ledger::{Ledger, LedgerWriter, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
@@ -28,6 +30,8 @@ pub struct Recorder<'b> {
     doctor: Doctor<'b>,
     /// The audit's faults at the last commit.
     wrong_counts: Vec<Problem>,
+    /// Each change in their description since then.
+    count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
 }
 
 impl<'b> Recorder<'b> {
@@ -50,8 +54,21 @@ impl<'b> Recorder<'b> {
         if options.keep_specs {
             writer.keep_specs(bodies);
         }
-        let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job);
-        Ok(Recorder { writer, history, doctor: Doctor::new(replay, bodies), wrong_counts: Vec::new() })
+        let (history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
+        doctor.keep_revisions();
+        Ok(Recorder { writer, history, doctor, wrong_counts: Vec::new(), count_revisions: Rc::default() })
+    }
+
+    /// Notes each change in the description of a wrong count.
+    pub(super) fn fault_observer(&self) -> FaultObserver {
+        let (revisions, mut latest) = (self.count_revisions.clone(), Vec::new());
+        Box::new(move |at, faults| {
+            let is_news = |fault: &&Fault| fault.until.as_ref().is_none_or(|until| until.index() >= at);
+            let now: Vec<Problem> = faults.iter().filter(is_news).map(wrong_count::problem).collect();
+            let changed = now.iter().filter(|problem| !latest.contains(*problem));
+            revisions.borrow_mut().extend(changed.map(|problem| ProblemRevision { at, problem: problem.clone() }));
+            latest = now;
+        })
     }
 
     pub(super) fn subscribers(&mut self) -> [&mut dyn Subscriber; 3] {
@@ -75,16 +92,18 @@ impl<'b> Recorder<'b> {
         notes: impl Notes,
     ) -> Result<(), Error> {
         let drained = self.history.drain_stretches(state);
-        self.writer.write_events(&Vec::from_iter(self.history.acts.drain(..).map(|act| Event::from(&act))));
-        let [settled, open] = [drained.settled, drained.open]
-            .map(|all| Vec::from_iter(all.iter().map(|one| Stretch { event: Event::from(&one.act), last: one.last })));
-        self.writer.write_stretches(&settled, &open);
+        self.writer.write_acts(std::mem::take(&mut self.history.acts));
+        if let Some(revisions) = &mut self.history.revisions {
+            self.writer.write_stretches(&drained.settled, &drained.open, revisions);
+            revisions.superseded.clear();
+            drained.settled.iter().for_each(|stretch| revisions.forget(&stretch.act));
+        }
         if let Some(audited) = audited {
             self.writer.write_findings(audited, audited_from);
-            self.wrong_counts =
-                DoctorReport::new(Vec::new(), &audited.faults, self.doctor.now(), true, Path::new("PATH")).problems;
+            self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
         }
-        self.writer.write_problems([self.doctor.problems(state), self.wrong_counts.clone()].concat());
+        let revisions = [self.doctor.take_revisions(), self.count_revisions.take()].concat();
+        self.writer.write_problems([self.doctor.problems(state), self.wrong_counts.clone()].concat(), revisions);
         self.doctor.forget_resolved();
         Ok(self.writer.commit(state, notes)?)
     }

@@ -4,10 +4,12 @@ use std::collections::HashSet;
 
 use jiff::Timestamp;
 
-use crate::acts::senders::Namesakes;
+use crate::acts::object::ObjectKind;
+use crate::acts::senders::{Namesakes, Sender};
+use crate::acts::{Act, Standing, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
 use crate::types::{Index, JobKey};
-use crate::words::{Event, kind};
+use crate::words::Event;
 
 #[derive(Debug)]
 pub struct PostMortem {
@@ -50,13 +52,11 @@ impl LaneKey {
         }
     }
 
-    fn of_event(event: Event) -> Self {
-        if !event.job.is_empty() && event.kind != "service" {
-            LaneKey::Job(JobKey::new(event.namespace, event.job))
-        } else if event.object.is_empty() && event.text.starts_with("scheduler configuration") {
-            LaneKey::Scheduler
-        } else {
-            LaneKey::Other { namespace: event.namespace, id: event.object }
+    fn of_target(Target { kind, namespace, job, object, .. }: Target) -> Self {
+        match kind {
+            TargetKind::Object(ObjectKind::SchedulerConfig) => LaneKey::Scheduler,
+            _ if job.is_empty() || kind == TargetKind::Object(ObjectKind::Service) => LaneKey::Other { namespace, id: object },
+            _ => LaneKey::Job(JobKey::new(namespace, job)),
         }
     }
 }
@@ -65,20 +65,27 @@ impl PostMortem {
     /// `unlisted` counts the open problems that were removed from `doctor`. `events` are the cluster's history, and
     /// `start` is the first entry of the log or of the range that was asked for.
     pub fn new(doctor: DoctorReport, unlisted: usize, events: Vec<Event>, start: Option<Mark>) -> Self {
-        let namesakes = Namesakes::among(&events);
-        let is_by_nomad = |event: &Event| event.accessor.is_empty() && matches!(&*event.by, "server" | "client");
-        let act = |event: Event| {
+        PostMortem::of_acts(doctor, unlisted, &Vec::from_iter(events.into_iter().map(Act::of_event)), start)
+    }
+
+    #[doc(hidden)]
+    pub fn of_acts(doctor: DoctorReport, unlisted: usize, history: &[Act], start: Option<Mark>) -> Self {
+        let namesakes = Namesakes::among(&Vec::from_iter(history.iter().map(Event::from)));
+        let person_act = |act: &Act| {
+            let event = Event::from(act);
             let by = namesakes.distinct(&event.by, &event.accessor);
             let text = format!("{}: {}", if by.is_empty() { "sender unknown" } else { &by }, event.sentence());
-            PersonAct {
-                at: mark(event.index, event.time.map(|at| at.time)),
-                by,
-                text,
-                target: LaneKey::of_event(event),
-            }
+            let at = mark(event.index, event.time.map(|at| at.time));
+            PersonAct { at, by, text, target: LaneKey::of_target(act.target()) }
         };
-        let events = events.into_iter().filter(|event| !is_by_nomad(event) && event.kind != kind::GAP);
-        let mut acts: Vec<PersonAct> = events.filter(|event| event.index <= doctor.at.index).map(act).collect();
+        // The timeline is in order of index, so it has room for one history only.
+        let is_listed = |act: &&Act| {
+            !matches!(act.sender, Sender::Server | Sender::Client)
+                && !act.is_gap()
+                && act.standing <= Standing::Unproven
+                && act.at.index <= doctor.at.index
+        };
+        let mut acts: Vec<PersonAct> = history.iter().filter(is_listed).map(person_act).collect();
         // A snapshot can show a cause that the history lacks.
         let mut known: HashSet<Index> = acts.iter().map(|act| act.at.index).collect();
         for problem in &doctor.problems {

@@ -314,7 +314,7 @@ impl JobCounts {
 }
 
 /// Groups that start are short of allocations for a while.
-const STARTING: i64 = 60 * SECOND;
+pub(crate) const STARTING: i64 = 60 * SECOND;
 
 /// Shortfalls of one kind that come so soon after each other are one.
 const SOON: i64 = 60 * SECOND;

@@ -41,6 +41,7 @@ impl From<&Act> for Event {
             Standing::Current => "",
             Standing::Unproven => " (unproven: the cluster may not have committed it)",
             Standing::Undone => " (undone by the restore)",
+            Standing::Replaced => " (undone: the cluster has another entry at this index now)",
         };
         let (Stamp { index, term, time }, Target { namespace, job, object, .. }) = (act.at, act.target());
         let (by, accessor) = (act.sender.to_string(), act.sender.accessor().to_owned());

@@ -3,6 +3,7 @@
 
 mod acts;
 mod cluster;
+mod rebuild;
 
 use std::fs::{self, File};
 use std::process::{Child, Command};

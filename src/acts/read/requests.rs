@@ -175,7 +175,7 @@ impl ActReader<'_> {
             None => NodeAction::Registered,
         };
         self.nodes.insert(id, request.text_at(node.at, "Name"));
-        if self.scope == Scope::Object {
+        if self.scope >= Scope::Job {
             self.node_act(&node.id, action, request);
         }
     }

@@ -1,33 +1,50 @@
-//! The history in a ledger. A year of events does not fit in memory, so they are read a page at a time.
+//! The history in a ledger. A year of acts does not fit in memory, so they are read a page at a time.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 
-use rusqlite::{Connection, Result as Sqlite, Row, params};
+use rusqlite::{Connection, Params, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
-use crate::acts::senders::Namesakes;
-use crate::acts::{Act, Scope};
+use crate::acts::released::ReleasedEvent;
+use crate::acts::{Act, Action, Scope, Stamp, Standing, Subject, Target, TargetKind, senders::Sender};
 use crate::error::Error;
-use crate::history::subject::{self, Subject};
+use crate::history::{Summaries, Wanted};
+use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, migrate};
 use crate::replay::clock::EntryTime;
-use crate::types::{Index, JobKey, Term};
+use crate::types::Index;
 use crate::words::{Event, kind};
 
-/// The event of a job restart, and those of its steps.
-const RESTART: &str = "restarted";
-const RESTART_STEPS: [&str; 2] = ["alloc_stopped", "alloc_restarted"];
+/// A page has the acts of so many entries.
+const PAGE: usize = 4096;
 
-/// A page has this many events, and the rest of its last entry's.
-const PAGE: i64 = 4096;
+/// An act that is not a row of `event`, and the index of the current history at which it is listed.
+pub(super) struct PlacedAct {
+    pub place: Index,
+    pub act: Act,
+}
 
 impl LedgerFile {
     /// A warning if an older schema left events or their accessors out.
     pub fn unrecorded_events(&self) -> Result<Option<String>, LedgerError> {
         self.read(|conn| Ok(Unrecorded::Events.warning(conn)?.or(Unrecorded::Accessors.warning(conn)?)))
+    }
+
+    /// What the ledger lacks of the history that somebody wants.
+    #[doc(hidden)]
+    pub fn unrecorded_acts(&self, wanted: &Wanted) -> Result<Option<String>, LedgerError> {
+        Ok(match wanted.subject {
+            Some(Subject::Node(..)) => self.read(|conn| Ok(Unrecorded::Facts.warning(conn)?))?,
+            Some(Subject::Object(_)) => None,
+            _ => (wanted.scope() == Scope::Object).then(|| {
+                "a ledger keeps what people did, failures and the ends of runs; only the log has every step of \
+                 allocations and evaluations"
+                    .to_owned()
+            }),
+        })
     }
 
     /// The index of the oldest event. It can precede the first entry, because snapshots show older versions of jobs.
@@ -43,29 +60,6 @@ impl LedgerFile {
         self.read_from_schema(migrate::WITH_EVENTS, read)
     }
 
-    /// Enough events to look `text` up with [`Haystack::Ledger`](subject::Haystack::Ledger).
-    pub fn haystack(&self, text: &str, namespace: Option<&str>) -> Result<Vec<Event>, LedgerError> {
-        let mut is_relevant = subject::relevant_to(text, namespace);
-        let mut kept = self.events_where(&mut is_relevant)?;
-        // A token need not have done anything.
-        let tokens = |conn: &Connection| conn.rows("SELECT name, accessor FROM token", [], sender);
-        kept.extend(self.read_from_schema(migrate::WITH_SOURCES, tokens)?.into_iter().filter(is_relevant));
-        Ok(kept)
-    }
-
-    /// Among all tokens and the senders in `span`.
-    pub fn namesakes(&self, span: &LedgerSpan) -> Result<Namesakes, LedgerError> {
-        let (from, to) = span.entries.unwrap_or_default();
-        let mut sql = "SELECT DISTINCT coalesce(done_by, ''), accessor FROM event
-                        WHERE accessor NOT NULL AND idx BETWEEN ? AND ?"
-            .to_owned();
-        if self.schema >= migrate::WITH_SOURCES {
-            sql += " UNION SELECT name, accessor FROM token WHERE name != ''";
-        }
-        let senders = |conn: &Connection| conn.rows(&sql, [int(from.0), int(to.0)], sender);
-        Ok(Namesakes::among(&self.read_from_schema(migrate::WITH_ACCESSORS, senders)?))
-    }
-
     /// Hands out the events of `span` in order, with a line for each gap. In the history of a job, a restart stands
     /// for its steps.
     pub fn history(
@@ -74,22 +68,10 @@ impl LedgerFile {
         span: &LedgerSpan,
         mut take: impl FnMut(Vec<Event>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let Some((from, to)) = span.entries else { return Ok(()) };
-        let restarts = match subject {
-            Some(Subject::Job(key)) if self.schema >= migrate::WITH_SOURCES => Some(self.restarts_of(key)?),
-            _ => None,
-        };
-        self.each_page(from..=to, span.gaps.iter().map(|gap| gap.event(to)).collect(), |mut page| {
-            if let Some(restarts) = &restarts {
-                let is_in_restart = |index| restarts.iter().any(|restart| restart.contains(&index));
-                page.iter_mut().filter(|event| event.kind == RESTART).for_each(|event| event.scope = Scope::Cluster);
-                page.retain(|event| !(RESTART_STEPS.contains(&&*event.kind) && is_in_restart(event.index)));
-            }
-            take(page)
-        })
+        self.acts(subject, span, |acts| take(acts.iter().map(Event::from).collect()))
     }
 
-    /// The same as acts.
+    /// The same as acts. They include all that are about `subject`, and can include others.
     #[doc(hidden)]
     pub fn acts(
         &self,
@@ -97,45 +79,73 @@ impl LedgerFile {
         span: &LedgerSpan,
         mut take: impl FnMut(Vec<Act>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.history(subject, span, |events| take(events.into_iter().map(Act::of_event).collect()))
+        let Some((from, to)) = span.entries else { return Ok(()) };
+        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(subject, from, to))?;
+        let unproven = self.read(|_| Ok(self.unproven()?))?;
+        let mut more = self.read_from_schema(migrate::WITH_FACTS, |_| self.undone_acts(span))?;
+        let others = summaries.listed.acts.iter().cloned().chain(span.gaps.iter().map(|gap| gap.act(to)));
+        let others = others.map(|act| PlacedAct { place: act.at.index, act });
+        more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
+        self.each_page(subject, from..=to, more, |mut page| {
+            page.retain(|act| act.standing != Standing::Current || !summaries.stand_for(act));
+            for act in page.iter_mut().filter(|act| act.standing == Standing::Current && !act.is_gap()) {
+                if unproven.before_gaps.iter().any(|entries| entries.contains(&act.at.index)) {
+                    act.standing = Standing::Unproven;
+                }
+            }
+            take(page)
+        })
     }
 
-    fn restarts_of(&self, key: &JobKey) -> Result<Vec<RangeInclusive<Index>>, LedgerError> {
-        let sql = "SELECT idx, until_idx - 1 FROM event WHERE until_idx > 0 AND kind = ? AND namespace = ? AND job = ?";
-        let entries = |row: &Row<'_>| Ok(index(row.get(0)?)..=index(row.get(1)?));
-        self.read(|conn| Ok(conn.rows(sql, params![RESTART, key.namespace, key.id], entries)?))
-    }
-
-    pub(super) fn events_where(&self, mut keep: impl FnMut(&Event) -> bool) -> Result<Vec<Event>, LedgerError> {
-        let mut kept = Vec::new();
-        self.each_page(Index(0)..=Index(u64::MAX), Vec::new(), |page| {
+    pub(super) fn acts_where(&self, mut keep: impl FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
+        let (all, mut kept) = (Index(0)..=Index(u64::MAX), Vec::new());
+        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(None, Index(0), self.last))?;
+        let Summaries { acts, .. } = summaries.listed;
+        let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
+        self.each_page(None, all, more, |page| {
             kept.extend(page.into_iter().filter(&mut keep));
             Ok::<_, LedgerError>(())
         })?;
         Ok(kept)
     }
 
-    /// The stored events, merged with `more`. No lock is held while `take` runs, so a pager cannot block a writer.
+    /// The acts of single entries, merged with `more`. No lock is held while `take` runs, so a pager cannot block a
+    /// writer.
     fn each_page<E: From<LedgerError>>(
         &self,
+        subject: Option<&Subject>,
         entries: RangeInclusive<Index>,
-        more: Vec<Event>,
-        mut take: impl FnMut(Vec<Event>) -> Result<(), E>,
+        mut more: Vec<PlacedAct>,
+        mut take: impl FnMut(Vec<Act>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let mut unstored = VecDeque::from(self.read_from_schema(migrate::WITH_EVENTS, bare_specs)?);
-        unstored.extend(more);
-        unstored.retain(|event| entries.contains(&event.index));
-        unstored.make_contiguous().sort_by_key(|event| event.index);
+        let specs = self.read_from_schema(migrate::WITH_EVENTS, bare_specs)?.into_iter();
+        more.extend(specs.filter(|act| entries.contains(&act.at.index)).map(|act| PlacedAct { place: act.at.index, act }));
+        more.sort_by_key(|other| other.place);
+        let mut more = VecDeque::from(more);
+        let mut pass = |rows: Vec<ActRow>, last: Index| {
+            let own = rows.into_iter().filter(|row| row.until.is_none());
+            let mut page: Vec<_> = own.map(|row| PlacedAct { place: row.act.at.index, act: row.act }).collect();
+            page.extend(more.drain(..more.partition_point(|other| other.place <= last)));
+            page.sort_by_key(|placed| placed.place);
+            take(page.into_iter().map(|placed| placed.act).collect())
+        };
         let (mut first, end) = entries.into_inner();
+        if let Some(subject) = subject.filter(|_| self.schema >= migrate::WITH_FACTS) {
+            let wanted = Vec::from_iter(self.read(|conn| Ok(entries_about(conn, subject, first, end)?))?);
+            for page in wanted.chunks(PAGE) {
+                let list = serde_json::Value::from(page).to_string();
+                let rows = self.read(|_| Ok(self.act_rows("event", "idx IN (SELECT value FROM json_each(?))", [list])?))?;
+                pass(rows, page.last().copied().map_or(end, index))?;
+            }
+            return pass(Vec::new(), Index(u64::MAX));
+        }
         loop {
             // Schema 7 has no index to page by.
             let sql = "SELECT idx FROM event WHERE idx >= ? AND idx < ? ORDER BY idx LIMIT 1 OFFSET ?";
-            let page_end = |conn: &Connection| conn.value(sql, [int(first.0), int(end.0), PAGE]);
+            let page_end = |conn: &Connection| conn.value(sql, [int(first.0), int(end.0), int(PAGE as u64)]);
             let last = self.read_from_schema(migrate::WITH_ACCESSORS, page_end)?.map_or(end, index);
-            let mut page = self.read_from_schema(migrate::WITH_EVENTS, |_| self.stored(first, last))?;
-            page.extend(unstored.drain(..unstored.partition_point(|event| event.index <= last)));
-            page.sort_by_key(|event| event.index);
-            take(page)?;
+            let stored = |_: &Connection| self.act_rows("event", "idx BETWEEN ? AND ?", [int(first.0), int(last.0)]);
+            pass(self.read_from_schema(migrate::WITH_EVENTS, stored)?, if last == end { Index(u64::MAX) } else { last })?;
             if last == end {
                 return Ok(());
             }
@@ -143,61 +153,51 @@ impl LedgerFile {
         }
     }
 
-    fn stored(&self, first: Index, last: Index) -> Sqlite<Vec<Event>> {
-        let newer_columns = match self.schema {
-            migrate::WITH_EVENTS => "NULL, (SELECT term FROM entry WHERE entry.idx = event.idx), NULL",
-            migrate::WITH_ACCESSORS => "accessor, term, NULL",
-            _ => "accessor, term, until_idx",
-        };
-        let sql = format!(
-            "SELECT idx, time, kind, done_by, namespace, job, object, text, scope, {newer_columns} AS until
-               FROM event WHERE idx BETWEEN ? AND ? ORDER BY idx, until NOT NULL, id"
-        );
-        self.conn.rows(&sql, [int(first.0), int(last.0)], |row| {
-            let text = |column| row.get::<usize, Option<String>>(column).map(Option::unwrap_or_default);
-            Ok(Event {
-                index: index(row.get(0)?),
-                time: entry_time(row, 1)?,
-                kind: text(2)?.into(),
-                by: text(3)?,
-                namespace: text(4)?,
-                job: text(5)?,
-                object: text(6)?,
-                text: match row.get::<_, Option<i64>>(11)?.map(index).filter(|until| *until <= self.last) {
-                    // The ledger has grown since, and no run saw all of this stretch.
-                    Some(until) => {
-                        text(7)?.replace("to the end of the log", &format!("at least until entry {}", until.prev()))
-                    }
-                    None => text(7)?,
-                },
-                scope: if text(8)? == "cluster" { Scope::Cluster } else { Scope::Job },
-                accessor: text(9)?,
-                term: Term(row.get::<_, Option<i64>>(10)?.unwrap_or_default().unsigned_abs()),
-            })
-        })
+    pub(super) fn act_rows(&self, table: &str, condition: &str, values: impl Params) -> Sqlite<Vec<ActRow>> {
+        let columns = act_row::columns(self.schema);
+        self.conn.rows(&format!("SELECT {columns} FROM {table} WHERE {condition} ORDER BY idx, rowid"), values, act_row::read)
     }
 }
 
-/// An event for each specification that has none.
-fn bare_specs(conn: &Connection) -> Sqlite<Vec<Event>> {
+/// The entries with an act that can be about `subject`, found through the indexes.
+fn entries_about(conn: &Connection, subject: &Subject, first: Index, last: Index) -> Sqlite<BTreeSet<i64>> {
+    let mut found = BTreeSet::new();
+    let mut add = |rows: &str, value: &str| {
+        let sql = format!("SELECT idx FROM {rows} AND idx BETWEEN ?2 AND ?3");
+        conn.rows(&sql, params![value, int(first.0), int(last.0)], |row| row.get::<_, i64>(0)).map(|all| found.extend(all))
+    };
+    let id = match subject {
+        Subject::Job(key) => {
+            add("event WHERE job = ?1", &key.id)?;
+            key.id.to_string()
+        }
+        Subject::Token(accessor, name) => {
+            add("event WHERE done_by = ?1", name)?;
+            add("event WHERE done_by = ?1", accessor)?;
+            let names = "SELECT name FROM name WHERE object_kind = 'token' AND namespace = '' AND object = ?1";
+            add(&format!("event WHERE done_by IN ({names})"), accessor)?;
+            accessor.clone()
+        }
+        Subject::Object(object) => object.key.id.to_string(),
+        Subject::Alloc(id) | Subject::Eval(id) | Subject::Deployment(id) | Subject::Node(id, _) => id.to_string(),
+    };
+    add("event WHERE object = ?1", &id)?;
+    add("event_link WHERE object = ?1", &id)?;
+    // A gap is about everything. An older schema recorded only its kind.
+    add("event WHERE verb IN (?1, 'restore_unexplained')", kind::GAP)?;
+    Ok(found)
+}
+
+/// An act for each specification that has none.
+fn bare_specs(conn: &Connection) -> Sqlite<Vec<Act>> {
     let sql = "SELECT idx, namespace, job, version FROM spec
                 WHERE idx NOT IN (SELECT idx FROM entry) AND idx NOT IN (SELECT idx FROM event)";
     conn.rows(sql, [], |row| {
-        Ok(Event {
-            index: index(row.get(0)?),
-            kind: kind::OLDER.into(),
-            namespace: row.get(1)?,
-            job: row.get(2)?,
-            text: format!("version {} created by an entry that the ledger lacks", row.get::<_, i64>(3)?),
-            scope: Scope::Job,
-            ..Event::default()
-        })
+        let target = Target { kind: TargetKind::Job, namespace: row.get(1)?, job: row.get(2)?, ..Target::default() };
+        let text = format!("version {} created by an entry that the ledger lacks", row.get::<_, i64>(3)?);
+        let event = ReleasedEvent { target, kind: kind::OLDER.into(), text, scope: Scope::Job };
+        Ok(Act::new(Stamp { index: index(row.get(0)?), ..Stamp::default() }, Sender::Unnamed, Action::Released(event)))
     })
-}
-
-/// An event with nothing but the name and accessor of its sender.
-fn sender(row: &Row<'_>) -> Sqlite<Event> {
-    Ok(Event { by: row.get(0)?, accessor: row.get(1)?, ..Event::default() })
 }
 
 pub(super) fn entry_time(row: &Row<'_>, column: usize) -> Sqlite<Option<EntryTime>> {

@@ -1,8 +1,12 @@
 //! Answers from a ledger alone, for what the log has lost.
 
+mod entries;
 mod events;
+mod names;
 pub(super) mod problems;
 mod specs;
+mod standing;
+mod summaries;
 mod times;
 mod whole;
 
@@ -18,6 +22,7 @@ use crate::error::Error;
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, IndexSpan};
+pub use entries::StoredEntry;
 pub use specs::SpecDoubts;
 pub use whole::LedgerReader;
 
@@ -39,6 +44,8 @@ pub struct LedgerSpan {
     pub entries: IndexSpan,
     /// The gaps that it touches.
     pub gaps: Vec<LedgerGap>,
+    /// As it was asked for.
+    range: Range,
 }
 
 impl LedgerFile {
@@ -65,7 +72,9 @@ impl LedgerFile {
     /// A warning for each thing that an older schema left out.
     pub fn unrecorded(&self) -> Result<Vec<String>, LedgerError> {
         self.read(|conn| {
-            Ok(Unrecorded::ALL.iter().filter_map(|what| what.warning(conn).transpose()).collect::<Result<_, _>>()?)
+            // Only the answers that need facts warn of their lack.
+            let all = Unrecorded::ALL.iter().filter(|what| !matches!(what, Unrecorded::Facts));
+            Ok(all.filter_map(|what| what.warning(conn).transpose()).collect::<Result<_, _>>()?)
         })
     }
 
@@ -80,7 +89,7 @@ impl LedgerFile {
 
     fn span_from(&self, oldest: Index, range: &Range, mut notes: impl Notes) -> Result<LedgerSpan, Error> {
         let times = &mut || Ok(self.read(|_| Ok(self.times_for(*range)?))?);
-        let mut range = *range;
+        let (asked, mut range) = (*range, *range);
         if !matches!(range.since, None | Some(LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))) {
             // A time in a gap can be that of any of its entries.
             let from = Range { until: None, ..range }.among(times, oldest, self.last, ())?;
@@ -89,14 +98,14 @@ impl LedgerFile {
             range.since = gap.map(|gap| LogMoment::At(gap.first_index.0)).or(range.since);
         }
         let entries = range.among(times, oldest, self.last, &mut notes)?;
-        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps: Vec::new() }) };
+        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps: Vec::new(), range: asked }) };
         let mut gaps: Vec<LedgerGap> = self.gaps.iter().filter(|gap| gap.touches(from, to)).copied().collect();
         if to < self.first {
             gaps.push(LedgerGap { first_index: Index(1), last_index: self.first.prev(), ..LedgerGap::default() });
         } else if range.since.is_some() && from < self.first {
             notes.note(format!("the ledger begins at entry {}", self.first));
         }
-        Ok(LedgerSpan { entries, gaps })
+        Ok(LedgerSpan { entries, gaps, range: asked })
     }
 
     /// The default if the ledger's schema is older than `oldest`.

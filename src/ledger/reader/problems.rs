@@ -1,7 +1,7 @@
 //! The problems in a ledger.
 
 use rusqlite::types::Type;
-use rusqlite::{Connection, Result as Sqlite, Row};
+use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::LedgerFile;
 use crate::doctor::{Mark, Problem};
@@ -11,19 +11,38 @@ use crate::ledger::{LedgerError, migrate};
 use crate::types::Index;
 
 impl LedgerFile {
-    /// Those that had begun by the entry `until`, open or resolved as they were then. Each has its latest wording.
+    /// Those that were known by the entry `until`, as they were then. One that an older schema recorded has its latest
+    /// wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
         if self.schema < migrate::WITH_SOURCES {
             return Ok(Vec::new());
         }
         let (sql, now) = ("SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id", self.mark(until)?);
-        let mut problems = self.read(|conn| Ok(conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))?))?;
-        for problem in &mut problems {
-            problem.until.take_if(|end| end.index > until);
-            problem.open = problem.until.is_none();
-            problem.measure(now);
-        }
-        Ok(problems)
+        self.read(|conn| {
+            let has_revisions = Unrecorded::Facts.through(conn)? < Some(until) && until < self.last;
+            let mut problems = Vec::new();
+            for mut problem in conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))? {
+                if problem.until.is_none_or(|end| end.index > until) {
+                    (problem.open, problem.until) = (true, None);
+                    if has_revisions {
+                        let Some(then) = revision(conn, &problem, until)? else { continue };
+                        problem = then;
+                    }
+                }
+                problem.measure(now);
+                problems.push(problem);
+            }
+            Ok(problems)
+        })
+    }
+
+    /// A warning if the problems at this entry have a later wording.
+    #[doc(hidden)]
+    pub fn unrecorded_revisions(&self, until: Index) -> Result<Option<String>, LedgerError> {
+        self.read(|conn| match until < self.last && Unrecorded::Facts.through(conn)? >= Some(until) {
+            true => Ok(Unrecorded::Facts.warning(conn)?),
+            false => Ok(None),
+        })
     }
 
     /// An entry with its time, if the ledger has that.
@@ -47,6 +66,23 @@ impl LedgerFile {
                 .map(|idx| format!("no copy had the state at entry {idx}, so problems of that time can be missing")))
         })
     }
+}
+
+/// A problem as the doctor described it after an entry; `None` if the doctor had not found it yet.
+fn revision(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Problem>> {
+    // A run that began later saw a later start. Another problem's revisions have that problem's start.
+    let sql = "SELECT json FROM problem_revision r
+                WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx <= ?4 AND (since_idx = ?5 OR (
+                      idx >= ?5 AND since_idx >= ?5 AND NOT EXISTS (
+                          SELECT 1 FROM problem WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx = r.since_idx)))
+                ORDER BY idx DESC, rowid DESC LIMIT 1";
+    let Problem { check, namespace, object, since, .. } = problem;
+    let values = params![object, check, namespace, int(at.0), int(since.index.0)];
+    let then = conn.rows(sql, values, |row| problem_at(row, 0))?.pop();
+    Ok(then.map(|then| match then.since == *since {
+        true => then,
+        false => Problem { since: *since, cause: problem.cause.clone(), ..then },
+    }))
 }
 
 pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {

@@ -3,6 +3,7 @@
 use rusqlite::Result as Sqlite;
 
 use super::rules::RulesFit;
+use super::undone::{UndoneEntries, UndoneReason};
 use super::{LedgerWriter, Written};
 use crate::audit::Audited;
 use crate::fsm::state::State;
@@ -121,6 +122,13 @@ impl LedgerWriter<'_> {
         (self.changes, self.has_committed) = (self.ledger.conn.total_changes(), true);
         if let Some((first, last)) = self.replaced.take() {
             notes.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
+        }
+        if let Some(UndoneEntries { first, last, reason }) = self.undone.take() {
+            let why = match reason {
+                UndoneReason::Restore => "the cluster was rebuilt from a backup",
+                UndoneReason::Replaced => "the cluster went back to an earlier state",
+            };
+            notes.warn(format!("{why}; the ledger keeps its entries {first} to {last}, and marks them as undone"));
         }
         if std::mem::take(&mut self.sources.has_new_run) || self.end <= self.last {
             self.report_gaps(notes)?;

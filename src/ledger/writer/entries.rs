@@ -7,6 +7,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::cluster::other;
 use super::rules::RulesFit;
+use super::undone::UndoneReason;
 use super::{LedgerWriter, Written, sources};
 use crate::entry::split;
 use crate::evidence::{LogType, Record};
@@ -14,7 +15,7 @@ use crate::fsm::outcome::Outcome;
 use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::LedgerProblem;
 use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
-use crate::replay::Replayed;
+use crate::replay::{Replayed, committed};
 
 /// An entry without its payload.
 pub(super) struct EntryRow {
@@ -23,8 +24,10 @@ pub(super) struct EntryRow {
     kind: LogType,
     command: Option<u8>,
     bytes: usize,
-    appended_at: Option<Timestamp>,
-    hash: String,
+    pub appended_at: Option<Timestamp>,
+    pub hash: String,
+    /// The last entry that it proves to be committed.
+    pub proves: i64,
 }
 
 impl EntryRow {
@@ -32,7 +35,7 @@ impl EntryRow {
         let Record { index, term, kind, data, appended_at } = *record;
         let command = split(data).filter(|_| kind == LogType::Command).map(|command| command.kind);
         let hash = format!("{:016x}", record.hash());
-        EntryRow { idx: int(index.0), term: int(term.0), kind, command, bytes: data.len(), appended_at, hash }
+        EntryRow { idx: int(index.0), term: int(term.0), kind, command, bytes: data.len(), appended_at, hash, proves: 0 }
     }
 
     /// The first entries of all clusters are alike: a leader begins with an empty one.
@@ -66,6 +69,9 @@ impl LedgerWriter<'_> {
     pub(super) fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
         let row = EntryRow::of(entry.record);
         let idx = row.idx;
+        if self.is_undone(idx) {
+            return Ok(self.write_undone_entry(&row, entry.step.outcome.word())?);
+        }
         if let Some(stale) = self.stale.pop_if(|stale| *stale.end() == idx - 1 && self.end < idx - 1) {
             self.stale.push(*stale.start()..=idx);
             return Ok(());
@@ -91,6 +97,7 @@ impl LedgerWriter<'_> {
         };
         self.end = idx;
         self.sources.reach(&self.ledger.conn, idx, idx - 1)?;
+        self.sources.prove(committed::proves(entry.record, entry.message, || None).map_or(0, |last| int(last.0)));
         let is_trusted = self.rules.fit != RulesFit::Other && !self.is_damaged;
         if is_news || ((is_trusted || self.ledger.is_migrating) && self.sources.knows_better(idx, true)) {
             self.take_over_events(idx)?;
@@ -105,7 +112,9 @@ impl LedgerWriter<'_> {
 
     /// Writes the entries without a state. `next_state` is the index of the snapshot after them.
     pub(super) fn write_waiting(&mut self, next_state: Option<i64>) -> Written {
-        let waiting = std::mem::take(&mut self.waiting);
+        let (undone, waiting): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut self.waiting).into_iter().partition(|row| self.is_undone(row.idx));
+        undone.iter().try_for_each(|row| self.write_undone_entry(row, UNKNOWN_OUTCOME))?;
         for run in waiting.chunk_by(|a, b| a.idx == b.idx - 1) {
             let Some(last) = run.last() else { continue };
             // Only entries that lead to a snapshot share the standing of the log's end.
@@ -117,6 +126,7 @@ impl LedgerWriter<'_> {
                     break;
                 }
                 self.sources.reach(&self.ledger.conn, row.idx, next_state.unwrap_or(i64::MAX))?;
+                self.sources.prove(row.proves);
                 if found == Match::New {
                     self.insert_entry(row, UNKNOWN_OUTCOME, None)?;
                 }
@@ -129,10 +139,15 @@ impl LedgerWriter<'_> {
     }
 
     fn insert_entry(&self, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<usize> {
+        self.insert_entry_into("entry VALUES (", row, outcome, detail)
+    }
+
+    /// `into` is the SQL between `INTO` and the first column of `entry`.
+    pub(super) fn insert_entry_into(&self, into: &str, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<usize> {
         let name: Option<Cow<'_, str>> = row.command.map(|number| self.types.name(number));
         let (time, bytes) = (row.appended_at.map(time_text), int(row.bytes as u64));
         self.ledger.conn.run(
-            "INSERT OR REPLACE INTO entry VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)",
+            &format!("INSERT OR REPLACE INTO {into} ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
             params![row.idx, row.term, row.kind.name(), name, bytes, time, outcome, detail, row.hash],
         )
     }
@@ -152,7 +167,8 @@ impl LedgerWriter<'_> {
             }
             let sql = "SELECT min(idx) - 1 FROM entry WHERE idx > ? AND appended_at > ?";
             let last = self.ledger.conn.value(sql, params![row.idx, row.appended_at.map(time_text)])?;
-            return self.overwrite(row.idx, last.unwrap_or(self.last));
+            self.undo_entries(row.idx, last.unwrap_or(self.last), UndoneReason::Replaced)?;
+            return Ok(Match::New);
         }
         // Each server writes the first configuration by itself.
         if is_same || row.idx == 1 {
@@ -198,6 +214,7 @@ impl LedgerWriter<'_> {
             return self.refuse(first);
         }
         self.remove_entries(first, last)?;
+        self.replaced = Some((self.replaced.map_or(index(first), |(first, _)| first), index(last)));
         Ok(Match::New)
     }
 
@@ -223,7 +240,7 @@ impl LedgerWriter<'_> {
         other(format!("entry {idx} has other content"))
     }
 
-    fn remove_entries(&mut self, first: i64, last: i64) -> Sqlite<()> {
+    pub(super) fn remove_entries(&mut self, first: i64, last: i64) -> Sqlite<()> {
         let conn = &self.ledger.conn;
         for table in [
             "entry",
@@ -236,18 +253,20 @@ impl LedgerWriter<'_> {
             "fault",
             "finding",
             "problem",
+            "problem_revision",
+            "event_link",
         ] {
             conn.execute(&format!("DELETE FROM {table} WHERE idx BETWEEN ? AND ?"), [first, last])?;
         }
         for reopen in [
             "UPDATE event SET until_idx = ?1, lasts = 1 WHERE until_idx - 1 BETWEEN ?1 AND ?2",
+            "DELETE FROM event_revision WHERE known_idx BETWEEN ?1 AND ?2",
             "UPDATE token SET until_idx = NULL WHERE until_idx BETWEEN ?1 AND ?2",
         ] {
             conn.execute(reopen, [first, last])?;
         }
         sources::remove(conn, first, last)?;
         self.sources.has_new_run = true;
-        self.replaced = Some((self.replaced.map_or(index(first), |(first, _)| first), index(last)));
         if last >= self.last {
             self.last = first - 1;
         }

@@ -14,6 +14,7 @@ mod specs;
 mod states;
 mod stretches;
 mod tokens;
+mod undone;
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::questions::spec::JobPasts;
-use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
+use crate::acts::decode;
 use crate::rows::Bodies;
 use crate::types::{Index, IndexSpan, Term};
 use cluster::ClusterProof;
@@ -34,6 +36,7 @@ use problems::SavedProblems;
 use rules::RunRules;
 use sources::RunSources;
 use stretches::SavedStretches;
+use undone::{Divergence, UndoneEntries};
 
 /// Writes what a replay shows and the ledger lacks, or knows less well. [`LedgerWriter::finish`] returns the first error.
 pub struct LedgerWriter<'b> {
@@ -73,6 +76,10 @@ pub struct LedgerWriter<'b> {
     pasts: JobPasts,
     /// Entries of the ledger that this log has overwritten since the last commit.
     replaced: IndexSpan,
+    divergence: Divergence,
+    undone: Option<UndoneEntries>,
+    /// The replay has come to a state of the current history.
+    has_base: bool,
     /// The gaps at the last commit, and SQLite's count of changed rows.
     gaps: Vec<LedgerGap>,
     changes: u64,
@@ -111,6 +118,9 @@ impl Ledger {
             waiting: Vec::new(),
             pasts: JobPasts::default(),
             replaced: None,
+            divergence: Divergence::default(),
+            undone: None,
+            has_base: false,
             gaps,
             changes: self.conn.total_changes(),
             has_committed: false,
@@ -126,7 +136,9 @@ impl Ledger {
         bodies: &'b dyn Bodies,
         types: MessageTypes,
     ) -> Result<LedgerWriter<'b>, LedgerError> {
+        let divergence = Divergence::find(&self.conn, replay).map_err(|error| self.failed(error.into()))?;
         let mut writer = self.writer([&[replay.chosen.rules.name()], &*replay.altered].concat().join(", "), types)?;
+        writer.divergence = divergence;
         writer.rules.allow_for_inference(&replay.chosen);
         writer.last_term = replay.evidence.window.terms.last().map(|span| span.term).unwrap_or_default();
         (writer.bodies, writer.evidence) = (Some(bodies), Some(replay.evidence.clone()));
@@ -157,6 +169,7 @@ impl<'b> LedgerWriter<'b> {
         self.end = int(index.0);
         self.write_waiting(Some(self.end))?;
         self.sources.reach_state(&self.ledger.conn, self.end)?;
+        self.sources.prove(self.end);
         self.write_snapshot_tokens(state)?;
         self.write_snapshot_specs(state, index)
     }
@@ -168,19 +181,31 @@ impl Subscriber for LedgerWriter<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
+        let proves = committed::proves(record, decode(record).map(Ok).as_ref(), || None);
         self.waiting.push(EntryRow::of(record));
+        self.waiting.last_mut().into_iter().for_each(|row| row.proves = proves.map_or(0, |last| int(last.0)));
         self.attempt(|writer| Ok(writer.write_requested_tokens(record)?));
-        if self.keeps_specs {
+        if self.keeps_specs && !self.is_undone(int(record.index.0)) {
             self.pasts.unreplayed(record);
         }
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
-        self.base = int(index.0);
+        if self.is_undone_state(int(index.0)) {
+            return self.attempt(|writer| {
+                // A copy of the old cluster's log can begin after the backup.
+                if writer.divergence.restore.is_none() {
+                    writer.note_cluster_id(state)?;
+                }
+                writer.write_waiting(None)
+            });
+        }
+        (self.base, self.has_base) = (int(index.0), true);
         let step_back = |before: i64, row: &EntryRow| before - i64::from(row.idx == before);
         self.before_log = self.waiting.iter().rev().fold(self.base, step_back);
         self.attempt(|writer| {
             writer.recognise_base(state)?;
+            writer.follow_rebuild(state, writer.base)?;
             writer.reach_snapshot(state, index)?;
             writer.write_unknown_state((index, term), state)
         });
@@ -191,6 +216,9 @@ impl Subscriber for LedgerWriter<'_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
+        if !self.has_base || self.is_undone_state(int(rebased.index.0)) {
+            return self.base(rebased.state, rebased.index, rebased.term);
+        }
         self.attempt(|writer| {
             let follows_hole = writer.end < int(rebased.index.0);
             writer.note_cluster_id(rebased.before)?;
@@ -203,6 +231,9 @@ impl Subscriber for LedgerWriter<'_> {
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
+        if !self.has_base || self.is_undone_state(int(restored.index.0)) {
+            return self.base(restored.state, restored.index, restored.term);
+        }
         self.attempt(|writer| {
             writer.note_cluster_id(restored.before)?;
             writer.write_restore(restored)?;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, Problem, ProblemRevision};
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
@@ -102,7 +102,10 @@ impl Accounts {
 
 impl LedgerWriter<'_> {
     /// `problems` are the open ones, and at least those that ended since the last call.
-    pub(crate) fn write_problems(&mut self, mut problems: Vec<Problem>) {
+    pub(crate) fn write_problems(&mut self, mut problems: Vec<Problem>, revisions: Vec<ProblemRevision>) {
+        if !self.has_base {
+            return;
+        }
         let first = self.sources.first_won_after(self.base).map(|first| first - 1);
         let from_state = (self.first_written == Some(self.base) || self.ledger.is_migrating).then_some(self.base);
         let saved = self.problems.take();
@@ -111,6 +114,7 @@ impl LedgerWriter<'_> {
         else {
             return;
         };
+        self.attempt(|writer| Ok(writer.write_problem_revisions(revisions, from, saved.is_none())?));
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
@@ -119,6 +123,23 @@ impl LedgerWriter<'_> {
             self.attempt(|writer| Ok(writer.merge_problems(&problems, from)?));
         }
         self.problems = Some(SavedProblems { end: self.end, problems });
+    }
+
+    /// This run's revisions replace the ledger's after `from`. At a run's first commit, earlier ones fill in for what
+    /// an older schema or an earlier gap left out.
+    fn write_problem_revisions(&self, revisions: Vec<ProblemRevision>, from: i64, is_first: bool) -> Sqlite<()> {
+        let conn = &self.ledger.conn;
+        let has_earlier = Unrecorded::Facts.through(conn)? < Some(index(self.base)) && from > self.base;
+        let replaced = if is_first && !has_earlier { self.base } else { from + 1 };
+        conn.run("DELETE FROM problem_revision WHERE idx BETWEEN ? AND ?", [replaced, self.end])?;
+        for ProblemRevision { at, problem } in revisions {
+            if (replaced..=self.end).contains(&int(at.0)) {
+                let (Problem { check, namespace, object, since, .. }, json) = (&problem, serde_json::json!(problem));
+                let values = params![int(at.0), check, namespace, object, int(since.index.0), json.to_string()];
+                conn.run("INSERT INTO problem_revision VALUES (?, ?, ?, ?, ?, ?)", values)?;
+            }
+        }
+        if is_first { Unrecorded::Facts.filled(conn, index(self.base), index(self.end)) } else { Ok(()) }
     }
 
     fn merge_problems(&self, problems: &[Problem], from: i64) -> Sqlite<()> {

@@ -29,6 +29,8 @@ struct Run {
     first: i64,
     last: i64,
     base: i64,
+    /// The last entry that is proven to be committed.
+    proven: i64,
     /// It has added something since it was last saved.
     is_dirty: bool,
 }
@@ -41,7 +43,7 @@ impl RunSources {
                 run.last = idx;
                 Ok(())
             }
-            _ => self.begin(conn, Run { id: None, first: idx, last: idx, base, is_dirty: false }),
+            _ => self.begin(conn, Run { id: None, first: idx, last: idx, base, proven: 0, is_dirty: false }),
         }
     }
 
@@ -49,7 +51,7 @@ impl RunSources {
         match self.runs.last() {
             Some(run) if run.last == idx => Ok(()),
             _ => {
-                self.begin(conn, Run { id: None, first: idx.saturating_add(1), last: idx, base: idx, is_dirty: false })
+                self.begin(conn, Run { id: None, first: idx.saturating_add(1), last: idx, base: idx, proven: 0, is_dirty: false })
             }
         }
     }
@@ -81,6 +83,11 @@ impl RunSources {
         self.contribute();
     }
 
+    /// A proof holds for the current run only: a new leader may have overwritten the end of an earlier one.
+    pub fn prove(&mut self, idx: i64) {
+        self.runs.last_mut().into_iter().for_each(|run| run.proven = run.proven.max(idx.min(run.last)));
+    }
+
     pub fn contribute(&mut self) {
         self.runs.last_mut().into_iter().for_each(|run| run.is_dirty = true);
     }
@@ -100,9 +107,9 @@ impl RunSources {
 
     pub fn save(&mut self, conn: &Connection) -> Result<()> {
         for run in self.runs.iter_mut().filter(|run| run.is_dirty) {
-            let sql = "INSERT INTO source VALUES (?, ?, ?, ?, 'log')
-                       ON CONFLICT DO UPDATE SET last_idx = excluded.last_idx RETURNING id";
-            run.id = conn.value(sql, params![run.id, run.first, run.last, run.base])?;
+            let sql = "INSERT INTO source VALUES (?1, ?2, ?3, ?4, 'log', ?5)
+                       ON CONFLICT DO UPDATE SET last_idx = ?3, proven_idx = ?5 RETURNING id";
+            run.id = conn.value(sql, params![run.id, run.first, run.last, run.base, run.proven])?;
             run.is_dirty = false;
         }
         Ok(())
@@ -115,14 +122,15 @@ pub(super) fn covers(ranges: &[RangeInclusive<i64>], idx: i64) -> bool {
 
 /// Notes the indexes that a restore skipped: they are no gap.
 pub(super) fn add_restore(conn: &Connection, first: i64, last: i64) -> Result<()> {
-    let sql = "INSERT INTO source SELECT NULL, ?1, ?2, NULL, 'restore'
+    let sql = "INSERT INTO source SELECT NULL, ?1, ?2, NULL, 'restore', NULL
                 WHERE NOT EXISTS (SELECT 1 FROM source WHERE kind = 'restore' AND first_idx <= ?1 AND last_idx = ?2)";
     conn.run(sql, [first, last]).map(drop)
 }
 
 pub(super) fn remove(conn: &Connection, first: i64, last: i64) -> Result<()> {
     let steps = [
-        "INSERT INTO source SELECT NULL, ?2 + 1, last_idx, base_idx, kind FROM source WHERE first_idx <= ?2 AND last_idx > ?2",
+        "INSERT INTO source SELECT NULL, ?2 + 1, last_idx, base_idx, kind, proven_idx FROM source
+          WHERE first_idx <= ?2 AND last_idx > ?2",
         "DELETE FROM source WHERE first_idx > ?1 AND first_idx <= ?2",
         "UPDATE source SET last_idx = ?1 - 1 WHERE first_idx <= ?2 AND last_idx >= ?1",
     ];

@@ -5,7 +5,11 @@ use std::collections::HashMap;
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
-use crate::history::{Event, Scope, Stretch};
+use crate::acts::Act;
+use crate::history::SummedUp;
+use crate::history::revisions::SummaryRevisions;
+use crate::ledger::act_row::{self, ActTable};
+use crate::words::Event;
 use crate::ledger::sql::{CachedQueries, int};
 
 #[derive(Default)]
@@ -18,7 +22,7 @@ pub(super) struct SavedStretches {
 
 struct OpenStretch {
     id: i64,
-    stretch: Stretch,
+    stretch: SummedUp,
 }
 
 struct StretchRow {
@@ -32,48 +36,48 @@ struct StretchRow {
 }
 
 impl StretchRow {
-    fn overlaps(&self, Stretch { event, last }: &Stretch) -> bool {
-        self.first <= int(last.0)
-            && int(event.index.0) <= self.last
-            && self.job == event.job
-            && self.namespace == event.namespace
+    fn overlaps(&self, act: &Act, last: i64) -> bool {
+        let is_of_job = || Some(act.target()).is_some_and(|target| self.job == target.job && self.namespace == target.namespace);
+        self.first <= last && int(act.at.index.0) <= self.last && is_of_job()
     }
 }
 
 impl LedgerWriter<'_> {
     /// `settled` are final and come once. `open` replace those of the last call.
-    pub(crate) fn write_stretches(&mut self, settled: &[Stretch], open: &[Stretch]) {
+    pub(crate) fn write_stretches(&mut self, settled: &[SummedUp], open: &[SummedUp], revisions: &SummaryRevisions) {
         if self.has_changes() {
-            self.attempt(|writer| Ok(writer.merge_stretches(settled, open)?));
+            self.attempt(|writer| Ok(writer.merge_stretches(settled, open, revisions)?));
         }
     }
 
-    fn merge_stretches(&mut self, settled: &[Stretch], open: &[Stretch]) -> Sqlite<()> {
+    fn merge_stretches(&mut self, settled: &[SummedUp], open: &[SummedUp], revisions: &SummaryRevisions) -> Sqlite<()> {
         let SavedStretches { earlier, open: mut before } = std::mem::take(&mut self.stretches);
         let mut earlier = earlier.map_or_else(|| self.earlier_stretches(), Ok)?;
         let all = settled.iter().map(|stretch| (stretch, false)).chain(open.iter().map(|stretch| (stretch, true)));
-        let all = all.filter(|(stretch, _)| int(stretch.last.0) <= self.end);
-        let old: Vec<&Stretch> =
-            all.clone().map(|(stretch, _)| stretch).filter(|s| int(s.event.index.0) <= self.last).collect();
+        let all = all.filter(|(stretch, _)| int(stretch.last.0) <= self.end && !self.is_undone(int(stretch.last.0)));
+        let all: Vec<_> = all.collect();
+        let old: Vec<&SummedUp> =
+            all.iter().map(|(stretch, _)| *stretch).filter(|s| int(s.act.at.index.0) <= self.last).collect();
         // Only a run that saw all of a stretch can revise it.
         let is_revised = |row: &mut StretchRow| {
-            let is_outdated = || row.lasts && old.iter().any(|stretch| row.overlaps(stretch));
+            let is_outdated = || row.lasts && old.iter().any(|stretch| row.overlaps(&stretch.act, int(stretch.last.0)));
             row.first > self.base && row.last <= self.end && (self.sources.has_won(row.first) || is_outdated())
         };
         for row in earlier.extract_if(.., is_revised) {
             self.delete_stretch(row.id, row.first)?;
         }
         for (stretch, lasts) in all {
-            let (event @ Event { kind, .. }, first) = (&stretch.event, int(stretch.event.index.0));
-            if earlier.iter().any(|row| row.overlaps(stretch) && row.kind == *kind) {
+            let (act, first) = (&stretch.act, int(stretch.act.at.index.0));
+            if earlier.iter().any(|row| row.overlaps(&stretch.act, int(stretch.last.0)) && row.kind == Event::from(act).kind) {
                 continue;
             }
             let saved =
-                before.get_mut(&first).and_then(|saved| saved.extract_if(.., |s| s.stretch.event == *event).next());
-            let id = saved.as_ref().map_or_else(|| self.insert_event(event, Scope::Job), |saved| Ok(saved.id))?;
+                before.get_mut(&first).and_then(|saved| saved.extract_if(.., |s| s.stretch.act == *act).next());
+            let id = saved.as_ref().map_or_else(|| self.insert_act(act), |saved| Ok(saved.id))?;
             if !lasts || saved.is_none_or(|saved| saved.stretch.last != stretch.last) {
-                let sql = "UPDATE event SET until_idx = ? + 1, lasts = ? WHERE id = ? AND idx = ?";
-                self.ledger.conn.run(sql, params![int(stretch.last.0), lasts, id, first])?;
+                let sql = "UPDATE event SET until_idx = ? + 1, lasts = ?, known_idx = ? WHERE id = ? AND idx = ?";
+                let known = revisions.known_since(act).map(|known| int(known.0));
+                self.ledger.conn.run(sql, params![int(stretch.last.0), lasts, known, id, first])?;
             }
             if lasts {
                 self.stretches.open.entry(first).or_default().push(OpenStretch { id, stretch: stretch.clone() });
@@ -81,6 +85,15 @@ impl LedgerWriter<'_> {
         }
         for (first, revised) in before {
             revised.iter().try_for_each(|saved| self.delete_stretch(saved.id, first))?;
+        }
+        for revision in &revisions.superseded {
+            let (act, superseded) = (&revision.act, int(revision.superseded.0));
+            let is_known_longer = |row: &StretchRow| row.first <= self.base && row.overlaps(act, superseded);
+            if self.sources.has_won(superseded) && !earlier.iter().any(is_known_longer) {
+                let id = act_row::insert(&self.ledger.conn, ActTable::Revisions, act)?;
+                let sql = "UPDATE event_revision SET known_idx = ?, until_idx = ? WHERE rowid = ?";
+                self.ledger.conn.run(sql, [int(revision.known.0), superseded, id])?;
+            }
         }
         self.stretches.earlier = Some(earlier);
         Ok(())

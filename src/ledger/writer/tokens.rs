@@ -4,7 +4,10 @@ use rusqlite::{Result as Sqlite, params};
 use sha2::{Digest, Sha256};
 
 use super::LedgerWriter;
-use crate::acts::senders;
+use crate::acts::senders::{self, Sender, TokenOwner};
+use crate::acts::{Act, Action, TargetKind};
+use crate::ledger::SCHEMA_VERSION;
+use crate::ledger::act_row::{self, ActRow};
 use crate::entry::body::acl::TokenNames;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -18,10 +21,6 @@ use crate::ledger::sql::{CachedQueries, int};
 use crate::replay::Replayed;
 use crate::rows::{self, StateRow};
 use crate::words::Event;
-
-/// How events call a sender and an object whose name they lack.
-const UNKNOWN_SENDER: &str = "unknown token";
-const TOKEN_NOUN: &str = "ACL token ";
 
 impl LedgerWriter<'_> {
     pub(super) fn write_snapshot_tokens(&self, state: &State) -> Sqlite<()> {
@@ -87,15 +86,16 @@ impl LedgerWriter<'_> {
     }
 
     /// Completes a saved event that lacks the name of a token: now, or when a later run brings the token.
-    pub(super) fn name_tokens_of(&self, event: &Event) -> Sqlite<()> {
+    pub(super) fn name_tokens_of(&self, act: &Act) -> Sqlite<()> {
         let secret =
-            || senders::token(&self.bodies?.body(Origin { source: Source::Entry(event.index), offset: 0 }).ok()?.bytes);
-        let sender = (event.by == UNKNOWN_SENDER && event.accessor.is_empty()).then(secret).flatten();
-        let is_unnamed = event.text.strip_prefix(TOKEN_NOUN).is_some_and(|rest| rest.starts_with(&event.object));
-        for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&event.object)) {
+            || senders::token(&self.bodies?.body(Origin { source: Source::Entry(act.at.index), offset: 0 }).ok()?.bytes);
+        let sender = (act.sender == Sender::UnknownToken).then(secret).flatten();
+        let target = act.target();
+        let is_unnamed = target.kind == TargetKind::TOKEN && target.name.is_empty() && !matches!(act.action, Action::Refused(_));
+        for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&target.object)) {
             self.ledger
                 .conn
-                .run("INSERT OR IGNORE INTO unknown_token VALUES (?, ?)", params![token, int(event.index.0)])?;
+                .run("INSERT OR IGNORE INTO unknown_token VALUES (?, ?)", params![token, int(act.at.index.0)])?;
             self.name_token(token)?;
         }
         Ok(())
@@ -113,13 +113,22 @@ impl LedgerWriter<'_> {
             let then =
                 "SELECT nullif(name, '') FROM token WHERE accessor = ?1 ORDER BY idx > ?2, abs(idx - ?2) LIMIT 1";
             let name = conn.value(then, params![accessor, idx])?.unwrap_or_else(|| accessor.clone());
-            if token == accessor {
-                let sql = "UPDATE event SET text = replace(text, object, ?) WHERE idx = ? AND object = ?";
-                conn.run(sql, params![name, idx, accessor])?;
-            } else {
-                let sql =
-                    "UPDATE event SET done_by = ?, accessor = ? WHERE idx = ? AND done_by = ? AND accessor IS NULL";
-                conn.run(sql, params![name, accessor, idx, UNKNOWN_SENDER])?;
+            let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::columns(SCHEMA_VERSION));
+            for ActRow { id, mut act, .. } in conn.rows(&sql, [idx], act_row::read)? {
+                let is_about_token = token == accessor && act.target().object == accessor;
+                match &mut act.action {
+                    Action::Object(object, _) if is_about_token => object.name.clone_from(&name),
+                    Action::Released(event) if is_about_token => event.name_object(&name),
+                    _ if token != accessor && act.sender == Sender::UnknownToken => {
+                        act.sender = Sender::Token(TokenOwner { accessor: accessor.clone(), name: name.clone() });
+                    }
+                    _ => continue,
+                }
+                let (Event { by, accessor, text, .. }, sender) = (Event::from(&act), act_row::sender_kind(&act.sender));
+                let sql = "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
+                                            object_name = nullif(?, '') WHERE id = ?";
+                conn.run(sql, params![by, accessor, text, sender, act.target().name, id])?;
+                act_row::save_names(conn, &act)?;
             }
         }
         Ok(())

@@ -47,7 +47,7 @@ pub fn of_problems(page: &ReportPage, mortem: &PostMortem) -> Markup {
     }
 }
 
-fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
+pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
     let doctor = &mortem.doctor;
     let (open, errors) = (mortem.open().count(), mortem.open().filter(|problem| problem.is_open_error()).count());
     let hides_some = mortem.unlisted > 0 || !page.report.wrong_outside_filter.is_empty();

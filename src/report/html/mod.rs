@@ -19,9 +19,13 @@ mod cluster;
 mod counts;
 mod data;
 mod header;
+mod ledger;
 mod problems;
 mod text;
 mod timeline;
+
+#[doc(hidden)]
+pub use ledger::{LedgerEvidence, of_ledger};
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("page.js");
@@ -63,6 +67,17 @@ fn explained(page: &ReportPage) -> text::EntrySet {
 }
 
 fn document(page: &ReportPage, header: Markup, findings: Markup, explained: &text::EntrySet) -> String {
+    let main = html! {
+        (findings)
+        (cluster::section(&page.log))
+        (counts::other_parents(page, explained))
+        (appendix::entries(page))
+        (appendix::about(page))
+    };
+    frame(page, header, main)
+}
+
+fn frame(page: &ReportPage, header: Markup, main: Markup) -> String {
     let title = format!("raftscope: {}", visible(&page.report.evidence.path));
     let generator = concat!("raftscope ", env!("CARGO_PKG_VERSION"));
     let policy = format!(
@@ -88,11 +103,7 @@ fn document(page: &ReportPage, header: Markup, findings: Markup, explained: &tex
                 (chart::definitions(&page.log))
                 header { (header) }
                 main {
-                    (findings)
-                    (cluster::section(&page.log))
-                    (counts::other_parents(page, explained))
-                    (appendix::entries(page))
-                    (appendix::about(page))
+                    (main)
                 }
                 (data::times(&page.log))
                 script { (PreEscaped(SCRIPT)) }

@@ -72,6 +72,10 @@ impl Collector {
         traces.iter().all(is_old) || !is_unfinished && traces.len() > MOST_TRACES
     }
 
+    pub(crate) fn restarted_jobs(&self) -> impl Iterator<Item = &JobKey> {
+        self.jobs.keys()
+    }
+
     pub(crate) fn restarted_allocs(&self) -> HashSet<&Id> {
         self.jobs.values().flat_map(RestartTraces::members).map(|member| &member.alloc).collect()
     }

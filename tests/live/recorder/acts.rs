@@ -1,7 +1,9 @@
 //! Performs seeded acts through the API, which returns the index of each.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::cluster::Cluster;
@@ -22,7 +24,12 @@ pub struct Act {
     pub target: String,
     /// The submitted job.
     pub file: Option<String>,
+    /// From the request to its response.
+    pub sent: RangeInclusive<Timestamp>,
 }
+
+/// The tokens and running jobs at one moment.
+pub struct Memory(Vec<Value>, BTreeSet<String>);
 
 struct Request {
     method: &'static str,
@@ -44,6 +51,14 @@ pub struct Users {
 impl Users {
     pub fn new(cluster: &Cluster) -> Self {
         Users { tokens: vec![cluster.root.clone()], ..Users::default() }
+    }
+
+    pub fn memory(&self) -> Memory {
+        Memory(self.tokens.clone(), self.running.clone())
+    }
+
+    pub fn go_back_to(&mut self, Memory(tokens, running): Memory) {
+        (self.tokens, self.running) = (tokens, running);
     }
 
     pub fn perform(&mut self, count: usize, cluster: &Cluster, dice: &mut Dice) {
@@ -78,6 +93,7 @@ impl Users {
                 put("jobs".into(), body, &["registered", "updated", "started"])
             }
         };
+        let began = Timestamp::now();
         let Some(response) = cluster.request(secret, request.method, &request.path, &request.body) else {
             self.failures += 1;
             return None;
@@ -89,7 +105,7 @@ impl Users {
         }
         self.running.extend(file.is_some().then(|| target.clone()));
         let [by, accessor] = ["Name", "AccessorID"].map(|key| text(&user, key).to_owned());
-        self.acts.push(Act { index, by, accessor, kinds: request.kinds, target, file });
+        self.acts.push(Act { index, by, accessor, kinds: request.kinds, target, file, sent: began..=Timestamp::now() });
         Some(())
     }
 }

@@ -29,12 +29,43 @@ impl Cluster {
     pub fn start() -> Self {
         let servers = [(); 3].map(|()| Server { ports: Ports::free(), process: None });
         let mut cluster = Cluster { root: Value::Null, servers, dir: tempfile::tempdir().unwrap() };
-        (0..3).for_each(|n| cluster.spawn(n));
-        cluster.root =
-            eventually(|| cluster.request("", "POST", "acl/bootstrap", &Value::Null)).expect("no leader").body;
-        let keys = || cluster.request(text(&cluster.root, "SecretID"), "GET", "operator/keyring/keys", &Value::Null);
-        eventually(|| keys().filter(|keys| has_active_key(&keys.body))).expect("no keyring");
+        cluster.bootstrap();
         cluster
+    }
+
+    fn bootstrap(&mut self) {
+        (0..3).for_each(|n| self.spawn(n));
+        self.root =
+            eventually(|| self.request("", "POST", "acl/bootstrap", &Value::Null)).expect("no leader").body;
+        let keys = || self.request(text(&self.root, "SecretID"), "GET", "operator/keyring/keys", &Value::Null);
+        eventually(|| keys().filter(|keys| has_active_key(&keys.body))).expect("no keyring");
+    }
+
+    /// Starts a new cluster in the place of this one.
+    pub fn lose_all_servers(&mut self) {
+        (0..3).for_each(|n| self.kill(n));
+        (0..3).for_each(|n| std::fs::remove_dir_all(self.dir().join(format!("s{n}"))).unwrap());
+        self.bootstrap();
+    }
+
+    pub fn term(&self) -> u64 {
+        let agent = || self.request(text(&self.root, "SecretID"), "GET", "agent/self", &Value::Null);
+        self.leader();
+        text(&eventually(agent).expect("no answer").body["stats"]["raft"], "term").parse().unwrap()
+    }
+
+    /// Hands the leadership on until the term is at least `term`.
+    pub fn elect_until(&self, term: u64) {
+        let reached = eventually(|| {
+            if self.term() >= term {
+                return Some(());
+            }
+            let next = self.servers[(self.leader() + 1) % 3].ports.rpc;
+            let path = format!("operator/raft/transfer-leadership?address=127.0.0.1:{next}");
+            self.request(text(&self.root, "SecretID"), "PUT", &path, &Value::Null);
+            None
+        });
+        reached.expect("the term does not grow");
     }
 
     pub fn dir(&self) -> &Path {

@@ -5,7 +5,9 @@ mod following;
 mod gaps;
 mod merging;
 mod problems;
+mod rebuilds;
 mod retention;
+mod same_answers;
 
 use rusqlite::Connection;
 use tempfile::TempDir;

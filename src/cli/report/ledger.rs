@@ -1,0 +1,40 @@
+//! `report` on a ledger: its problems and their timeline.
+
+use std::path::Path;
+
+use raftscope::doctor::DoctorReport;
+use raftscope::error::Error;
+use raftscope::history::Wanted;
+use raftscope::ledger::LedgerFile;
+use raftscope::report::html::{self, LedgerEvidence};
+use raftscope::report::postmortem::PostMortem;
+
+use super::{MadePage, ReportCommand, fitted};
+use crate::cli::ledger::{self, StoredDiagnosis};
+use crate::cli::terminal::Reporter;
+
+impl ReportCommand {
+    pub(super) fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {
+        if self.prove {
+            return Err(Error::Usage("--prove needs a log to replay, not a ledger".into()));
+        }
+        let StoredDiagnosis { mut report, span, doubts } = ledger::diagnosis(ledger, path, &self.query, true, reporter)?;
+        let (rows, first) = (&self.query.rows, span.entries.unwrap_or_default().0);
+        let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
+        let all_open = open(&report);
+        report.filter(&rows.filter, None)?;
+        report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
+        report.problems.truncate(rows.limit.unwrap_or(usize::MAX));
+        let (wanted, mut acts) = (Wanted::default(), Vec::new());
+        ledger.acts(None, &span, |page| {
+            acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
+            Ok(())
+        })?;
+        let (unlisted, complete) = (all_open - open(&report), report.complete);
+        let mortem = PostMortem::of_acts(report, unlisted, &acts, Some(ledger.mark(first)?));
+        let (path, is_filtered) = (path.display().to_string(), !rows.filter.is_empty());
+        let evidence = LedgerEvidence { path, gaps: &span.gaps, doubts: &doubts, is_filtered };
+        let html = fitted(|parts| html::of_ledger(&evidence, &mortem, parts));
+        Ok(MadePage { html, complete, is_empty: span.entries.is_none() })
+    }
+}

@@ -1,0 +1,106 @@
+//! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
+
+use raftscope::entry::message_type::short;
+use raftscope::error::Error;
+use raftscope::history::senders::Namesakes;
+use raftscope::history::{Act, Standing, Wanted};
+use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
+use raftscope::render::Format;
+use raftscope::replay::range::{LogMoment, Range};
+use raftscope::words::times::TimeStyle;
+
+use super::WhyCommand;
+use crate::cli::exit::Exit;
+use crate::cli::ledger::{judge, unless_in_gap};
+use crate::cli::terminal::Reporter;
+
+/// The columns of an entry in CSV.
+const COLUMNS: &str = "index term log_type entry time what by accessor bytes outcome detail counters";
+
+impl WhyCommand {
+    pub(super) fn of_ledger(&self, what: &str, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
+        const SHORT_ID: usize = 8;
+        let all = ledger.event_span(&Range::default(), reporter)?;
+        let (namesakes, moment) = (ledger.namesakes(&all)?, what.parse::<LogMoment>().ok());
+        // One short ID in forty has only digits.
+        let is_name = !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID);
+        let subject = is_name.then(|| ledger.find(what, self.ask.namespace.as_deref()));
+        match (subject, moment) {
+            (Some(Ok(subject)), _) => {
+                let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
+                ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.warn(what));
+                let mut lines = self.lines(wanted);
+                ledger.acts(Some(&subject), &all, |acts| lines.print(acts, &namesakes))?;
+                lines.finish()?;
+            }
+            (_, Some(moment)) => return self.stored_entry(moment, ledger, &namesakes, reporter),
+            (not_a_name, None) => {
+                if !self.print_acts(ledger.refusals(what)?, &namesakes)? {
+                    not_a_name.transpose().map_err(|error| unless_in_gap(error, &all.gaps, &self.replay, reporter))?;
+                    reporter.warn("no request in this ledger ended with such an error; it keeps only those of users");
+                    return Ok(Exit::Findings);
+                }
+            }
+        }
+        Ok(judge(&all.gaps, &self.replay, reporter))
+    }
+
+    /// False if there are none.
+    fn print_acts(&self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<bool, Error> {
+        let mut lines = self.lines(Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() });
+        lines.print(acts, namesakes)?;
+        lines.finish()
+    }
+
+    fn stored_entry(
+        &self,
+        moment: LogMoment,
+        ledger: &LedgerFile,
+        namesakes: &Namesakes,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        let span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
+        let Some((_, at)) = span.entries else { return Err(Error::OutOfEvidence("there is no entry to explain".into())) };
+        let mut acts = ledger.acts_at(at)?;
+        let Some(entry) = ledger.entry(at, &acts)? else {
+            acts.retain(|act| !act.is_gap());
+            return match self.print_acts(acts, namesakes)? {
+                true => Ok(Exit::Success),
+                false => Err(Error::OutOfEvidence(format!("the ledger lacks entry {at}"))),
+            };
+        };
+        match self.output.style.format {
+            Format::Json => self.output.document(&entry)?,
+            Format::Table => {
+                self.output.text(&text(&entry, namesakes))?;
+                acts.retain(|act| act.standing() > Standing::Unproven);
+                if !acts.is_empty() {
+                    self.output.text("\nAn earlier history had this index too:\n")?;
+                    self.print_acts(acts, namesakes)?;
+                }
+            }
+            _ => self.output.records(COLUMNS, [&entry])?,
+        }
+        reporter.note("a ledger has neither the body of an entry nor the rows that it changed; the log has both");
+        Ok(Exit::Success)
+    }
+}
+
+fn text(entry: &StoredEntry, namesakes: &Namesakes) -> String {
+    let mut lines = entry.what.clone();
+    if lines.is_empty() {
+        let detail = entry.detail.iter().map(|detail| format!(": {detail}")).collect::<String>();
+        lines.push(format!("outcome: {}{detail}", entry.outcome.replace('_', " ")));
+    }
+    let time = entry.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
+    let by = Some(namesakes.distinct(&entry.by, &entry.accessor)).filter(|by| !by.is_empty());
+    let by = by.map(|by| format!(", sent by {by}")).unwrap_or_default();
+    lines.push(format!("{time}entry {}, term {}: {}{by}", entry.index, entry.term, short(&entry.entry)));
+    for count in &entry.counters {
+        let ([pending, running, dead], parent, child) = (count.after.as_array(), &count.parent, &count.child);
+        let from = if count.from.is_empty() { String::new() } else { format!(" from {}", count.from) };
+        let counts = format!("Pending {pending}, Running {running}, Dead {dead}");
+        lines.push(format!("{parent} now counts {counts}: {child} went{from} to {}", count.to));
+    }
+    lines.join("\n") + "\n"
+}

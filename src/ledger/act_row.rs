@@ -1,0 +1,266 @@
+//! An act as a row of `event`, and back. The text is stored for people who query the file; readers render the facts.
+
+use rusqlite::{Connection, Result, Row, params};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::migrate;
+use super::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::acts::object::ClusterObject;
+use crate::acts::released::{self, ReleasedEvent};
+use crate::acts::senders::{Sender, TokenOwner};
+use crate::acts::{Act, Action, Effect, JobPart, JobTarget, NodeTarget, ObjectRef, Scope, Stamp, Target, TargetKind};
+use crate::fsm::id::Id;
+use crate::replay::clock::{EntryTime, TimeSource};
+use crate::types::{Index, JobKey, Term};
+use crate::words::{Event, kind};
+
+/// The column `facts`: all of an act that no other column has.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct StoredFacts {
+    /// What the verb takes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    details: Option<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    effect: Option<Effect>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    related: Vec<ObjectRef>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    workload: Option<StoredWorkload>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    time_from: Option<TimeSource>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredWorkload {
+    job: JobKey,
+    task: String,
+    allocation: String,
+}
+
+const REFUSED: &str = "refused";
+
+/// A verb, and the facts that go with it as JSON; `None` for an act of which only the text is known.
+pub(super) struct VerbFacts {
+    pub verb: String,
+    pub facts: Option<String>,
+}
+
+impl VerbFacts {
+    pub fn of(act: &Act) -> Self {
+        let tagged = match &act.action {
+            Action::Cluster(action) => json!(action),
+            Action::Job(_, action) => json!(action),
+            Action::Alloc(_, action) => json!(action),
+            Action::Eval(_, action) => json!({ "evaluation": action }),
+            Action::Deployment(_, action) => json!(action),
+            Action::Node(_, action) => json!(action),
+            Action::Object(_, action) => json!(action),
+            Action::Refused(request) => json!({ REFUSED: request }),
+            Action::Summary(_, summary) => json!(summary),
+            Action::Released(event) => return VerbFacts { verb: event.kind.clone(), facts: None },
+        };
+        let (verb, details) = match tagged {
+            Value::String(verb) => (verb, None),
+            Value::Object(map) => map.into_iter().next().map(|(verb, rest)| (verb, Some(rest))).unwrap_or_default(),
+            _ => Default::default(),
+        };
+        // Null would read as no details at all, so it gets brackets.
+        let details = details.map(|details| if details.is_null() { json!([null]) } else { details });
+        let workload = match act.sender.clone() {
+            Sender::Workload { job, task, alloc } => Some(StoredWorkload { job, task, allocation: alloc }),
+            _ => None,
+        };
+        let facts = StoredFacts {
+            details,
+            effect: Some(act.effect).filter(|effect| *effect != Effect::Applied),
+            related: act.related.clone(),
+            workload,
+            time_from: act.at.time.and_then(|at| at.time_from),
+        };
+        VerbFacts { verb, facts: Some(json!(facts).to_string()) }
+    }
+}
+
+/// The tables with the columns of `event`.
+#[derive(Clone, Copy)]
+pub(super) enum ActTable {
+    Current,
+    Revisions,
+    /// With the ID of the run.
+    Undone(i64),
+}
+
+/// Returns the ID of the row.
+pub(super) fn insert(conn: &Connection, table: ActTable, act: &Act) -> Result<i64> {
+    let (event, target, VerbFacts { verb, facts }) = (Event::from(act), act.target(), VerbFacts::of(act));
+    let scope = match event.scope {
+        _ if event.kind == kind::OLDER || matches!(act.action, Action::Summary(..)) => "job",
+        Scope::Cluster => "cluster",
+        Scope::Job => "job",
+        Scope::Object => "object",
+    };
+    let into = match table {
+        ActTable::Current => "event VALUES (".to_owned(),
+        ActTable::Revisions => "event_revision VALUES (".to_owned(),
+        ActTable::Undone(id) => format!("undone_event VALUES ({id},"),
+    };
+    let sql = format!(
+        "INSERT INTO {into} NULL, ?, ?, nullif(?, ''), ?, nullif(?, ''), nullif(?, ''), nullif(?, ''), ?, ?, nullif(?, ''), ?,
+                            NULL, NULL, ?, ?, nullif(?, ''), ?, ?, NULL)"
+    );
+    let Event { index, term, time, by, accessor, kind, namespace, job, object, text, .. } = &event;
+    let (idx, time) = (int(index.0), time.map(|at| time_text(at.time)));
+    let (object_kind, sender_kind) = (kind_name(target.kind), sender_kind(&act.sender));
+    let values = params![
+        idx, time, by, kind, namespace, job, object, text, scope, accessor, int(term.0),
+        verb, object_kind, target.name, sender_kind, facts
+    ];
+    conn.run(&sql, values)?;
+    let id = conn.last_insert_rowid();
+    save_names(conn, act)?;
+    for related in act.related.iter().filter(|_| matches!(table, ActTable::Current)) {
+        conn.run("INSERT OR IGNORE INTO event_link VALUES (?, ?)", params![related.id, idx])?;
+    }
+    Ok(id)
+}
+
+/// Fills the table `name`.
+pub(super) fn save_names(conn: &Connection, act: &Act) -> Result<()> {
+    let save = |kind, namespace: &str, id: &str, name: &str| {
+        conn.run("INSERT OR IGNORE INTO name VALUES (?, ?, ?, ?)", [&kind_name(kind), namespace, id, name]).map(drop)
+    };
+    let has_name = |kind| matches!(kind, TargetKind::Node | TargetKind::Object(_));
+    let Target { kind, namespace, job, object, name } = act.target();
+    if !job.is_empty() {
+        save(TargetKind::Job, &namespace, &job, "")?;
+    }
+    if has_name(kind) && !matches!(act.action, Action::Refused(_)) {
+        save(kind, &namespace, &object, &name)?;
+    }
+    for related in act.related.iter().filter(|related| has_name(related.kind)) {
+        let is_known = "SELECT 1 FROM name WHERE object_kind = ? AND namespace = ? AND object = ?";
+        if !conn.has(is_known, [&kind_name(related.kind), &related.namespace, &related.id])? {
+            save(related.kind, &related.namespace, &related.id, "")?;
+        }
+    }
+    match &act.sender {
+        Sender::Token(owner) => save(TargetKind::TOKEN, "", &owner.accessor, owner.shown()),
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn kind_name(kind: TargetKind) -> String {
+    json!(kind).as_str().unwrap_or_default().to_owned()
+}
+
+pub(super) fn kind_of(name: &str) -> Option<TargetKind> {
+    serde_json::from_value(name.into()).ok()
+}
+
+pub(super) fn sender_kind(sender: &Sender) -> Option<&'static str> {
+    match sender {
+        Sender::Token(_) => Some("token"),
+        Sender::Workload { .. } => Some("workload"),
+        Sender::UnknownToken => Some("unknown_token"),
+        Sender::Server => Some("server"),
+        Sender::Client => Some("client"),
+        Sender::Unnamed => None,
+    }
+}
+
+/// What [`read`] needs, in a ledger of this schema.
+pub(super) fn columns(schema: i64) -> String {
+    let newer = match schema {
+        ..migrate::WITH_ACCESSORS => "NULL, (SELECT term FROM entry WHERE entry.idx = event.idx), NULL AS until",
+        migrate::WITH_ACCESSORS => "accessor, term, NULL AS until",
+        _ => "accessor, term, until_idx AS until",
+    };
+    let facts = match schema {
+        ..migrate::WITH_FACTS => "NULL, NULL, NULL, NULL, NULL, NULL",
+        _ => "verb, object_kind, object_name, sender_kind, facts, known_idx",
+    };
+    format!("idx, time, kind, done_by, namespace, job, object, text, scope, {newer}, {facts}, id")
+}
+
+pub(super) struct ActRow {
+    pub id: Option<i64>,
+    pub act: Act,
+    /// For a restart or a shortfall: the first entry after it, and the entry since which it has had these facts.
+    pub until: Option<Index>,
+    pub known: Option<Index>,
+}
+
+/// Reads the [`columns`]. Facts that a later release wrote may be unknown here; the text then stands in for them.
+pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
+    let text = |column| row.get::<usize, Option<String>>(column).map(Option::unwrap_or_default);
+    let index_at = |column| row.get::<usize, Option<i64>>(column).map(|idx| idx.map(index));
+    let facts = serde_json::from_str::<StoredFacts>(&text(16)?).ok();
+    let time_from = facts.as_ref().and_then(|facts| facts.time_from);
+    let at = Stamp {
+        index: index(row.get(0)?),
+        term: Term(row.get::<_, Option<i64>>(10)?.unwrap_or_default().unsigned_abs()),
+        time: time_at(row, 1)?.map(|time| EntryTime { time, time_from }),
+    };
+    let kind = kind_of(&text(13)?);
+    let (namespace, job, object, name) = (text(4)?, text(5)?, text(6)?, text(14)?);
+    let target = Target { kind: kind.unwrap_or_default(), namespace, job, object, name };
+    let (by, accessor) = (text(3)?, text(9)?);
+    let verb = text(12)?;
+    let act = match facts.and_then(|mut facts| Some((action(&target, verb, facts.details.take())?, facts))) {
+        Some((action, StoredFacts { effect, related, workload, .. })) => {
+            let sender = match (&*text(15)?, workload) {
+                (_, Some(StoredWorkload { job, task, allocation })) => Sender::Workload { job, task, alloc: allocation },
+                ("token", _) => Sender::Token(TokenOwner { accessor, name: by }),
+                ("unknown_token", _) => Sender::UnknownToken,
+                ("server", _) => Sender::Server,
+                ("client", _) => Sender::Client,
+                _ => Sender::Unnamed,
+            };
+            Act { effect: effect.unwrap_or(Effect::Applied), related, ..Act::new(at, sender, action) }
+        }
+        None => {
+            let scope = serde_json::from_value(text(8)?.into()).unwrap_or(Scope::Job);
+            let event = match kind {
+                Some(_) => ReleasedEvent { target, kind: text(2)?, text: text(7)?, scope },
+                None => ReleasedEvent::new(target, text(2)?, text(7)?, scope),
+            };
+            Act::new(at, released::sender(&by, &accessor), Action::Released(event))
+        }
+    };
+    Ok(ActRow { id: row.get(18)?, act, until: index_at(11)?, known: index_at(17)? })
+}
+
+fn action(target: &Target, verb: String, details: Option<Value>) -> Option<Action> {
+    fn parse<T: DeserializeOwned>(value: &Value) -> Option<T> {
+        T::deserialize(value).ok()
+    }
+    let details = details.map(|details| if details == json!([null]) { Value::Null } else { details });
+    let Target { kind, namespace, job, object, name } = target;
+    let key = |id: &str| JobKey::new(&**namespace, id);
+    let part = || JobPart { id: Id::new(object), job: (!job.is_empty()).then(|| key(job)) };
+    let tagged = match details {
+        Some(details) if verb == REFUSED => return parse(&details).map(Action::Refused),
+        Some(details) if *kind == TargetKind::Evaluation => return Some(Action::Eval(part(), parse(&details)?)),
+        Some(details) => json!({ verb: details }),
+        None => Value::String(verb),
+    };
+    Some(match *kind {
+        TargetKind::Cluster => Action::Cluster(parse(&tagged)?),
+        TargetKind::Job => match parse(&tagged) {
+            Some(summary) => Action::Summary(key(job), summary),
+            None if object.is_empty() => Action::Job(JobTarget { key: key(job), parent: None }, parse(&tagged)?),
+            None => Action::Job(JobTarget { key: key(object), parent: Some(key(job)) }, parse(&tagged)?),
+        },
+        TargetKind::Allocation => Action::Alloc(part(), parse(&tagged)?),
+        TargetKind::Evaluation => return None,
+        TargetKind::Deployment => Action::Deployment(part(), parse(&tagged)?),
+        TargetKind::Node => Action::Node(NodeTarget { id: Id::new(object), name: name.clone() }, parse(&tagged)?),
+        TargetKind::Object(kind) => {
+            let name = if name.is_empty() { object } else { name }.clone();
+            Action::Object(ClusterObject { kind, key: key(object), name }, parse(&tagged)?)
+        }
+    })
+}

@@ -1,0 +1,142 @@
+//! Looks up names and IDs in a ledger.
+
+use rusqlite::{Connection, Result as Sqlite, Row};
+
+use super::{LedgerFile, LedgerSpan};
+use crate::acts::senders::{Namesakes, Sender, TokenOwner};
+use crate::acts::{Act, Action, ClusterAction, Stamp, Subject, Target, TargetKind};
+use crate::error::Error;
+use crate::fsm::id::Id;
+use crate::history::search::Search;
+use crate::ledger::act_row::kind_of;
+use crate::ledger::sql::{CachedQueries, int};
+use crate::ledger::{LedgerError, migrate};
+use crate::types::JobKey;
+use crate::words::Event;
+
+/// So many IDs with one beginning show that it is ambiguous.
+const MOST_IDS: i64 = 1000;
+
+impl LedgerFile {
+    /// Enough events to look `text` up with [`Haystack::Ledger`](crate::history::subject::Haystack::Ledger).
+    pub fn haystack(&self, text: &str, namespace: Option<&str>) -> Result<Vec<Event>, LedgerError> {
+        let mut search = Search::new(text, namespace);
+        let mut events: Vec<_> = self.acts_where(|act| search.learns_from(act))?.iter().map(Event::from).collect();
+        for owner in self.tokens()? {
+            let sender = Sender::Token(owner.clone());
+            if search.learns_from(&Act::new(Stamp::default(), sender, Action::Cluster(ClusterAction::Elected))) {
+                events.push(Event { by: owner.name, accessor: owner.accessor, ..Event::default() });
+            }
+        }
+        Ok(events)
+    }
+
+    /// As [`subject::find`](crate::history::subject::find).
+    #[doc(hidden)]
+    pub fn find(&self, text: &str, namespace: Option<&str>) -> Result<Subject, Error> {
+        self.search(text, namespace)?.best(|_| true)
+    }
+
+    /// As [`subject::find_token`](crate::history::subject::find_token).
+    #[doc(hidden)]
+    pub fn find_token(&self, text: &str) -> Result<String, Error> {
+        self.search(text, None)?.sender()
+    }
+
+    /// As [`subject::find_job`](crate::history::subject::find_job).
+    #[doc(hidden)]
+    pub fn find_job(&self, text: &str, namespace: Option<&str>) -> Result<JobKey, Error> {
+        self.search(text, namespace)?.job_key()
+    }
+
+    /// Each node under each of its names.
+    #[doc(hidden)]
+    pub fn nodes(&self) -> Result<Vec<Subject>, LedgerError> {
+        let mut nodes = self.read_from_schema(migrate::WITH_SOURCES, nodes_of_problems)?;
+        if self.schema < migrate::WITH_FACTS {
+            nodes.extend(self.acts_where(|act| act.target().kind == TargetKind::Node)?.iter().map(Act::target));
+        }
+        let sql = "SELECT object_kind, '', '', object, name FROM name WHERE object_kind = 'node'";
+        nodes.extend(self.read_from_schema(migrate::WITH_FACTS, |conn| conn.rows(sql, [], target))?);
+        Ok(nodes.into_iter().map(|node| Subject::Node(Id::new(&node.object), node.name)).collect())
+    }
+
+    fn search<'t>(&self, text: &'t str, namespace: Option<&'t str>) -> Result<Search<'t>, LedgerError> {
+        let mut search = Search::new(text, namespace);
+        // A token need not have done anything, nor a node.
+        self.tokens()?.iter().for_each(|owner| search.token(&owner.accessor, &owner.name));
+        self.read_from_schema(migrate::WITH_SOURCES, nodes_of_problems)?.iter().for_each(|node| search.target(node));
+        if self.schema < migrate::WITH_FACTS {
+            self.acts_where(|act| search.learns_from(act))?;
+            return Ok(search);
+        }
+        self.read(|conn| {
+            let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''),
+                              iif(object_kind = 'job', '', object), name FROM name";
+            conn.rows(sql, [], target)?.iter().for_each(|target| search.target(target));
+            if !search.has_whole_match() {
+                unnamed(conn, text)?.iter().for_each(|target| search.target(target));
+            }
+            Ok(())
+        })?;
+        Ok(search)
+    }
+
+    fn tokens(&self) -> Result<Vec<TokenOwner>, LedgerError> {
+        self.read_from_schema(migrate::WITH_SOURCES, |conn| conn.rows("SELECT name, accessor FROM token", [], owner))
+    }
+
+    /// Among all tokens and the senders in `span`.
+    pub fn namesakes(&self, span: &LedgerSpan) -> Result<Namesakes, LedgerError> {
+        let (from, to) = span.entries.unwrap_or_default();
+        let senders = self.read_from_schema(migrate::WITH_ACCESSORS, |conn| match self.schema {
+            migrate::WITH_FACTS.. => conn.rows("SELECT name, object FROM name WHERE object_kind = 'token'", [], owner),
+            _ => {
+                let sql = "SELECT DISTINCT coalesce(done_by, ''), accessor FROM event
+                            WHERE accessor NOT NULL AND idx BETWEEN ? AND ?";
+                conn.rows(sql, [int(from.0), int(to.0)], owner)
+            }
+        })?;
+        let mut namesakes = Namesakes::default();
+        for owner in senders.iter().chain(&self.tokens()?).filter(|owner| !owner.accessor.is_empty()) {
+            namesakes.add(owner.shown(), &owner.accessor);
+        }
+        Ok(namesakes)
+    }
+}
+
+/// The children, allocations, evaluations and deployments that `text` can mean.
+fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
+    let columns = "object_kind, coalesce(namespace, ''), coalesce(job, ''), object, coalesce(object_name, '')";
+    let name = text.strip_prefix("job:").unwrap_or(text);
+    let beginnings = [name, &name.to_lowercase(), name.split_once('/').map_or(name, |(_, id)| id)].map(str::to_owned);
+    // Somebody else's program can have added events without filling `name`.
+    let job = "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event WHERE job = ?";
+    let mut found = conn.rows(job, [name], target)?;
+    for table in ["event", "undone_event"] {
+        let sql = format!("SELECT DISTINCT {columns} FROM {table} WHERE object >= ?1 AND object < ?1 || char(0x10ffff)");
+        for beginning in &beginnings {
+            found.extend(conn.rows(&format!("{sql} LIMIT {MOST_IDS}"), [beginning], target)?);
+        }
+        if name.starts_with("dispatch-") || name.starts_with("periodic-") {
+            let sql = format!("SELECT DISTINCT {columns} FROM {table} WHERE substr(object, -length(?1)) = ?1");
+            found.extend(conn.rows(&sql, [name], target)?);
+        }
+    }
+    Ok(found)
+}
+
+fn nodes_of_problems(conn: &Connection) -> Sqlite<Vec<Target>> {
+    let sql = "SELECT DISTINCT 'node', '', '', json ->> '$.evidence.nodes[0]' AS id, object FROM problem
+                WHERE namespace IS NULL AND json ->> 'object_kind' = 'node' AND json -> '$.evidence.nodes[0]' NOT NULL";
+    conn.rows(sql, [], target)
+}
+
+fn target(row: &Row<'_>) -> Sqlite<Target> {
+    let kind = row.get::<_, Option<String>>(0)?.as_deref().and_then(kind_of).unwrap_or(TargetKind::Job);
+    Ok(Target { kind, namespace: row.get(1)?, job: row.get(2)?, object: row.get(3)?, name: row.get(4)? })
+}
+
+fn owner(row: &Row<'_>) -> Sqlite<TokenOwner> {
+    Ok(TokenOwner { name: row.get(0)?, accessor: row.get(1)? })
+}

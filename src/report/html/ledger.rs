@@ -1,0 +1,43 @@
+//! The page for a ledger, which has the problems and the acts but not the bodies of entries.
+
+use maud::html;
+
+use super::{frame, header, problems, text, timeline};
+use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
+use crate::ledger::LedgerGap;
+use crate::report::postmortem::PostMortem;
+use crate::report::{LogView, ReportPage};
+
+/// What the page says about the ledger itself.
+pub struct LedgerEvidence<'e> {
+    pub path: String,
+    pub gaps: &'e [LedgerGap],
+    /// Why problems can be missing, a sentence each.
+    pub doubts: &'e [String],
+    pub is_filtered: bool,
+}
+
+/// In the room of a page divided by `parts`.
+pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usize) -> String {
+    let missing = |gap: &LedgerGap| MissingEntries { first_index: gap.first_index, last_index: gap.last_index };
+    let gaps = evidence.gaps.iter().map(missing).collect();
+    let summary = EvidenceSummary { path: evidence.path.clone(), gaps, ..EvidenceSummary::default() };
+    let mut report = AuditReport::new(summary, Default::default(), FailOn::default(), true);
+    // Wrong counts are among the problems.
+    report.nothing_checked = Some(NothingChecked::NoEntries);
+    let page = ReportPage { is_filtered: evidence.is_filtered, ..ReportPage::new(report, LogView::default()) };
+    let moments = text::Moments { explained: &text::EntrySet::default(), today: mortem.doctor.at.time };
+    let header = html! {
+        (header::diagnosis(&page, mortem))
+        @for gap in evidence.gaps { p.warn { "The ledger lacks " (gap) ". A problem could hide there." } }
+        @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
+        p.quiet { "This page was made from a ledger. The charts and the changes of single entries need the log." }
+    };
+    let main = html! {
+        @if !mortem.doctor.problems.is_empty() {
+            (problems::section(mortem, &moments, parts))
+            (timeline::section(&page, mortem, &moments, parts))
+        }
+    };
+    frame(&page, header, main)
+}
