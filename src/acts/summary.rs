@@ -20,12 +20,57 @@ pub(crate) struct RestartSummary {
     pub replaced: Option<usize>,
     pub batch_size: Option<u64>,
     pub least: Option<RunningCount>,
+    /// The group that `least` counts, if the restart touched several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<String>,
     /// The status, as `restarts` prints it; `None` if nothing shows how it ended.
     pub status: Option<String>,
     /// `nomad-restart` ran it.
     pub is_driven: bool,
-    /// The acts that it stands for.
+    /// The stops and restarts of allocations that it stands for.
     pub steps: Vec<RestartedStep>,
+    /// The writes of its variable, which it stands for too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub record: Option<RecordWrites>,
+    /// In order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub changes: Vec<RunChange>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RecordWrites {
+    pub path: String,
+    pub entries: Vec<Index>,
+}
+
+/// A run of `nomad-restart` got another status or driver.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RunChange {
+    #[serde(rename = "change")]
+    pub verb: RunVerb,
+    /// Empty if the entry has no token.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub by: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub accessor: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RunVerb {
+    Started,
+    Paused,
+    Resumed,
+    TakenOver,
+    Cancelled,
+    Failed,
+    Completed,
+}
+
+impl RunVerb {
+    pub fn is_interruption(self) -> bool {
+        matches!(self, RunVerb::Paused | RunVerb::Cancelled)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -217,6 +217,44 @@ impl TaskReader {
     }
 }
 
+/// What a task event means for a restart in place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RestartEvent {
+    UserSignal,
+    /// A template, a check or Vault asked for the restart.
+    OtherSignal,
+    Terminated,
+    /// The task will be started again.
+    Restarting,
+    Started,
+    /// The client took the allocation: always the first event.
+    Received,
+    Other,
+}
+
+impl RestartEvent {
+    pub fn of(event: &TaskEvent<'_>) -> Self {
+        match &*event.kind {
+            RESTART_SIGNAL if event.reason().starts_with("User requested") => RestartEvent::UserSignal,
+            RESTART_SIGNAL => RestartEvent::OtherSignal,
+            "Terminated" => RestartEvent::Terminated,
+            "Restarting" => RestartEvent::Restarting,
+            "Started" => RestartEvent::Started,
+            "Received" => RestartEvent::Received,
+            _ => RestartEvent::Other,
+        }
+    }
+
+    pub fn is_signal(self) -> bool {
+        matches!(self, RestartEvent::UserSignal | RestartEvent::OtherSignal)
+    }
+
+    /// False if an entry has no restart; this is much cheaper than decoding its events.
+    pub fn may_be_in(data: &[u8]) -> bool {
+        [RESTART_SIGNAL, "Restarting"].iter().any(|kind| memchr::memmem::find(data, kind.as_bytes()).is_some())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -8,58 +8,61 @@ use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::{Purpose, Replay};
-use raftscope::restarts::collect::FoundRestarts;
 use raftscope::restarts::json::{SCHEMA_VERSION, rfc3339};
-use raftscope::restarts::story::{RestartStep, story};
+use raftscope::restarts::listing::{ListedRestart, RestartList, RestartLister};
+use raftscope::restarts::story::RestartStep;
 use raftscope::restarts::threshold::Amount;
-use raftscope::restarts::{Batch, Below, Collector, Restart, RestartKind, RestartStatus};
+use raftscope::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
 use raftscope::rows::LogBodies;
 use raftscope::types::Term;
 use serde_json::json;
 
-use self::senders::VariableSenders;
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query};
 use super::legacy::plan::PlanFlags;
 use super::terminal::Reporter;
 
 mod follow;
-mod senders;
 
-const BELOW: Field<Restart> = Field::text("Below", "below").shown(|restart| match restart.below {
-    Some(Below { threshold, longest: Some(longest), .. }) => format!("{threshold} for {}", short(longest)).into(),
-    Some(Below { threshold, .. }) => threshold.into(),
-    None => "-".into(),
+const BELOW: Field<ListedRestart> = Field::text("Below", "below").shown(|listed| {
+    let Some(Below { threshold, longest, .. }) = listed.restart.below else { return "-".into() };
+    let group = in_group(&listed.restart, listed.below_group.as_deref());
+    let longest = longest.map(|longest| format!(" for {}", short(longest))).unwrap_or_default();
+    format!("{threshold}{group}{longest}").into()
 });
 
-const BY: Field<Restart> = Field::text("By", "by").shown(|restart| {
-    let names = restart.driver.by.iter().chain(&restart.driver.continued_by);
-    names.map(String::as_str).collect::<Vec<_>>().join(", then ").into()
+const BY: Field<ListedRestart> = Field::text("By", "by").shown(|listed| {
+    let names = listed.restart.driver.by.iter().chain(&listed.restart.driver.continued_by);
+    let names = names.map(String::as_str).collect::<Vec<_>>().join(", then ");
+    listed.stopped_by_other().map_or_else(|| names.clone(), |stop| format!("{names}; {stop}")).into()
 });
 
-const RESTARTS: [Field<Restart>; 19] = [
+const RESTARTS: [Field<ListedRestart>; 19] = [
     Field::hidden("namespace"),
-    Field::text("Job", "job").shown(|restart| job_name(&restart.job).into()),
+    Field::text("Job", "job").shown(|ListedRestart { restart, .. }| job_name(&restart.job).into()),
     Field::hidden("group"),
-    Field::text("Kind", "kind").shown(|restart| match restart.variable {
+    Field::text("Kind", "kind").shown(|ListedRestart { restart, .. }| match restart.variable {
         Some(_) => "nomad-restart".into(),
         None => restart.kind.into(),
     }),
     Field::hidden("variable"),
     Field::hidden("id"),
     Field::hidden("status"),
-    Field::text("Entries", "").shown(|restart| format!("{}-{}", restart.first, restart.last).into()),
+    Field::text("Entries", "")
+        .shown(|ListedRestart { restart, .. }| format!("{}-{}", restart.first, restart.last).into()),
     Field::hidden("first_index"),
     Field::hidden("last_index"),
-    Field::text("Started", "started").shown(|restart| restart.started.map(to_the_second).unwrap_or_default().into()),
+    Field::text("Started", "started")
+        .shown(|ListedRestart { restart, .. }| restart.started.map(to_the_second).unwrap_or_default().into()),
     Field::hidden("finished"),
-    Field::text("Took", "duration_s").shown(|restart| restart.duration.map(short).unwrap_or_default().into()),
+    Field::text("Took", "duration_s")
+        .shown(|ListedRestart { restart, .. }| restart.duration.map(short).unwrap_or_default().into()),
     Field::hidden("batch_size"),
     Field::hidden("batch_wait_s"),
-    Field::text("Batches", "batches").shown(|restart| batches(restart).into()),
-    Field::text("Least", "").shown(|restart| least(&restart.batches)),
-    Field::text("Early", "").shown(|restart| early(&restart.batches)),
-    Field::text("Status", "").shown(|restart| {
+    Field::text("Batches", "batches").shown(|ListedRestart { restart, .. }| batches(restart).into()),
+    Field::text("Least", "").shown(least),
+    Field::text("Early", "").shown(|ListedRestart { restart, .. }| early(&restart.batches)),
+    Field::text("Status", "").shown(|ListedRestart { restart, .. }| {
         let tone = match restart.status {
             RestartStatus::Complete => Tone::Plain,
             RestartStatus::Failed => Tone::Bad,
@@ -100,7 +103,7 @@ pub struct RestartsCommand {
     /// Print the steps of one restart. Takes an ID from the list or from nomad-restart, or its beginning.
     #[arg(long, value_name = "ID")]
     id: Option<String>,
-    /// Print how long fewer allocations ran than this: a number, or a percentage of the group's count.
+    /// Print how long fewer allocations of a group ran than this: a number, or a percentage of its count.
     #[arg(long, value_name = "N|P%")]
     min_running: Option<Amount>,
     /// Also list restarts of single allocations, which look like `nomad alloc restart` and `alloc stop`.
@@ -132,11 +135,11 @@ impl RestartsCommand {
         let Some((found, replay)) = self.find(path, reporter)? else {
             return self.print(&[]).map(|()| Exit::Success);
         };
-        let FoundRestarts { mut restarts, mut singles, notes } = found;
+        let RestartList { mut restarts, mut singles, notes, .. } = found;
         if self.single {
             restarts.append(&mut singles);
-            restarts.sort_by(|a, b| (a.first, &a.job).cmp(&(b.first, &b.job)));
-        } else if let [first, ..] = singles.as_slice() {
+            restarts.sort_by(|a, b| (a.restart.first, &a.restart.job).cmp(&(b.restart.first, &b.restart.job)));
+        } else if let [ListedRestart { restart: first, .. }, ..] = singles.as_slice() {
             let what = match singles.len() {
                 1 => format!("a restart of a single allocation, {}, is", first.id),
                 n => format!("{n} restarts of single allocations, the first {}, are", first.id),
@@ -147,7 +150,7 @@ impl RestartsCommand {
         }
         restarts.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
         notes.iter().for_each(|note| reporter.note(note.as_str()));
-        for restart in &restarts {
+        for ListedRestart { restart, .. } in &restarts {
             restart.notes.iter().for_each(|note| reporter.note(format!("{}: {note}", restart.id)));
         }
         self.print(&restarts)?;
@@ -157,13 +160,13 @@ impl RestartsCommand {
         Ok(self.query.replay.judge(replay, reporter))
     }
 
-    fn print(&self, restarts: &[Restart]) -> Result<(), Error> {
+    fn print(&self, restarts: &[ListedRestart]) -> Result<(), Error> {
         match self.output.style.format {
             Format::Json => self.output.document(&json!({"schema_version": SCHEMA_VERSION, "restarts": restarts})),
             _ => {
                 let mut fields = Vec::from(RESTARTS);
                 fields.extend(self.min_running.map(|_| BELOW));
-                let has_sender = restarts.iter().any(|restart| restart.driver.by.is_some());
+                let has_sender = restarts.iter().any(|listed| listed.restart.driver.by.is_some());
                 fields.push(if has_sender { BY } else { Field::hidden("by") });
                 self.output.rows(fields.leak()).write_all(restarts)
             }
@@ -171,12 +174,12 @@ impl RestartsCommand {
     }
 
     fn one(&self, path: &Path, id: &str, reporter: &Reporter) -> Result<Exit, Error> {
-        let (restart, notes, replay) = self.find_one(path, id, reporter)?;
-        notes.iter().chain(&restart.notes).for_each(|note| reporter.note(note.as_str()));
-        let steps = &story(&restart)[..];
+        let (listed, notes, replay) = self.find_one(path, id, reporter)?;
+        notes.iter().chain(&listed.restart.notes).for_each(|note| reporter.note(note.as_str()));
+        let steps = &listed.story()[..];
         match self.output.style.format {
             Format::Json => {
-                let document = json!({"schema_version": SCHEMA_VERSION, "restart": restart, "steps": steps});
+                let document = json!({"schema_version": SCHEMA_VERSION, "restart": listed, "steps": steps});
                 self.output.document(&document)?;
             }
             _ => self.output.rows(STEPS).write_all(steps)?,
@@ -184,34 +187,38 @@ impl RestartsCommand {
         Ok(self.query.replay.judge(replay, reporter))
     }
 
-    fn find(&self, path: &Path, reporter: &Reporter) -> Result<Option<(FoundRestarts, Replay)>, Error> {
+    fn find(&self, path: &Path, reporter: &Reporter) -> Result<Option<(RestartList, Replay)>, Error> {
         let Some(mut replay) = self.query.open(path, Purpose::History, reporter)? else { return Ok(None) };
-        let mut collector = Collector::default();
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut senders = VariableSenders::new(&bodies);
-        reporter.run(&mut replay, &mut [&mut collector, &mut senders])?;
-        Ok(Some((self.found(&collector, &senders, &replay), replay)))
+        let mut lister = RestartLister::new(&bodies);
+        reporter.run(&mut replay, &mut [&mut lister])?;
+        Ok(Some((self.found(&lister, &replay), replay)))
     }
 
-    fn found(&self, collector: &Collector, senders: &VariableSenders<'_>, replay: &Replay) -> FoundRestarts {
-        let mut found = collector.finish(self.min_running);
-        found.restarts.iter_mut().for_each(|restart| senders.name(&mut restart.driver));
+    fn found(&self, lister: &RestartLister<'_>, replay: &Replay) -> RestartList {
+        let mut found = lister.list(self.min_running);
         if self.id.is_none() {
-            found.restarts.retain(|restart| self.wants(restart, senders.secret(&restart.driver), replay));
-            found.singles.retain(|restart| self.wants(restart, None, replay));
+            found.restarts.retain(|listed| self.wants(listed, replay));
+            found.singles.retain(|listed| self.wants(listed, replay));
         }
         found
     }
 
     /// With the notes on the whole log.
-    fn find_one(&self, path: &Path, id: &str, reporter: &Reporter) -> Result<(Restart, Vec<String>, Replay), Error> {
+    fn find_one(
+        &self,
+        path: &Path,
+        id: &str,
+        reporter: &Reporter,
+    ) -> Result<(ListedRestart, Vec<String>, Replay), Error> {
         let Some((found, replay)) = self.find(path, reporter)? else { return Err(no_such(id, &[])) };
         Ok((pick(&found, id)?, found.notes, replay))
     }
 
     /// Whether the range and the filter let a restart through.
-    fn wants(&self, restart: &Restart, sender: Option<&str>, replay: &Replay) -> bool {
+    fn wants(&self, listed: &ListedRestart, replay: &Replay) -> bool {
+        let restart = &listed.restart;
         if replay.since().is_some_and(|since| restart.last < since) {
             return false;
         }
@@ -226,7 +233,7 @@ impl RestartsCommand {
         };
         let term = restart.batches.first().and_then(|b| b.members.first()).map_or(Term(0), |m| m.asked.term);
         let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
-        facts.sender = sender.map(Into::into);
+        facts.sender = listed.sender_for(&self.query.rows.filter).map(Into::into);
         let parent = replay.state().job(&restart.job).map(|job| job.parent_id.to_string()).unwrap_or_default();
         facts.add_job(JobFact {
             parent: Some(parent.into()),
@@ -242,24 +249,26 @@ impl RestartsCommand {
 }
 
 /// The restart with that ID, or the only one whose ID begins like that.
-fn pick(found: &FoundRestarts, id: &str) -> Result<Restart, Error> {
-    let restarts: Vec<&Restart> = found.restarts.iter().chain(&found.singles).collect();
-    let exact = restarts.iter().find(|restart| restart.id == id);
-    let begins = |restart: &&Restart| restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id));
-    let begin: Vec<&Restart> = restarts.iter().copied().filter(begins).collect();
+fn pick(found: &RestartList, id: &str) -> Result<ListedRestart, Error> {
+    let restarts: Vec<&ListedRestart> = found.restarts.iter().chain(&found.singles).collect();
+    let exact = restarts.iter().find(|listed| listed.restart.id == id);
+    let begins = |ListedRestart { restart, .. }: &&ListedRestart| {
+        restart.driver.run_id.iter().chain([&restart.id]).any(|own| own.starts_with(id))
+    };
+    let begin: Vec<&ListedRestart> = restarts.iter().copied().filter(begins).collect();
     match (exact, begin.as_slice()) {
-        (Some(restart), _) | (None, [restart]) => Ok((*restart).clone()),
+        (Some(listed), _) | (None, [listed]) => Ok((*listed).clone()),
         (None, []) => Err(no_such(id, &restarts)),
         (None, several) => {
-            let ids = several.iter().map(|restart| restart.id.as_str()).collect::<Vec<_>>().join(", ");
+            let ids = several.iter().map(|listed| listed.restart.id.as_str()).collect::<Vec<_>>().join(", ");
             Err(Error::Usage(format!("--id: `{id}` is the beginning of several: {ids}")))
         }
     }
 }
 
-fn no_such(id: &str, restarts: &[&Restart]) -> Error {
+fn no_such(id: &str, restarts: &[&ListedRestart]) -> Error {
     const SHOWN: usize = 5;
-    let mut ids: Vec<&str> = restarts.iter().map(|r| r.id.as_str()).take(SHOWN).collect();
+    let mut ids: Vec<&str> = restarts.iter().map(|r| r.restart.id.as_str()).take(SHOWN).collect();
     if restarts.len() > SHOWN {
         ids.push("…");
     }
@@ -303,11 +312,17 @@ fn batches(restart: &Restart) -> String {
     }
 }
 
-/// The fewest that ran at once, of how many.
-fn least(batches: &[Batch]) -> Cell {
-    let Some(worst) = batches.iter().filter_map(|b| b.worst).min_by_key(|w| w.running) else { return Cell::default() };
+/// The fewest of a group that ran at once, of how many.
+fn least(listed: &ListedRestart) -> Cell {
+    let Some(least) = &listed.least else { return Cell::default() };
+    let (worst, group) = (least.value, in_group(&listed.restart, Some(&least.group)));
     let tone = if worst.running == 0 && worst.count > 0 { Tone::Bad } else { Tone::Plain };
-    Cell::toned(format!("{}/{}", worst.running, worst.count), tone)
+    Cell::toned(format!("{}/{}{group}", worst.running, worst.count), tone)
+}
+
+/// Names the group of a count, if the restart touched several.
+fn in_group(restart: &Restart, group: Option<&str>) -> String {
+    group.filter(|_| restart.groups.len() > 1).map(|group| format!(" {group}")).unwrap_or_default()
 }
 
 /// Whether a batch began before the one before it was `running`, or `healthy`.

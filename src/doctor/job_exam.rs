@@ -133,15 +133,21 @@ impl<'e> JobExam<'e> {
                 || groups.any(|group| !self.allocs_of(&group.name).any(is_up)))
     }
 
-    /// `; 5 of 7 running` for a service that still has running allocations.
+    fn total(&self, count: fn(AllocCounts) -> i64) -> i64 {
+        self.row.groups.iter().map(|group| count(self.counts(group))).fold(0, i64::saturating_add)
+    }
+
+    /// `; 5 of 7 running` for a service that has had allocations.
     pub fn partial_service(&self) -> String {
-        let sum = |count: fn(AllocCounts) -> i64| {
-            self.row.groups.iter().map(|group| count(self.counts(group))).fold(0, i64::saturating_add)
-        };
-        match sum(|counts| counts.running) {
-            running @ 1.. if self.is_service() => format!("; {running} of {} running", sum(|counts| counts.wanted)),
-            _ => String::new(),
+        match self.is_service() && !self.allocs.is_empty() {
+            true => format!("; {} of {} running", self.total(|c| c.running), self.total(|c| c.wanted)),
+            false => String::new(),
         }
+    }
+
+    /// The extent of a problem that says how many allocations run: the fewer, the worse.
+    pub fn scarcity(&self) -> usize {
+        usize::MAX - usize::try_from(self.total(|counts| counts.running)).unwrap_or(0)
     }
 
     fn slot(&self, alloc: AllocExam<'e>) -> SlotUse {

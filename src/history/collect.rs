@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::Wanted;
 use super::error_text::ErrorText;
 use super::live::Announced;
-use super::stretches::{Causes, Summaries};
+use super::stretches::{Causes, Folding, Summaries};
 use crate::acts::senders::Namesakes;
 use crate::acts::{Act, ActReader, Action, Horizon, Scope, Subject};
 use crate::evidence::{Evidence, Record};
@@ -22,8 +22,7 @@ pub struct ActHistory<'b> {
     pub(super) reader: ActReader<'b>,
     /// Keeps only the requests that were refused with this error.
     error: Option<ErrorText>,
-    /// One act stands for all allocations of a job restart.
-    pub(super) groups_restarts: bool,
+    pub(super) folding: Folding,
     /// Where the replay ends.
     pub(super) horizon: Horizon,
     pub(super) restarts: Collector,
@@ -35,7 +34,7 @@ impl<'b> ActHistory<'b> {
     pub(super) fn around(reader: ActReader<'b>) -> Self {
         let (acts, restarts, causes, announced) = Default::default();
         let horizon = Horizon::Log;
-        ActHistory { acts, reader, error: None, groups_restarts: true, horizon, restarts, causes, announced }
+        ActHistory { acts, reader, error: None, folding: Folding::Restarts, horizon, restarts, causes, announced }
     }
 
     /// For every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left out.
@@ -48,7 +47,7 @@ impl<'b> ActHistory<'b> {
     /// The same for somebody's question, with what the snapshot shows of the time before the log.
     pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let mut history = ActHistory::with_older_acts(wanted.subject.as_ref(), replay, bodies, wanted.scope());
-        history.groups_restarts = matches!(wanted.subject, Some(Subject::Job(_)));
+        history.folding = Folding::of(wanted, replay.since().unwrap_or_default());
         if replay.holdings.bounds.is_some_and(|(_, last)| replay.range.1 < last) {
             history.horizon = Horizon::Range;
         }
@@ -95,12 +94,13 @@ impl<'b> ActHistory<'b> {
     }
 
     pub(super) fn summaries(&self) -> Summaries {
-        Summaries::new(self.stretches(None).into_iter().map(|stretch| stretch.act).collect(), self.groups_restarts)
+        Summaries::new(self.stretches(None).into_iter().map(|stretch| stretch.act).collect(), self.folding.clone())
     }
 
     fn collect(&mut self) {
+        let has_summaries = self.has_summaries();
         for act in self.reader.acts.drain(..) {
-            if self.reader.scope >= Scope::Job {
+            if has_summaries {
                 self.causes.act(&act);
             }
             let is_wanted = match &self.error {

@@ -2,18 +2,19 @@
 
 use std::collections::{HashMap, HashSet};
 
-use super::ActHistory;
+use super::{ActHistory, Wanted};
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Sender;
 use crate::acts::{
-    Act, Action, AllocAction, NodeAction, RestartSummary, RestartedStep, RunningCount, Scope, ShortfallCause,
-    ShortfallCourse, ShortfallSummary, Stamp, Summary,
+    Act, Action, AllocAction, NodeAction, RecordWrites, RestartSummary, RestartedStep, RunningCount, Scope,
+    ShortfallCause, ShortfallCourse, ShortfallSummary, Stamp, Subject, Summary,
 };
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
 use crate::restarts::counts::{Loss, LossKind, Shortfall};
+use crate::restarts::runs::RunSenders;
 use crate::restarts::{Collector, Member, Moment, Restart, RestartKind, RestartStatus};
 use crate::types::{Index, JobKey};
 
@@ -25,6 +26,55 @@ pub(crate) struct SummedUp {
     pub last: Index,
 }
 
+/// Which acts a history leaves out, because a restart stands for them.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Folding {
+    Nothing,
+    /// In the history of a job: the stops and restarts of single allocations.
+    Restarts,
+    /// In the history of the cluster: those of runs of `nomad-restart`, and the writes of their variables. A run that the
+    /// history does not list, because of its sender or its first entry, stands for nothing.
+    Runs {
+        by: Option<String>,
+        since: Index,
+    },
+}
+
+impl Folding {
+    /// For a history that lists the entries from `since`.
+    pub fn of(wanted: &Wanted, since: Index) -> Self {
+        match &wanted.subject {
+            Some(Subject::Job(_)) => Folding::Restarts,
+            _ if wanted.scope() > Scope::Cluster => Folding::Nothing,
+            Some(Subject::Token(accessor, name)) => {
+                Folding::Runs { by: Some(if accessor.is_empty() { name } else { accessor }.clone()), since }
+            }
+            _ => Folding::Runs { by: wanted.by.clone(), since },
+        }
+    }
+
+    fn steps(&self, act: &Act) -> Vec<RestartedStep> {
+        let Action::Summary(_, Summary::Restarted(restart)) = &act.action else { return Vec::new() };
+        match (self, &restart.record) {
+            (Folding::Restarts, _) => restart.steps.clone(),
+            (Folding::Runs { by, since }, Some(RecordWrites { path, entries }))
+                if act.at.index >= *since && by.as_ref().is_none_or(|by| act.sender.is(by)) =>
+            {
+                let writes = entries.iter().map(|&index| RestartedStep { index, object: path.clone() });
+                writes.chain(restart.steps.iter().cloned()).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// True for the history of a job.
+impl From<bool> for Folding {
+    fn from(is_of_job: bool) -> Self {
+        if is_of_job { Folding::Restarts } else { Folding::Nothing }
+    }
+}
+
 /// The restarts and shortfalls that a history lists, from a log or a ledger.
 #[derive(Default)]
 pub(crate) struct Summaries {
@@ -33,13 +83,12 @@ pub(crate) struct Summaries {
 }
 
 impl Summaries {
-    /// In the history of a job, a restart stands for the stops and restarts of single allocations.
-    pub fn new(acts: Vec<Act>, is_of_job: bool) -> Self {
-        let steps = acts.iter().filter(|_| is_of_job).flat_map(|act| match &act.action {
-            Action::Summary(_, Summary::Restarted(restart)) => restart.steps.clone(),
-            _ => Vec::new(),
-        });
-        Summaries { steps: steps.collect(), acts }
+    pub fn new(mut acts: Vec<Act>, folding: impl Into<Folding>) -> Self {
+        let folding = folding.into();
+        if let Folding::Runs { .. } = folding {
+            acts.retain(|act| !matches!(&act.action, Action::Summary(_, Summary::Restarted(run)) if !run.is_driven));
+        }
+        Summaries { steps: acts.iter().flat_map(|act| folding.steps(act)).collect(), acts }
     }
 
     pub fn stand_for(&self, act: &Act) -> bool {
@@ -59,7 +108,7 @@ pub(super) struct Causes {
     /// The requested stops and restarts of each allocation.
     interruptions: HashMap<Id, Vec<Stamp>>,
     /// `nomad-restart` writes a variable before each batch.
-    variable_writers: HashMap<Index, Sender>,
+    variable_writers: RunSenders,
     rollouts: HashMap<JobKey, HashMap<Id, Rollout>>,
 }
 
@@ -115,7 +164,7 @@ impl Causes {
     pub fn forget_unused(&mut self, collector: &Collector, shortfalls: &[(JobKey, Shortfall)], state: &State) {
         let (allocs, writes) = (collector.restarted_allocs(), collector.driver_writes());
         self.interruptions.retain(|alloc, _| allocs.contains(alloc));
-        self.variable_writers.retain(|index, _| writes.contains(index));
+        self.variable_writers.keep_only(&writes);
         self.drains.retain(|node, drains| {
             let is_cause =
                 shortfalls.iter().filter_map(|(_, shortfall)| shortfall.loss.as_ref()).any(|loss| loss.object == *node);
@@ -142,26 +191,43 @@ impl Causes {
     /// The stops and restarts of one allocation that belong to a job restart.
     fn steps<'c>(&'c self, restart: &'c Restart, member: &Member) -> impl Iterator<Item = &'c Stamp> + use<'c> {
         let all = self.interruptions.get(&member.alloc).into_iter().flatten();
-        all.filter(|at| (restart.first..=restart.last).contains(&at.index))
+        // The entries of the early design list an allocation only after its restart.
+        let entries = match restart.kind {
+            RestartKind::Entry => restart.first..=restart.last,
+            _ => member.asked.index..=member.back.map_or(restart.last, |back| back.index).max(member.asked.index),
+        };
+        all.filter(move |at| entries.contains(&at.index))
     }
 }
 
 impl ActHistory<'_> {
+    pub(super) fn has_summaries(&self) -> bool {
+        self.reader.scope >= Scope::Job || matches!(self.folding, Folding::Runs { .. })
+    }
+
+    /// Whether [`ActHistory::finish`] can still put a summary before the waiting acts, or in their place.
+    pub fn may_revise(&self) -> bool {
+        self.reader.scope >= Scope::Job || self.has_summaries() && self.restarts.has_runs()
+    }
+
     pub(super) fn wanted_restarts(&self, job: Option<&JobKey>) -> Vec<Restart> {
         let mut restarts = self.restarts.restarts_of(job);
         // The record of nomad-restart adds what no single allocation shows: the sender and the ending.
-        restarts.retain(|restart| self.groups_restarts || !restart.driver.entries.is_empty());
+        restarts.retain(|restart| self.folding == Folding::Restarts || !restart.driver.entries.is_empty());
         restarts
     }
 
     /// The restarts of one job or of all, and the shortfalls outside of them.
     pub(crate) fn stretches(&self, job: Option<&JobKey>) -> Vec<SummedUp> {
-        if self.reader.scope < Scope::Job {
+        if !self.has_summaries() {
             return Vec::new();
         }
         let restarts = self.wanted_restarts(job);
         let mut stretches: Vec<SummedUp> =
             restarts.iter().map(|restart| SummedUp { act: self.restarted(restart), last: restart.last }).collect();
+        if self.reader.scope < Scope::Job {
+            return stretches;
+        }
         for (job, shortfall) in self.restarts.shortfalls(job) {
             let at = shortfall.from.index;
             if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
@@ -232,7 +298,8 @@ impl ActHistory<'_> {
     }
 
     fn restarted(&self, restart: &Restart) -> Act {
-        let worst = restart.batches.iter().filter_map(|batch| batch.worst).min_by_key(|w| w.running - w.count);
+        let least = self.restarts.least(restart);
+        let changes = self.restarts.run_changes(restart, &self.causes.variable_writers);
         let steps = members(restart).flat_map(|member| {
             let step = |at: &Stamp| RestartedStep { index: at.index, object: member.alloc.to_string() };
             self.causes.steps(restart, member).map(step)
@@ -241,10 +308,16 @@ impl ActHistory<'_> {
             id: restart.id.clone(),
             replaced: (restart.kind == RestartKind::Reschedule).then(|| members(restart).count()),
             batch_size: restart.batch_size,
-            least: worst.map(|worst| RunningCount { running: worst.running, wanted: worst.count }),
+            least: least.as_ref().map(|least| RunningCount { running: least.value.running, wanted: least.value.count }),
+            group: least.filter(|_| restart.groups.len() > 1).map(|least| least.group.to_string()),
             status: (restart.status != RestartStatus::unknown()).then(|| restart.status.to_string()),
             is_driven: !restart.driver.entries.is_empty(),
             steps: steps.collect(),
+            record: restart
+                .variable
+                .as_ref()
+                .map(|path| RecordWrites { path: path.to_string(), entries: self.restarts.run_entries(restart) }),
+            changes: changes.into_iter().map(|(_, change)| change).collect(),
         };
         // The times of its allocations are by the clients' clocks, so that of its first entry is better.
         let mut steps = members(restart).flat_map(|member| self.causes.steps(restart, member));
@@ -252,9 +325,8 @@ impl ActHistory<'_> {
             let asked = members(restart).map(|member| member.asked).min_by_key(|at| at.index).unwrap_or_default();
             stamp(Moment { index: restart.first, time: restart.started, ..asked })
         });
-        let sender = restart.driver.entries.first().and_then(|index| self.causes.variable_writers.get(index));
         let action = Action::Summary(restart.job.clone(), Summary::Restarted(summary));
-        Act::new(at, sender.cloned().unwrap_or(Sender::Unnamed), action)
+        Act::new(at, self.causes.variable_writers.of_run(restart).clone(), action)
     }
 }
 

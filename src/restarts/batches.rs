@@ -7,7 +7,7 @@ use super::{Batch, Member, Moment};
 
 /// Calls of one batch are sent at the same time and come in within this; also how far apart times of two nodes may be
 /// when their clocks had to be corrected.
-const TOGETHER: i64 = SECOND;
+pub(super) const TOGETHER: i64 = SECOND;
 
 /// Calls that follow each other so soon were sent together, even if the first one has done its work already: a restart
 /// in place takes some hundredths of a second, a replacement seconds.

@@ -39,6 +39,11 @@ impl Clocks {
         (!USUAL.contains(&delay)).then(|| delay.saturating_sub(LATENCY))
     }
 
+    /// The latest time by the server's clock at which an event can have happened: no report arrives before its event.
+    pub(super) fn latest(&self, node: &Id, time: i64) -> Option<i64> {
+        Some(time.saturating_add(*self.fastest.get(node)?).saturating_add(LATENCY))
+    }
+
     /// A moment by the node's clock as the server's clock would have it.
     pub(super) fn moment(&self, node: &Id, at: Moment) -> Moment {
         Moment { time: at.time.map(|time| self.corrected(node, time)), ..at }

@@ -1,10 +1,9 @@
 //! Gathers the traces of restarts from a replay.
 
+mod details;
 mod settle;
 
 use std::collections::{BTreeMap, BTreeSet};
-
-use memchr::memmem;
 
 use super::batches::{in_place, reschedule, restarts};
 use super::clock::{Clocks, SECOND};
@@ -16,6 +15,7 @@ use super::rings::{AllocReport, Rings, Signal};
 use super::stops::{Stop, Stops};
 use super::threshold::Amount;
 use super::{Batch, Member, Moment, Restart, RestartKind};
+use crate::acts::tasks::RestartEvent;
 use crate::entry::body::alloc::{AllocBody, AllocUpdate, DesiredTransitions};
 use crate::entry::body::task_events;
 use crate::entry::message::Message;
@@ -102,26 +102,24 @@ impl Collector {
             // A restart that has entries of its own is not listed a second time for its traces.
             let books: Vec<&Book> = self.books.iter().filter(|book| book.job == *job).collect();
             let is_new = |trace: &Member| !books.iter().any(|book| book.covers(trace));
-            let record = self.records.0.get(job);
-            let is_driven = |trace: &Member| record.is_some_and(|record| record.covers(trace));
-            let signals = traces.signals.iter().filter(|s| is_new(&s.member)).cloned();
-            let (driven_signals, signals): (Vec<Signal>, Vec<Signal>) = signals.partition(|s| is_driven(&s.member));
-            let stops = traces.stops.iter().filter(|s| is_new(&s.member)).cloned();
-            let (driven_stops, stops): (Vec<Stop>, Vec<Stop>) = stops.partition(|s| is_driven(&s.member));
-            let (signaled, rough) = in_place(&driven_signals, &self.clocks);
-            let (stopped, apart) = reschedule(&driven_stops);
-            let mut batches = [signaled, stopped, apart].concat();
-            batches.sort_by_key(|batch| batch.first);
-            let mut runs = record.map(|record| record.runs(batches)).unwrap_or_default().into_iter().peekable();
-            while let Some((record, run)) = record.zip(runs.next()) {
-                let is_stop = run.iter().any(Batch::is_stop);
-                let kind = if is_stop { RestartKind::Reschedule } else { RestartKind::InPlace };
-                let bench = Bench { variable: Some(record.path.clone()), ..bench(kind, rough && !is_stop) };
-                let next = runs.peek().and_then(|next| next.first()).map(|batch| batch.first);
-                found.push(record.restart(&bench, run, next));
+            let mut others = RestartTraces {
+                signals: traces.signals.iter().filter(|s| is_new(&s.member)).cloned().collect(),
+                stops: traces.stops.iter().filter(|s| is_new(&s.member)).cloned().collect(),
+            };
+            if let Some(record) = self.records.0.get(job) {
+                let runs;
+                (runs, others) = record.runs(&others, clocks);
+                let mut runs = runs.into_iter().peekable();
+                while let Some(run) = runs.next() {
+                    let is_stop = run.batches.iter().any(Batch::is_stop);
+                    let kind = if is_stop { RestartKind::Reschedule } else { RestartKind::InPlace };
+                    let bench = Bench { variable: Some(record.path.clone()), ..bench(kind, run.rough && !is_stop) };
+                    let next = runs.peek().and_then(|next| next.intents.first()).copied();
+                    found.push(record.restart(&bench, run, next));
+                }
             }
-            let (signaled, rough) = in_place(&signals, &self.clocks);
-            let (stopped, apart) = reschedule(&stops);
+            let (signaled, rough) = in_place(&others.signals, clocks);
+            let (stopped, apart) = reschedule(&others.stops);
             let stopped = restarts(stopped).into_iter().chain(apart.into_iter().map(|batch| vec![batch])).collect();
             for (bench, runs) in [
                 (bench(RestartKind::InPlace, rough), restarts(signaled)),
@@ -181,7 +179,7 @@ impl Collector {
 
     fn client_update(&mut self, update: &AllocUpdate<'_>, entry: &Replayed<'_>, at: Moment) {
         let data = entry.record.data;
-        if memmem::find(data, b"Restart Signaled").is_none() && memmem::find(data, b"Restarting").is_none() {
+        if !RestartEvent::may_be_in(data) {
             return;
         }
         for body in &update.allocs {
@@ -196,7 +194,7 @@ impl Collector {
             return;
         };
         let Some(alloc) = entry.state.alloc(&id) else {
-            let signaled = tasks.tasks.0.iter().flat_map(|(_, t)| &t.events).any(|e| e.kind == "Restart Signaled");
+            let signaled = tasks.tasks.0.iter().flat_map(|(_, t)| &t.events).any(|e| RestartEvent::of(e).is_signal());
             if signaled && self.base > Index(0) {
                 self.strangers.insert(id);
             }
@@ -271,9 +269,7 @@ impl Subscriber for Collector {
                 self.jobs.entry(job.clone()).or_default();
                 recorded::take(&mut self.books, m, job, at);
             }
-            Some(Ok(Message::VarApplyState(m))) if entry.step.outcome == Outcome::Applied => {
-                self.records.write(m, entry.record.data, at);
-            }
+            Some(Ok(Message::VarApplyState(m))) => self.records.write(m, &entry, at),
             _ => {}
         }
         self.counts.entry(&entry, at);

@@ -80,6 +80,7 @@ pub(crate) struct Shortfall {
     /// `None` if it lasts to the end of the log.
     pub until: Option<Moment>,
     pub least: i64,
+    /// At the first moment at which only `least` ran.
     pub wanted: i64,
     /// `None` if no allocation was lost: there was no room for all.
     pub loss: Option<Loss>,
@@ -93,6 +94,8 @@ pub(crate) struct Shortfall {
 pub(crate) struct JobCounts {
     /// Of type service: its allocations are to run for good.
     is_service: bool,
+    /// Of type system or sysbatch: the count of a group is for each node.
+    is_on_every_node: bool,
     groups: BTreeMap<Arc<str>, AllocCounts>,
     /// By group, in order of the log.
     samples: Vec<(Arc<str>, CountSample)>,
@@ -232,6 +235,7 @@ impl JobCounts {
 
     fn want(&mut self, job: Option<&Job>, at: Moment) {
         self.is_service = job.map_or(self.is_service, |job| job.kind == "service");
+        self.is_on_every_node = job.map_or(self.is_on_every_node, |job| job.kind == "system" || job.kind == "sysbatch");
         let groups = job.filter(|job| !job.stop && !job.is_parent()).map(|job| &*job.groups).unwrap_or_default();
         for group in groups {
             self.groups.entry(group.name.clone()).or_default();
@@ -281,12 +285,18 @@ impl JobCounts {
         ids
     }
 
-    /// The sum over some groups, after each entry that changed one of them.
-    pub(super) fn totals(&self, groups: &[Arc<str>]) -> Vec<CountSample> {
+    /// The sum over some groups, after each entry that changed one of them. Only the scheduler knows on which nodes a
+    /// system job belongs, so such a job wants the allocations that it had before the entry `first`.
+    pub(super) fn totals(&self, groups: &[Arc<str>], first: Index) -> Vec<CountSample> {
         let mut now: BTreeMap<&Arc<str>, AllocCounts> = BTreeMap::new();
         let mut totals: Vec<CountSample> = Vec::new();
         for (group, sample) in self.samples.iter().filter(|(group, _)| groups.contains(group)) {
-            now.insert(group, sample.counts);
+            let mut own = sample.counts;
+            if self.is_on_every_node && own.wanted > 0 {
+                let before = now.get(group).filter(|_| sample.at.index >= first);
+                own.wanted = before.map_or(own.running + own.starting, |before| before.wanted).max(own.running);
+            }
+            now.insert(group, own);
             let sum = |count: fn(&AllocCounts) -> i64| now.values().map(count).sum();
             let counts =
                 AllocCounts { running: sum(|c| c.running), starting: sum(|c| c.starting), wanted: sum(|c| c.wanted) };
@@ -358,7 +368,7 @@ pub(super) fn shortfalls<'s>(
         }
         let (from, loss, AllocCounts { running: least, wanted, .. }) = (*from, loss.clone(), *counts);
         match open.filter(|open| open.loss.is_some() || loss.is_none()) {
-            Some(open) => (open.least, open.wanted) = (open.least.min(least), wanted),
+            Some(open) => open.note_low(least, wanted),
             None => {
                 // What is missing while a group starts counts from the first allocation that is lost.
                 found.pop_if(|last| last.until.is_none());
@@ -374,6 +384,12 @@ pub(super) fn shortfalls<'s>(
 }
 
 impl Shortfall {
+    fn note_low(&mut self, running: i64, wanted: i64) {
+        if running < self.least {
+            (self.least, self.wanted) = (running, wanted);
+        }
+    }
+
     /// Adds a later one of the same kind, if that is what `next` is.
     pub(super) fn takes_in(&mut self, next: &Shortfall) -> bool {
         let kind = |shortfall: &Shortfall| shortfall.loss.as_ref().map(|loss| loss.kind);
@@ -381,8 +397,7 @@ impl Shortfall {
         let is_next = kind(self) == kind(next) && gap.is_some_and(|gap| gap < SOON);
         if is_next {
             self.until = next.until;
-            self.least = self.least.min(next.least);
-            self.wanted = next.wanted;
+            self.note_low(next.least, next.wanted);
             self.times += next.times;
             self.lasted = Some(self.lasted.unwrap_or(0).saturating_add(next.lasted.unwrap_or(0)));
         }

@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use super::batches::repeats;
 use super::clock::SECOND;
-use super::{Batch, Member, Moment, RestartStatus};
+use super::{Moment, RestartStatus};
 use crate::entry::body::cluster::VarApplyState;
 use crate::entry::split;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::id::Id;
+use crate::fsm::outcome::Outcome;
+use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
@@ -20,9 +21,6 @@ const FOLDER: &str = "nomad-restart/";
 
 /// A driver writes every 15 seconds, and counts as dead after this.
 pub(super) const SILENCE: i64 = 45 * SECOND;
-
-/// Without labels, a restart that is resumed later than this is listed as another one.
-const LONGEST_PAUSE: i64 = 3600 * SECOND;
 
 /// The job whose record a variable is. `~` and two hex digits stand for a byte that a path may not have.
 fn job_of(path: &str) -> Option<String> {
@@ -69,6 +67,8 @@ pub(super) struct RecordWrite {
     /// Of the encrypted value, in bytes.
     pub size: i64,
     pub label: Option<WriteLabel>,
+    /// It created the record, or replaced that of another run.
+    pub is_first: bool,
 }
 
 impl RecordWrite {
@@ -76,14 +76,16 @@ impl RecordWrite {
         self.label.as_ref().map(|label| &*label.run)
     }
 
-    pub(super) fn ends_for_good(&self) -> bool {
-        self.label
-            .as_ref()
-            .is_some_and(|label| matches!(label.status, RestartStatus::Complete | RestartStatus::Cancelled))
+    pub(super) fn status(&self) -> Option<&RestartStatus> {
+        self.label.as_ref().map(|label| &label.status)
     }
 
-    fn is_idle(&self) -> bool {
-        self.label.as_ref().is_some_and(|label| label.status != RestartStatus::Running)
+    pub(super) fn ends_for_good(&self) -> bool {
+        matches!(self.status(), Some(RestartStatus::Complete | RestartStatus::Cancelled))
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.status().is_some_and(|status| *status != RestartStatus::Running)
     }
 
     /// Nanoseconds from this write to a later moment; 0 if the log has no times.
@@ -98,6 +100,8 @@ pub(super) struct DriverRecord {
     pub path: Arc<str>,
     /// In order of index.
     pub writes: Vec<RecordWrite>,
+    /// Those that lost their check-and-set.
+    pub lost_writes: Vec<RecordWrite>,
     /// The entry that first shows an allocation as failed or unhealthy.
     pub failures: HashMap<Id, Index>,
     /// The entries that stopped or purged the job.
@@ -108,19 +112,28 @@ pub(super) struct DriverRecord {
 pub(super) struct DriverRecords(pub BTreeMap<JobKey, DriverRecord>);
 
 impl DriverRecords {
-    pub(super) fn write(&mut self, request: &VarApplyState<'_>, data: &[u8], at: Moment) {
+    pub(super) fn write(&mut self, request: &VarApplyState<'_>, entry: &Replayed<'_>, at: Moment) {
         let Some(variable) = request.var.as_ref().filter(|variable| variable.path.starts_with(FOLDER)) else { return };
         if request.op.starts_with("delete") {
             return;
         }
-        let label = WriteLabel::read(data);
+        let label = WriteLabel::read(entry.record.data);
         // The path has only the beginning of a long job ID.
         let Some(job) = label.as_ref().map(|label| label.job.clone()).or_else(|| job_of(&variable.path)) else {
             return;
         };
         let record = self.0.entry(JobKey::new(&*variable.namespace, &*job)).or_default();
         record.path = (&*variable.path).into();
-        record.writes.push(RecordWrite { at, size: variable.data.0, label });
+        let mut write = RecordWrite { at, size: variable.data.0, label, is_first: true };
+        if entry.step.outcome != Outcome::Applied {
+            return record.lost_writes.push(write);
+        }
+        let stored = entry.state.row(TableName::Variables, &RowKey::new(&*variable.namespace, &*variable.path));
+        write.is_first = match record.writes.last() {
+            Some(last) => last.run() != write.run(),
+            None => stored.is_some_and(|row| row.indexes.create == at.index),
+        };
+        record.writes.push(write);
     }
 
     pub(super) fn follow(&mut self, entry: &Replayed<'_>) {
@@ -148,41 +161,6 @@ impl DriverRecord {
     pub(super) fn split_at(&self, index: Index) -> Option<(&RecordWrite, &[RecordWrite])> {
         let before = self.writes.get(..self.writes.partition_point(|write| write.at.index <= index))?;
         self.writes.get(before.iter().rposition(|write| !write.is_idle())?..)?.split_first()
-    }
-
-    /// Whether a driver sent this: it wrote the record shortly before, and had not finished.
-    pub(super) fn covers(&self, trace: &Member) -> bool {
-        let Some((write, later)) = self.split_at(trace.asked.index) else { return false };
-        let was_working = match later.first() {
-            // The client's report can reach the log after a pause.
-            Some(next) => next.at.index > trace.asked.index || next.age(trace.asked) <= 0,
-            None => write.label.is_some(),
-        };
-        was_working && write.age(trace.asked) < SILENCE
-    }
-
-    /// The restarts that these batches make, which are in order of index.
-    pub(super) fn runs(&self, batches: Vec<Batch>) -> Vec<Vec<Batch>> {
-        let run_of = |batch: &Batch| self.split_at(batch.first)?.0.run();
-        let mut runs: Vec<Vec<Batch>> = Vec::new();
-        for batch in batches {
-            let goes_on = |run: &&mut Vec<Batch>| {
-                run.last().is_some_and(|last| match run_of(last).zip(run_of(&batch)) {
-                    Some((earlier, later)) => earlier == later,
-                    None => {
-                        last.wait(&batch).unwrap_or(0) < LONGEST_PAUSE
-                            && last.is_stop() == batch.is_stop()
-                            && !self.job_stops.iter().any(|stop| (last.first..batch.first).contains(stop))
-                            && !repeats(run, &batch)
-                    }
-                })
-            };
-            match runs.last_mut().filter(goes_on) {
-                Some(run) => run.push(batch),
-                None => runs.push(vec![batch]),
-            }
-        }
-        runs
     }
 }
 

@@ -1,7 +1,8 @@
-//! Who drove a run of `nomad-restart`, and how it ended.
+//! When a run of `nomad-restart` began, and how and when it ended.
 
 use super::driven::{DriverRecord, RecordWrite, SILENCE};
 use super::judge::{Bench, duration};
+use super::requests::DrivenRun;
 use super::{Batch, Member, Restart, RestartStatus};
 use crate::fsm::id::Id;
 use crate::types::Index;
@@ -9,42 +10,47 @@ use crate::types::Index;
 /// The record holds a start time for each allocation under way. It shrinks by at least this when one is done.
 const START_TIME_BYTES: i64 = 25;
 
-enum Ending {
-    Known(RestartStatus),
+enum Ending<'w> {
+    /// With the write that shows it.
+    Known(RestartStatus, &'w RecordWrite),
     /// With the reason.
     Unknown(String),
 }
 
 impl DriverRecord {
-    /// `next` is the first entry of the job's next run.
-    pub(super) fn restart(&self, bench: &Bench<'_>, batches: Vec<Batch>, next: Option<Index>) -> Restart {
-        let mut restart = bench.traced(batches);
-        let writes = restart.batches.iter().filter_map(|batch| self.split_at(batch.first));
-        restart.driver.entries = writes.map(|(write, _)| write.at.index).collect();
-        let Some(batch) = restart.batches.last() else { return restart };
-        let Some((intent, later)) = self.split_at(batch.first) else { return restart };
-        let next = next.and_then(|next| self.split_at(next)).map(|(write, _)| write.at.index);
-        let later = later.iter().take_while(|write| next.is_none_or(|next| write.at.index < next));
-        let ending = match intent.run() {
-            Some(run) => {
-                let own = later.take_while(|write| write.run().is_none_or(|other| other == run));
-                labelled(own.clone().find(|write| write.ends_for_good()).or(own.last()).unwrap_or(intent), bench)
-            }
-            None => self.inferred(&restart, batch, intent, later, bench),
+    /// `next` is the write that announced the first batch of the job's next run.
+    pub(super) fn restart(&self, bench: &Bench<'_>, run: DrivenRun, next: Option<Index>) -> Restart {
+        let mut restart = bench.traced(run.batches);
+        restart.driver.entries = run.intents;
+        let Some((batch, intent)) = restart.batches.last().zip(restart.driver.entries.last()) else { return restart };
+        let Some((intent, later)) = self.split_at(*intent) else { return restart };
+        restart.driver.run_id = intent.run().map(str::to_owned);
+        let mut finished = batch.finished;
+        let ending = if intent.label.is_some() {
+            let own = self.writes_of(&restart.driver);
+            restart.started = own.first().and_then(|write| write.at.time).or(restart.started);
+            let last = own.iter().find(|write| write.ends_for_good()).or(own.last()).unwrap_or(&intent);
+            finished = finished.max(last.at.time);
+            labelled(last, bench)
+        } else {
+            let later = later.iter().take_while(|write| next.is_none_or(|next| write.at.index < next));
+            self.inferred(&restart, batch, intent, later, bench)
         };
         restart.notes.retain(|note| *note != bench.cut_off_note());
         restart.status = match ending {
-            Ending::Known(RestartStatus::Running) if next.is_some() => RestartStatus::unknown(),
-            Ending::Known(status) => status,
+            Ending::Known(RestartStatus::Running, _) if next.is_some() => RestartStatus::unknown(),
+            Ending::Known(status, write) => {
+                finished = write.at.time.or(finished);
+                status
+            }
             Ending::Unknown(reason) => {
                 restart.notes.push(format!("the log does not show how it ended: {reason}"));
                 RestartStatus::unknown()
             }
         };
-        restart.driver.run_id = intent.run().map(str::to_owned);
         restart.cut_off = restart.status == RestartStatus::Running;
         restart.notes.extend(restart.cut_off.then(|| bench.cut_off_note()));
-        restart.finished = batch.finished.filter(|_| !restart.cut_off);
+        restart.finished = finished.filter(|_| !restart.cut_off);
         restart.duration = duration(restart.started, restart.finished);
         restart
     }
@@ -57,7 +63,7 @@ impl DriverRecord {
         intent: &'w RecordWrite,
         later: impl Iterator<Item = &'w RecordWrite>,
         bench: &Bench<'_>,
-    ) -> Ending {
+    ) -> Ending<'w> {
         let shrinkage: i64 = batch.members.iter().map(|_| START_TIME_BYTES).sum();
         let (mut last, mut batch_end) = (intent, None);
         for write in later {
@@ -70,7 +76,7 @@ impl DriverRecord {
         let has_failed = failures.into_iter().any(|index| (batch.first..last.at.index).contains(index));
         // A failure adds a note to the record.
         if has_failed && batch_end.is_none() && last.size > intent.size {
-            return Ending::Known(RestartStatus::Failed);
+            return Ending::Known(RestartStatus::Failed, last);
         }
         let closing = batch_end.unwrap_or(last);
         let is_back = |member: &Member| {
@@ -80,26 +86,26 @@ impl DriverRecord {
         let is_member = |id: &Id| restart.batches.iter().flat_map(|batch| &batch.members).any(|m| m.alloc == *id);
         let due = bench.counts.running_through(&bench.counts.group_names(), restart.first, restart.first);
         if batch.members.iter().all(is_back) && due.iter().all(is_member) && closing.size <= intent.size {
-            return Ending::Known(RestartStatus::Complete);
+            return Ending::Known(RestartStatus::Complete, closing);
         }
         match self.job_stops.iter().find(|stop| **stop > batch.first) {
             Some(stop) if *stop < last.at.index => Ending::Unknown(format!("the job was stopped at entry {stop}")),
-            None if last.age(bench.end) < SILENCE => Ending::Known(RestartStatus::Running),
+            None if last.age(bench.end) < SILENCE => Ending::Known(RestartStatus::Running, last),
             _ => silent(last),
         }
     }
 }
 
-fn labelled(last: &RecordWrite, bench: &Bench<'_>) -> Ending {
+fn labelled<'w>(last: &'w RecordWrite, bench: &Bench<'_>) -> Ending<'w> {
     match &last.label {
         Some(label) if label.status != RestartStatus::Running || last.age(bench.end) < SILENCE => {
-            Ending::Known(label.status.clone())
+            Ending::Known(label.status.clone(), last)
         }
         _ => silent(last),
     }
 }
 
-fn silent(last: &RecordWrite) -> Ending {
+fn silent(last: &RecordWrite) -> Ending<'_> {
     Ending::Unknown(format!("its encrypted record was last written at entry {}", last.at.index))
 }
 

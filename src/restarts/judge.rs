@@ -6,7 +6,8 @@ use std::sync::Arc;
 use super::batches::{median, waits};
 use super::clock::{Clocks, SECOND};
 use super::counts::{AllocCounts, CountSample, JobCounts};
-use super::threshold::{self, Amount};
+use super::groups;
+use super::threshold::Amount;
 use super::{Batch, Member, Moment, Restart, RestartDriver, RestartKind, RestartStatus, Worst};
 use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
@@ -66,9 +67,7 @@ impl Bench<'_> {
     pub(super) fn restart(&self, batches: Vec<Batch>, first: Index, last: Option<Index>) -> Restart {
         let groups: BTreeSet<_> = batches.iter().flat_map(|b| &b.members).map(|member| member.group.clone()).collect();
         let groups: Vec<Arc<str>> = groups.into_iter().filter(|group| !group.is_empty()).collect();
-        let seen = self.counts.totals(&groups);
-        let reported = self.reported(&seen, &batches, first);
-        let counts = [seen, reported];
+        let counts = count_series(self.kind, self.counts, &groups, &batches, first);
         let batches = measured(batches, &counts);
         let last = last.or(batches.iter().map(|batch| batch.last).max()).unwrap_or_default();
         let left_out = self.left_out(&batches, &groups, first, last);
@@ -76,7 +75,7 @@ impl Bench<'_> {
         let (status, cut_off) = self.status(&batches, &left_out, batch_wait);
         let started = batches.iter().find_map(|batch| batch.started);
         let finished = batches.last().and_then(|batch| batch.finished).filter(|_| !cut_off);
-        Restart {
+        let restart = Restart {
             job: self.job.clone(),
             groups,
             kind: self.kind,
@@ -97,31 +96,12 @@ impl Bench<'_> {
             cut_off,
             recorded: Vec::new(),
             notes: self.notes(&batches, &left_out, cut_off),
-            below: self.min_running.and_then(|least| threshold::below(least, &counts, (first, last), self.end)),
+            below: None,
             left_out,
             batches,
-        }
-    }
-
-    /// How many ran by the events of clients, in order of time: these show falls that were over before the report came.
-    fn reported(&self, seen: &[CountSample], batches: &[Batch], first: Index) -> Vec<CountSample> {
-        let base = seen.iter().rev().find(|sample| sample.at.index < first);
-        let Some(CountSample { counts, .. }) = base.filter(|_| self.kind != RestartKind::Reschedule) else {
-            return Vec::new();
         };
-        let mut steps: Vec<(Moment, i64)> = Vec::new();
-        for member in batches.iter().flat_map(|batch| &batch.members) {
-            steps.extend(member.down.map(|down| (down, 1)));
-            steps.extend(member.down.and(member.back).map(|back| (back, -1)));
-        }
-        // What comes back at the moment at which another goes was not down with it.
-        steps.sort_by_key(|(at, step)| (at.time, *step, at.index));
-        let mut now = *counts;
-        let sample = |(at, step)| {
-            now = AllocCounts { running: now.running - step, starting: now.starting + step, ..now };
-            CountSample { at, counts: now, loss: None }
-        };
-        steps.into_iter().map(sample).collect()
+        let below = self.min_running.and_then(|amount| groups::below(&restart, self.counts, amount, self.end));
+        Restart { below: below.map(|below| below.value), ..restart }
     }
 
     /// The allocations that could have been restarted, were not, and are still there.
@@ -146,6 +126,10 @@ impl Bench<'_> {
         }
         if left_out.is_empty() {
             return (RestartStatus::Complete, false);
+        }
+        // Nothing is left to restart once the job has stopped.
+        if !left_out.iter().any(|alloc| self.counts.ran_until(alloc, self.end.index)) {
+            return (RestartStatus::Cancelled, false);
         }
         let patience = wait.map_or(PATIENCE, |w| w.saturating_mul(3).max(5 * SECOND));
         match since(last.finished) {
@@ -182,6 +166,38 @@ impl Bench<'_> {
     pub(super) fn cut_off_note(&self) -> String {
         format!("the log ends at entry {}, before the restart does", self.end.index)
     }
+}
+
+/// How many allocations of `groups` ran during a restart that begins at `first`: as the server saw it, and by the events
+/// of clients.
+pub(super) fn count_series(
+    kind: RestartKind,
+    counts: &JobCounts,
+    groups: &[Arc<str>],
+    batches: &[Batch],
+    first: Index,
+) -> [Vec<CountSample>; 2] {
+    let seen = counts.totals(groups, first);
+    let base = seen.iter().rev().find(|sample| sample.at.index < first).filter(|_| kind != RestartKind::Reschedule);
+    let members = batches.iter().flat_map(|batch| &batch.members).filter(|member| groups.contains(&member.group));
+    let reported = base.map(|base| reported(base.counts, members)).unwrap_or_default();
+    [seen, reported]
+}
+
+/// The counts by the events of clients, in order of time: these show falls that were over before the report came.
+fn reported<'m>(mut now: AllocCounts, members: impl Iterator<Item = &'m Member>) -> Vec<CountSample> {
+    let mut steps: Vec<(Moment, i64)> = Vec::new();
+    for member in members {
+        steps.extend(member.down.map(|down| (down, 1)));
+        steps.extend(member.down.and(member.back).map(|back| (back, -1)));
+    }
+    // What comes back at the moment at which another goes was not down with it.
+    steps.sort_by_key(|(at, step)| (at.time, *step, at.index));
+    let sample = |(at, step)| {
+        now = AllocCounts { running: now.running - step, starting: now.starting + step, ..now };
+        CountSample { at, counts: now, loss: None }
+    };
+    steps.into_iter().map(sample).collect()
 }
 
 /// The batches with what happened while each lasted.
@@ -230,7 +246,7 @@ fn before(members: &[Member], next: &Batch, what: impl Fn(&Member) -> Option<Mom
 }
 
 /// The worst moment from just before a batch to the next one, or to its own end.
-fn worst(batch: &Batch, next: Option<&Batch>, [seen, reported]: &[Vec<CountSample>; 2]) -> Option<Worst> {
+pub(super) fn worst(batch: &Batch, next: Option<&Batch>, [seen, reported]: &[Vec<CountSample>; 2]) -> Option<Worst> {
     let begin = seen.partition_point(|sample| sample.at.index < batch.first).saturating_sub(1);
     let seen = seen.iter().skip(begin).take_while(|sample| match batch.next {
         Some(next) => sample.at.index < next.max(batch.first.next()),

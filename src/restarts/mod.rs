@@ -7,7 +7,8 @@
 //! - with `-reschedule`: desired transitions, the plans and client updates that follow (`stops.rs`);
 //! - in builds that had it, the entry of an early design (`recorded.rs`).
 //!
-//! `nomad-restart` leaves the same traces, and writes a variable (`driven.rs`, `ending.rs`).
+//! `nomad-restart` leaves the same traces, and writes a variable (`driven.rs`). Its writes show which requests it sent
+//! (`requests.rs`), who ran it (`runs.rs`) and how it ended (`ending.rs`).
 //!
 //! A [`Collector`] subscribes to a replay and gathers these traces. [`Collector::finish`] sorts them into batches and
 //! restarts (`batches.rs`), and judges each (`judge.rs`). It knows nothing of formats and findings. Times are in unix
@@ -28,11 +29,17 @@ pub mod collect;
 pub(crate) mod counts;
 mod driven;
 mod ending;
+#[doc(hidden)]
+pub mod groups;
 pub mod json;
 mod judge;
+#[doc(hidden)]
+pub mod listing;
 pub mod plan;
 mod recorded;
+mod requests;
 mod rings;
+pub(crate) mod runs;
 mod stops;
 pub mod story;
 pub mod threshold;

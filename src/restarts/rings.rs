@@ -9,47 +9,12 @@ use std::sync::Arc;
 
 use super::clock::{Clocks, SECOND};
 use super::{Member, Moment};
-use crate::entry::body::task_events::{AllocTasks, RING, TaskEvent};
+use crate::acts::tasks::RestartEvent;
+use crate::entry::body::task_events::{AllocTasks, RING};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::types::JobKey;
-
-/// The reasons that a user's restart gives, as clients of all versions write them: with `-task`,
-/// without, with `-all-tasks`, and before 1.5. Templates, checks and Vault give others.
-const USER_REASONS: &[&str] = &[
-    "User requested running tasks to restart",
-    "User requested task to restart",
-    "User requested all tasks to restart",
-    "User requested restart",
-];
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Event {
-    UserSignal,
-    OtherSignal,
-    Terminated,
-    /// The task will be started again.
-    Restarting,
-    Started,
-    /// The client took the allocation: always the first event.
-    Received,
-    Other,
-}
-
-impl Event {
-    fn of(event: &TaskEvent<'_>) -> Self {
-        match &*event.kind {
-            "Restart Signaled" if USER_REASONS.contains(&event.reason()) => Event::UserSignal,
-            "Restart Signaled" => Event::OtherSignal,
-            "Terminated" => Event::Terminated,
-            "Restarting" => Event::Restarting,
-            "Started" => Event::Started,
-            "Received" => Event::Received,
-            _ => Event::Other,
-        }
-    }
-}
 
 /// A user's restart of one task. Its times are by the client's clock.
 #[derive(Clone, Debug, PartialEq)]
@@ -88,7 +53,7 @@ pub(super) struct AllocReport<'a> {
 
 #[derive(Debug, Default)]
 struct Task {
-    ring: Vec<(Event, i64)>,
+    ring: Vec<(RestartEvent, i64)>,
     restarts: u64,
     /// Its last user restart, by position in the list of signals, while it is under way.
     open: Option<usize>,
@@ -132,18 +97,18 @@ impl Rings {
         let mut newest = None;
         for (name, state) in &tasks.tasks.0 {
             let task = known.entry((**name).into()).or_default();
-            let ring: Vec<(Event, i64)> = state.events.iter().map(|e| (Event::of(e), e.time)).collect();
-            let new: Vec<(Event, i64)> = ring.iter().filter(|e| !task.ring.contains(e)).copied().collect();
-            if new.len() >= RING && new.first().is_some_and(|(event, _)| *event != Event::Received) {
-                let shown = new.iter().filter(|(event, _)| *event == Event::Restarting).count() as u64;
+            let ring: Vec<(RestartEvent, i64)> = state.events.iter().map(|e| (RestartEvent::of(e), e.time)).collect();
+            let new: Vec<(RestartEvent, i64)> = ring.iter().filter(|e| !task.ring.contains(e)).copied().collect();
+            if new.len() >= RING && new.first().is_some_and(|(event, _)| *event != RestartEvent::Received) {
+                let shown = new.iter().filter(|(event, _)| *event == RestartEvent::Restarting).count() as u64;
                 self.lost += state.restarts.saturating_sub(task.restarts).saturating_sub(shown);
                 task.open = None;
             }
             for &(event, time) in &new {
                 let at = Moment { time: Some(time), ..at };
                 match event {
-                    Event::UserSignal if oldest.is_some_and(|oldest| time < oldest) => self.too_old += 1,
-                    Event::UserSignal => {
+                    RestartEvent::UserSignal if oldest.is_some_and(|oldest| time < oldest) => self.too_old += 1,
+                    RestartEvent::UserSignal => {
                         task.open = Some(signals.len());
                         let (id, group) = (alloc.id.clone(), alloc.task_group.clone());
                         let member = Member { alloc: id, group, asked: at, ..Member::default() };
@@ -172,16 +137,16 @@ impl Rings {
 
 impl Task {
     /// Moves the restart that is under way on.
-    fn follow(&mut self, event: Event, at: Moment, signals: &mut [Signal]) {
+    fn follow(&mut self, event: RestartEvent, at: Moment, signals: &mut [Signal]) {
         let Some(signal) = self.open.and_then(|open| signals.get_mut(open)) else { return };
         match event {
-            Event::Terminated => _ = signal.member.down.get_or_insert(at),
-            Event::Restarting => signal.resumed = at.time,
-            Event::Started => {
+            RestartEvent::Terminated => _ = signal.member.down.get_or_insert(at),
+            RestartEvent::Restarting => signal.resumed = at.time,
+            RestartEvent::Started => {
                 signal.member.back = Some(at);
                 self.open = None;
             }
-            Event::OtherSignal => self.open = None,
+            RestartEvent::OtherSignal => self.open = None,
             _ => {}
         }
     }

@@ -12,7 +12,7 @@ pub struct RestartStep {
     pub term: Term,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time: Option<String>,
-    /// Counted from 1; absent for the entries of the early design.
+    /// Counted from 1; absent for a step of the whole restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub batch: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -22,7 +22,12 @@ pub struct RestartStep {
 
 /// The steps of a restart, in order of the entries, and within one of time.
 pub fn story(restart: &Restart) -> Vec<RestartStep> {
-    let mut steps = Vec::new();
+    story_with(restart, [])
+}
+
+/// The same with steps of the restart as a whole.
+pub(super) fn story_with(restart: &Restart, more: impl IntoIterator<Item = (Moment, String)>) -> Vec<RestartStep> {
+    let mut steps: Vec<_> = more.into_iter().map(|(at, what)| (at, None, None, what)).collect();
     for (i, batch) in restart.batches.iter().enumerate() {
         for member in &batch.members {
             let of_member = member_steps(member).into_iter();

@@ -42,21 +42,21 @@ impl Amount {
 }
 
 /// How long, from `first` on, fewer than the threshold ran: as the server saw it, and as clients reported it later. A fall
-/// that begins after `last` no longer belongs to the restart.
+/// that begins after `last` no longer belongs to the restart. `threshold` takes the wanted count.
 pub(super) fn below(
-    amount: Amount,
+    threshold: impl Fn(i64) -> i64,
     [seen, reported]: &[Vec<CountSample>; 2],
     (first, last): (Index, Index),
     end: Moment,
 ) -> Option<Below> {
     let AllocCounts { wanted: count, .. } = seen.iter().rev().find(|sample| sample.at.index < first)?.counts;
-    let is_low = |counts: AllocCounts| counts.running < amount.of(counts.wanted);
+    let is_low = |counts: AllocCounts| counts.running < threshold(counts.wanted);
     let mut falls = shortfalls(seen.iter().filter(|sample| sample.at.index >= first), is_low, end);
     falls.retain(|fall| fall.from.index <= last);
     falls.extend(shortfalls(reported, is_low, end));
     let until: Option<Vec<Moment>> = falls.iter().map(|fall| fall.until).collect();
     Some(Below {
-        threshold: amount.of(count),
+        threshold: threshold(count),
         count,
         lowest: falls.iter().map(|fall| fall.least).min()?,
         first: falls.iter().map(|fall| fall.from).min_by_key(|from| from.index)?,

@@ -6,6 +6,7 @@ mod summaries;
 
 pub use event::Event;
 pub(crate) use event::kind;
+pub(crate) use summaries::run_change;
 
 /// `1 restart`, `11 restarts`.
 pub fn counted(number: impl ToString, noun: &str) -> String {

@@ -3,7 +3,8 @@
 use super::acts::line;
 use super::{Event, counted, time_span};
 use crate::acts::{
-    Horizon, RestartSummary, RunningCount, ShortfallCause, ShortfallCourse, ShortfallSummary, Summary, short,
+    Horizon, RestartSummary, RunChange, RunVerb, RunningCount, ShortfallCause, ShortfallCourse, ShortfallSummary,
+    Summary, short,
 };
 
 pub(super) fn summary(summary: &Summary) -> Event {
@@ -20,14 +21,35 @@ fn restarted(restart: &RestartSummary) -> String {
     };
     let size = restart.batch_size.map(|size| format!(", {size} at a time")).unwrap_or_default();
     let least = restart.least.map(|RunningCount { running, wanted }| {
-        format!("; at least {running} of {wanted} running (not necessarily serving)")
+        let group = restart.group.as_ref().map(|group| format!(" {group}")).unwrap_or_default();
+        format!("; at least {running} of {wanted}{group} running (not necessarily serving)")
     });
-    let status = match restart.status.as_deref() {
-        Some("complete") if !restart.is_driven => String::new(),
-        Some(status) => format!("; {status}"),
-        None => "; ending unknown".to_owned(),
+    let is_intervention = |change: &&RunChange| {
+        change.verb.is_interruption() || matches!(change.verb, RunVerb::Resumed | RunVerb::TakenOver)
     };
-    format!("{what}{size}{}{status}", least.unwrap_or_default())
+    let mut course: Vec<String> = restart.changes.iter().filter(is_intervention).map(run_change).collect();
+    course.extend(match restart.status.as_deref() {
+        _ if restart.changes.last().is_some_and(|last| last.verb.is_interruption()) => None,
+        Some("complete") if !restart.is_driven => None,
+        Some(status) => Some(status.to_owned()),
+        None => Some("ending unknown".to_owned()),
+    });
+    let course: String = course.iter().map(|change| format!("; {change}")).collect();
+    format!("{what}{size}{}{course}", least.unwrap_or_default())
+}
+
+/// `paused by alice`.
+pub(crate) fn run_change(change: &RunChange) -> String {
+    let verb = match change.verb {
+        RunVerb::Started => "started",
+        RunVerb::Paused => "paused",
+        RunVerb::Resumed => "resumed",
+        RunVerb::TakenOver => "taken over",
+        RunVerb::Cancelled => "cancelled",
+        RunVerb::Failed => return "failed".to_owned(),
+        RunVerb::Completed => return "completed".to_owned(),
+    };
+    if change.by.is_empty() { verb.to_owned() } else { format!("{verb} by {}", change.by) }
 }
 
 fn shortfall(shortfall: &ShortfallSummary) -> Event {

@@ -79,6 +79,7 @@ mod replay_equals_nomad;
 #[cfg(unix)]
 mod report_browser;
 mod report_page;
+mod restart_runs;
 mod restart_traces;
 mod restored_snapshots;
 mod salvage;

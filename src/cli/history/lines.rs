@@ -161,6 +161,7 @@ impl Printer<'_> {
     fn pass_on(&mut self) {
         self.began = self.began.or(self.history.time());
         let acts = std::mem::take(&mut self.history.acts);
+        self.streams &= !self.history.may_revise();
         if !self.streams {
             self.held.extend(acts.into_iter().filter(|act| self.lines.takes(act)));
         } else if self.failed.is_none() {

@@ -7,12 +7,11 @@ use raftscope::error::Error;
 use raftscope::follow::StartCause;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
-use raftscope::restarts::story::{RestartStep, story};
-use raftscope::restarts::{Collector, Restart};
+use raftscope::restarts::listing::{ListedRestart, RestartLister};
+use raftscope::restarts::story::RestartStep;
 use raftscope::types::{Index, Term};
 use serde::Serialize;
 
-use super::senders::VariableSenders;
 use super::{RestartsCommand, alloc, pick};
 use crate::cli::audit;
 use crate::cli::exit::Exit;
@@ -63,9 +62,9 @@ impl RestartsCommand {
                 StartCause::Reinterpreted => printed.repeated = heard,
                 StartCause::Overwritten(first) => printed.repeated = first.prev(),
             }
-            let (mut collector, mut senders) = (Collector::default(), VariableSenders::new(&bodies));
-            while following.advance(&mut replay, &mut [&mut collector, &mut senders])? {
-                let mut found = self.found(&collector, &senders, &replay);
+            let mut lister = RestartLister::new(&bodies);
+            while following.advance(&mut replay, &mut [&mut lister])? {
+                let mut found = self.found(&lister, &replay);
                 if let Some(id) = &mut id {
                     if self.print_one(pick(&found, id)?, id, &mut printed, reporter)? {
                         // The follower has warned already.
@@ -75,9 +74,7 @@ impl RestartsCommand {
                     found.restarts.extend(found.singles.into_iter().filter(|_| self.single));
                     self.print_new(&found.restarts, &mut printed)?;
                 }
-                if collector.forget_settled(replay.state()) {
-                    senders.keep_only(&collector.driver_writes());
-                }
+                lister.forget_settled(replay.state());
                 heard = replay.range.1;
             }
         }
@@ -96,28 +93,29 @@ impl RestartsCommand {
     /// True when the restart has ended.
     fn print_one(
         &self,
-        restart: Restart,
+        listed: ListedRestart,
         id: &mut String,
         printed: &mut PrintedSteps,
         reporter: &Reporter,
     ) -> Result<bool, Error> {
+        let restart = &listed.restart;
         // Another one may begin like it later.
         id.clone_from(&restart.id);
-        self.print_new(std::slice::from_ref(&restart), printed)?;
+        self.print_new(std::slice::from_ref(&listed), printed)?;
         if !restart.goes_on() {
             reporter.note(format!("{}: {}", restart.id, restart.status));
         }
         Ok(!restart.goes_on())
     }
 
-    fn print_new(&self, restarts: &[Restart], printed: &mut PrintedSteps) -> Result<(), Error> {
+    fn print_new(&self, restarts: &[ListedRestart], printed: &mut PrintedSteps) -> Result<(), Error> {
         let before = std::mem::take(printed);
-        for restart in restarts {
-            for step in &story(restart) {
+        for listed in restarts {
+            for step in &listed.story() {
                 let key =
                     StepKey { index: step.index, term: step.term, alloc: step.alloc.clone(), what: step.what.clone() };
                 if step.index > before.repeated && !before.keys.contains(&key) {
-                    self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })?;
+                    self.print_step(&StepLine { restart: self.id.is_none().then_some(&listed.restart.id), step })?;
                 }
                 printed.keys.insert(key);
             }

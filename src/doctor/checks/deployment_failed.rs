@@ -21,7 +21,7 @@ impl Check for DeploymentFailed {
         symptom(move || {
             let mut diagnosis = diagnose(job, last, "has a failed deployment");
             diagnosis.text += &job.partial_service();
-            diagnosis
+            diagnosis.extent(job.scarcity())
         })
     }
 }

@@ -54,6 +54,7 @@ impl Check for TooFewRunning {
             let wanted = counted(counts.wanted, "allocation");
             Diagnosis::error(since, format!("runs {} of {wanted} in group {}; {reason}", counts.running, group.name))
                 .warning_if(is_starting || is_deploying)
+                .extent(job.scarcity())
         })
     }
 }

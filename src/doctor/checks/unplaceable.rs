@@ -55,6 +55,7 @@ impl Check for Unplaceable {
                 format!("cannot be placed: {}{}", reasons.join("; "), job.partial_service()),
             )
             .warning_if(is_queued)
+            .extent(job.scarcity())
             .because(move || causes::placement::of(job, groups.first().filter(|_| !is_queued)?, unplaced.since))
             .in_eval(&eval.id)
         })
