@@ -7,12 +7,12 @@ use super::charts::acts::{ActTarget, RecentAct};
 use super::charts::nodes::NodeChart;
 use super::stored::StoredValues;
 use super::{Mark, ProblemCause, ProblemEvidence, ProblemSeverity};
+use crate::acts::senders::Senders;
 use crate::acts::short;
 use crate::entry::body::details::{AllocDetails, EvalDetails};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Node};
 use crate::fsm::state::State;
-use crate::history::authors::Authors;
 use crate::shell;
 use crate::types::{Index, JobKey};
 pub(super) use crate::words::counted;
@@ -32,7 +32,7 @@ pub(super) struct Exam<'e> {
     pub state: &'e State,
     pub charts: &'e Charts,
     pub stored: &'e StoredValues<'e>,
-    pub authors: &'e Authors<'e>,
+    pub senders: &'e Senders<'e>,
     pub now: Mark,
     pub occasion: Occasion,
     appointment: Cell<Option<i64>>,
@@ -50,11 +50,11 @@ impl<'e> Exam<'e> {
         state: &'e State,
         charts: &'e Charts,
         stored: &'e StoredValues<'e>,
-        authors: &'e Authors<'e>,
+        senders: &'e Senders<'e>,
         now: Mark,
         occasion: Occasion,
     ) -> Self {
-        Exam { state, charts, stored, authors, now, occasion, appointment: Cell::new(None) }
+        Exam { state, charts, stored, senders, now, occasion, appointment: Cell::new(None) }
     }
 
     /// Whether the log's time is `nanos` past the mark. If not yet, the patient is examined again when it is.

@@ -18,12 +18,12 @@ mod sighting;
 mod stored;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use crate::acts::decode;
+use crate::acts::{ActReader, Scope, decode};
 use crate::entry::message::Message;
-use crate::evidence::Record;
+use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
-use crate::history::authors::Authors;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
@@ -36,10 +36,13 @@ pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, P
 pub use report::{DoctorReport, Incident};
 use stored::StoredValues;
 
+/// The reader of acts forgets deleted jobs and nodes once in so many entries.
+const SWEEP_ENTRIES: u64 = 4096;
+
 /// Finds the problems in a replay. Its memory follows what is alive, apart from the resolved problems.
 pub struct Doctor<'b> {
     stored: StoredValues<'b>,
-    authors: Authors<'b>,
+    reader: ActReader<'b>,
     charts: Charts,
     episodes: Episodes,
     now: Mark,
@@ -60,7 +63,7 @@ impl<'b> Doctor<'b> {
         });
         Doctor {
             stored: StoredValues::new(bodies),
-            authors: Authors::new(replay, bodies),
+            reader: ActReader::of_log(replay, bodies, Scope::Cluster),
             charts: Charts::default(),
             episodes: Episodes::default(),
             now: Mark::default(),
@@ -77,7 +80,7 @@ impl<'b> Doctor<'b> {
 
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
-        let exam = Exam::new(state, &self.charts, &self.stored, &self.authors, self.now, Occasion::Entry);
+        let exam = Exam::new(state, &self.charts, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
         self.episodes.problems(&exam)
     }
 
@@ -95,7 +98,7 @@ impl<'b> Doctor<'b> {
     }
 
     fn examine(&mut self, patients: Vec<Patient>, state: &State, occasion: Occasion) {
-        let exam = Exam::new(state, &self.charts, &self.stored, &self.authors, self.now, occasion);
+        let exam = Exam::new(state, &self.charts, &self.stored, &self.reader.senders, self.now, occasion);
         for patient in patients {
             self.episodes.examine(&patient, &exam);
             self.appointments.extend(exam.take_appointment().map(|time| (time, patient)));
@@ -116,7 +119,19 @@ impl<'b> Doctor<'b> {
     }
 }
 
+/// The doctor needs what people did, and the failures of deployments. Other acts of a job's scope are slow to read.
+fn scope_for(message: Option<&Message<'_>>) -> Scope {
+    match message {
+        Some(Message::DeploymentStatusUpdate(_) | Message::DeploymentAllocHealth(_)) => Scope::Job,
+        _ => Scope::Cluster,
+    }
+}
+
 impl Subscriber for Doctor<'_> {
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.reader.refreshed(evidence);
+    }
+
     fn wants_unreplayed(&self) -> bool {
         true
     }
@@ -128,33 +143,42 @@ impl Subscriber for Doctor<'_> {
         }
         let time = EntryTime::of_record(record).map(|at| at.time).or(self.charts.last_entry().time);
         self.charts.advance(Mark { index: record.index, time, or_earlier: false });
-        if let Some(message) = &decode(record) {
-            self.authors.unreplayed(message, record.data);
-            let (stored, authors) = (&self.stored, &self.authors);
-            self.charts.request(ChartedRequest { message, data: record.data, state: None, stored, authors });
+        let message = decode(record);
+        self.reader.scope = scope_for(message.as_ref());
+        self.reader.unreplayed(record);
+        self.charts.note_acts(self.reader.acts.drain(..));
+        if let Some(message) = &message {
+            let (stored, senders) = (&self.stored, &self.reader.senders);
+            self.charts.request(ChartedRequest { message, data: record.data, state: None, stored, senders });
         }
     }
 
-    fn base(&mut self, state: &State, index: Index, _: Term) {
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.reader.base(state, index, term);
         if !std::mem::replace(&mut self.has_base, true) {
             self.examine_all(state, index, Occasion::Snapshot);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.authors.rebase(rebased.state);
+        self.reader.rebase(rebased);
         self.examine_all(rebased.state, rebased.index, Occasion::Snapshot);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        self.authors.rebase(restored.state);
+        self.reader.restore(restored);
         self.examine_all(restored.state, restored.index, Occasion::Restore);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
         self.advance(entry.record.index, EntryTime::of(&entry));
-        self.authors.entry(&entry);
-        self.charts.entry(&entry, self.now, &self.stored, &self.authors);
+        self.reader.scope = scope_for(entry.message.and_then(|message| message.as_ref().ok()));
+        self.reader.entry(entry);
+        self.charts.entry(&entry, self.now, &self.stored, &self.reader.senders);
+        self.charts.note_acts(self.reader.acts.drain(..));
+        if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {
+            self.reader.forget_unused(entry.state, self.now.index, |_| false);
+        }
         let mut patients = patient::touched(&entry, &self.charts, &self.episodes);
         while self.appointments.first().is_some_and(|(time, _)| Some(*time) <= self.now.nanos()) {
             patients.extend(self.appointments.pop_first().map(|(_, patient)| patient));

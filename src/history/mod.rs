@@ -4,7 +4,6 @@
 //! [`subject`] finds what a person means by `web` or `34b015a4`, and [`Wanted`] chooses the events for a question.
 //! Nothing here knows an output format.
 
-pub(crate) mod authors;
 pub mod chain;
 mod collect;
 mod error_text;

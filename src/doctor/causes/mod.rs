@@ -9,7 +9,7 @@ use super::charts::acts::ActTarget;
 use super::charts::scheduler::SwitchedOn;
 use super::exam::Exam;
 use super::{Mark, ProblemCause};
-use crate::history::authors::Author;
+use crate::acts::senders::Sender;
 
 /// An act in words that work with and without a sender.
 pub(super) struct Deed<'d> {
@@ -28,13 +28,12 @@ impl ProblemCause {
 }
 
 impl Exam<'_> {
-    pub(super) fn act(&self, at: Mark, by: Option<&Author>, Deed { verb, object, rest }: Deed<'_>) -> ProblemCause {
+    pub(super) fn act(&self, at: Mark, by: Option<&Sender>, Deed { verb, object, rest }: Deed<'_>) -> ProblemCause {
         let Some(by) = by else { return ProblemCause::event(at, format!("{object} was {verb}{rest}")) };
-        ProblemCause {
-            by: Some(by.name.clone()),
-            accessor: Some(by.accessor.clone()).filter(|accessor| !accessor.is_empty()),
-            ..ProblemCause::event(at, format!("{} {verb} {object}{rest}", self.authors.distinct(by)))
-        }
+        let (name, accessor) = (by.to_string(), by.accessor());
+        let text = format!("{} {verb} {object}{rest}", self.senders.namesakes.distinct(&name, accessor));
+        let accessor = Some(accessor.to_owned()).filter(|accessor| !accessor.is_empty());
+        ProblemCause { by: Some(name), accessor, ..ProblemCause::event(at, text) }
     }
 
     /// The act that deleted `target`, if the log has it.

@@ -1,12 +1,12 @@
 //! Why a node takes no work.
 
 use super::Deed;
+use crate::acts::senders::Sender;
 use crate::doctor::charts::acts::ActTarget;
 use crate::doctor::charts::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible};
 use crate::doctor::exam::{Exam, NodeExam};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Alloc;
-use crate::history::authors::Author;
 use crate::types::Index;
 
 /// The last missed heartbeat up to an entry.
@@ -26,7 +26,7 @@ pub fn loss<'e>(exam: &'e Exam<'e>, alloc: &Alloc, by: Index) -> Option<ProblemC
     }
 }
 
-fn sender(node: NodeExam<'_>, at: Mark) -> Option<Author> {
+fn sender(node: NodeExam<'_>, at: Mark) -> Option<Sender> {
     node.exam.charts.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)?.by.clone()
 }
 
@@ -37,7 +37,7 @@ pub fn drain(node: NodeExam<'_>) -> Option<ProblemCause> {
     let is_unchanged = node.chart.last(&[DrainStarted, DrainChanged])?.kind == DrainStarted;
     let stored = node.row.last_drain.as_ref().filter(|_| is_unchanged).map(|drain| &*drain.accessor_id);
     let accessor = stored.map(|by| by.strip_prefix("token:").unwrap_or(by)).filter(|by| is_uuid(by));
-    let by = sender(node, at).or_else(|| node.exam.authors.of_accessor(accessor?));
+    let by = sender(node, at).or_else(|| Some(node.exam.senders.of_accessor(accessor?)));
     let object = &format!("a drain of node {}", node.chart.name);
     Some(node.exam.act(at, by.as_ref(), Deed { verb: "started", object, rest: "" }))
 }

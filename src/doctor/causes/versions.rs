@@ -95,7 +95,10 @@ fn cause(exam: &Exam<'_>, version: &KeptVersion, older: &[KeptVersion]) -> Probl
     let (at, by) = match exam.charts.acts.at(&ActTarget::Job(job.key.clone()), index) {
         Some(act) => (act.at, act.by.clone()),
         None => {
-            let by = version.submitter(older).and_then(|accessor| exam.authors.of_accessor(accessor));
+            let by = version
+                .submitter(older)
+                .filter(|accessor| !accessor.is_empty())
+                .map(|accessor| exam.senders.of_accessor(accessor));
             (Mark::at(index, version.time(older).unwrap_or(0)), by)
         }
     };

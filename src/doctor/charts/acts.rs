@@ -1,14 +1,13 @@
-//! Who sent the last few requests about each job, node, variable, key and volume.
+//! The last few acts on each job, node, variable, key and volume.
 
 use foldhash::HashMap;
 
-use super::ChartedRequest;
-use crate::acts::job_key;
+use crate::acts::object::ObjectKind;
+use crate::acts::senders::Sender;
+use crate::acts::{Act, Action, DeploymentAction, Effect, JobAction, NodeAction, ObjectAction};
 use crate::doctor::Mark;
-use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::table::RowKey;
-use crate::history::authors::Author;
 use crate::types::{Index, JobKey};
 
 /// As many as a node has events, and more than a job has versions.
@@ -29,7 +28,7 @@ pub enum ActTarget {
 #[derive(Clone, Debug)]
 pub struct RecentAct {
     pub at: Mark,
-    pub by: Option<Author>,
+    pub by: Option<Sender>,
     pub is_deletion: bool,
     /// False for a check-and-set without a state to check it against.
     pub is_certain: bool,
@@ -54,37 +53,14 @@ impl RecentActs {
         deletions.first().filter(|act| act.is_certain || deletions.len() == 1)
     }
 
-    pub(super) fn request(&mut self, request: ChartedRequest<'_>, at: Mark) {
-        let mut add = |target, is_deletion, is_conditional: bool| {
-            let by = request.authors.of_request(request.data);
-            self.add(target, RecentAct { at, by, is_deletion, is_certain: request.state.is_some() || !is_conditional });
-        };
-        match request.message {
-            Message::JobRegister(register) => {
-                for job in register.job.iter().filter(|job| job.parent_id.is_empty()) {
-                    add(ActTarget::Job(job_key(&job.namespace, &job.id)), false, register.enforce_index);
-                }
-            }
-            Message::JobDeregister(m) => add(ActTarget::Job(job_key(&m.namespace, &m.job_id)), m.purge, false),
-            Message::DeploymentStatusUpdate(m) if m.update.status != "successful" => {
-                add(ActTarget::Deployment(Id::new(&m.update.deployment_id)), false, false);
-            }
-            Message::DeploymentAllocHealth(m) if m.update.is_some() => {
-                add(ActTarget::Deployment(Id::new(&m.deployment_id)), false, false);
-            }
-            Message::NodeUpdateDrain(m) => add(ActTarget::Node(Id::new(&m.node_id)), false, false),
-            Message::NodeUpdateEligibility(m) => add(ActTarget::Node(Id::new(&m.node_id)), false, false),
-            Message::NodeDeregister(m) => add(ActTarget::Node(Id::new(&m.node_id)), true, false),
-            Message::VarApplyState(m) if !m.op.starts_with("lock") => {
-                if let Some(var) = &m.var {
-                    let target = ActTarget::Variable(job_key(&var.namespace, &var.path));
-                    add(target, m.op.starts_with("delete"), m.op.ends_with("cas"));
-                }
-            }
-            Message::RootKeyDelete(m) => add(ActTarget::RootKey(m.key_id.to_string()), true, false),
-            Message::HostVolumeDelete(m) => add(ActTarget::Volume(job_key(&m.namespace, &m.volume_id)), true, true),
-            _ => {}
+    /// Keeps an act of the entry `at`, if it can cause a problem.
+    pub(super) fn note(&mut self, act: Act, at: Mark) {
+        if act.effect == Effect::Nothing || act.at.index != at.index {
+            return;
         }
+        let Some((target, is_deletion)) = change(act.action) else { return };
+        let by = Some(act.sender).filter(Sender::is_user);
+        self.add(target, RecentAct { at, by, is_deletion, is_certain: act.effect != Effect::Unknown });
     }
 
     fn add(&mut self, target: ActTarget, act: RecentAct) {
@@ -101,4 +77,32 @@ impl RecentActs {
             self.0.retain(|_, acts| last(acts) >= median);
         }
     }
+}
+
+/// What an action changes, and whether it deletes that.
+fn change(action: Action) -> Option<(ActTarget, bool)> {
+    use {DeploymentAction as D, JobAction as J, NodeAction as N, ObjectAction as O};
+    Some(match action {
+        Action::Job(
+            job,
+            J::Registered(_) | J::RegisteredOrUpdated(_) | J::Changed(..) | J::ScaledTo(_) | J::Stopped,
+        ) => (ActTarget::Job(job.key), false),
+        Action::Job(job, J::Purged) => (ActTarget::Job(job.key), true),
+        Action::Deployment(part, D::Paused | D::Resumed | D::MarkedFailed) => (ActTarget::Deployment(part.id), false),
+        Action::Deployment(part, D::Ended { status, .. }) if status == "failed" => {
+            (ActTarget::Deployment(part.id), false)
+        }
+        Action::Node(node, N::DrainStarted | N::DrainDisabled { .. } | N::Eligibility(_)) => {
+            (ActTarget::Node(node.id), false)
+        }
+        Action::Node(node, N::Purged) => (ActTarget::Node(node.id), true),
+        Action::Object(object, action) => match (object.kind, action) {
+            (ObjectKind::Variable, O::Created | O::Changed(_) | O::Written) => (ActTarget::Variable(object.key), false),
+            (ObjectKind::Variable, O::Deleted) => (ActTarget::Variable(object.key), true),
+            (ObjectKind::RootKey, O::KeyRemoved { .. }) => (ActTarget::RootKey(object.key.id.to_string()), true),
+            (ObjectKind::HostVolume, O::Deleted) => (ActTarget::Volume(object.key), true),
+            _ => return None,
+        },
+        _ => return None,
+    })
 }

@@ -13,11 +13,12 @@ use foldhash::HashMap;
 use super::Mark;
 use super::patient::is_node_changed;
 use super::stored::{StoredValues, read_at};
+use crate::acts::Act;
+use crate::acts::senders::{Sender, Senders};
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
-use crate::history::authors::Authors;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 use acts::RecentActs;
@@ -50,7 +51,7 @@ pub(super) struct ChartedRequest<'r> {
     /// The state after it; `None` if there was none to apply it to.
     pub state: Option<&'r State>,
     pub stored: &'r StoredValues<'r>,
-    pub authors: &'r Authors<'r>,
+    pub senders: &'r Senders<'r>,
 }
 
 impl Charts {
@@ -74,14 +75,18 @@ impl Charts {
         self.now = entry;
     }
 
+    /// Takes the acts of the current entry.
+    pub fn note_acts(&mut self, acts: impl Iterator<Item = Act>) {
+        acts.for_each(|act| self.acts.note(act, self.now));
+    }
+
     pub fn request(&mut self, request: ChartedRequest<'_>) {
-        self.acts.request(request, self.now);
         match request.message {
             Message::ApplyPlanResults(plan) => self.plan(plan, request),
             Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.report(alloc, request)),
             Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.evaluated(eval)),
             Message::SchedulerConfig(set) if request.state.is_some() || !set.cas => {
-                let by = request.authors.of_request(request.data);
+                let by = Some(request.senders.of_token(request.data)).filter(Sender::is_user);
                 self.scheduler.configure(&read_at(request.data, set.config.at), self.now, by);
             }
             Message::VolumeClaimDelete(_) => self.claim_deleted = self.now.index,
@@ -89,11 +94,11 @@ impl Charts {
         }
     }
 
-    pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>, authors: &Authors<'_>) {
+    pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>, senders: &Senders<'_>) {
         self.now = now;
         let (state, data) = (entry.state, entry.record.data);
         let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
-        self.request(ChartedRequest { message, data, state: Some(state), stored, authors });
+        self.request(ChartedRequest { message, data, state: Some(state), stored, senders });
         for change in &entry.step.changes {
             match change {
                 RowChange::Alloc { id, .. } if state.alloc(id).is_none() => _ = self.allocs.remove(id),

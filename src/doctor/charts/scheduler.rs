@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use crate::acts::senders::Sender;
 use crate::doctor::Mark;
 use crate::doctor::stored::StoredValues;
 use crate::entry::body::details::SchedulerDetails;
 use crate::fsm::row::Eval;
 use crate::fsm::state::State;
 use crate::fsm::table::{TableName, global};
-use crate::history::authors::Author;
 use crate::replay::net::Net;
 
 #[derive(Default)]
@@ -22,11 +22,11 @@ pub struct SchedulerChart {
 /// The first known configuration that has the switch on. If `at` is inexact, the one before it may have had it too.
 pub struct SwitchedOn {
     pub at: Mark,
-    pub by: Option<Author>,
+    pub by: Option<Sender>,
 }
 
 impl SchedulerChart {
-    pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Author>) {
+    pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Sender>) {
         let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.at_the_latest() };
         for (switch, is_on) in [(&mut self.paused, config.is_paused), (&mut self.rejecting, config.rejects_jobs)] {
             *switch = is_on.then(|| switch.take().unwrap_or_else(|| SwitchedOn { at, by: by.clone() }));
