@@ -4,7 +4,6 @@
 //! [`subject`] finds what a person means by `web` or `34b015a4`, and [`Wanted`] chooses the events for a question.
 //! Nothing here knows an output format.
 
-pub(crate) mod authors;
 pub mod chain;
 mod collect;
 mod error_text;
@@ -33,5 +32,5 @@ pub use collect::ActHistory;
 pub(crate) use error_text::ErrorText;
 pub use event_id::EventId;
 pub use rendered::{Drained, History, Stretch};
-pub(crate) use stretches::{SummedUp, Summaries};
+pub(crate) use stretches::{Folding, SummedUp, Summaries};
 pub use wanted::{EventTest, Wanted};

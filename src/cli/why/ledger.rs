@@ -29,8 +29,8 @@ impl WhyCommand {
             (Some(Ok(subject)), _) => {
                 let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
                 ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.warn(what));
-                let mut lines = self.lines(wanted);
-                ledger.acts(Some(&subject), &all, |acts| lines.print(acts, &namesakes))?;
+                let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
+                ledger.acts(&wanted, &all, |acts| lines.print(acts, &namesakes))?;
                 lines.finish()?;
             }
             (_, Some(moment)) => return self.stored_entry(moment, ledger, &namesakes, reporter),

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::LedgerFile;
 use crate::acts::{Act, Action, Standing};
 use crate::error::Error;
-use crate::history::ErrorText;
+use crate::history::{ErrorText, Wanted};
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, int, time_at};
 use crate::replay::range::{LogMoment, Range};
@@ -58,7 +58,7 @@ impl LedgerFile {
         let mut acts: Vec<Act> = acts.into_iter().map(|placed| placed.act).collect();
         let moment = Some(LogMoment::At(at.0));
         let span = self.event_span(&Range { since: moment, until: moment }, ())?;
-        self.acts(None, &span, |page| {
+        self.acts(&Wanted { all: true, ..Wanted::default() }, &span, |page| {
             let is_own = |act: &Act| act.at.index == at && act.standing <= Standing::Unproven;
             acts.extend(page.into_iter().filter(|act| is_own(act) && !matches!(act.action, Action::Summary(..))));
             Ok(())

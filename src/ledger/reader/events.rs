@@ -9,7 +9,7 @@ use super::{LedgerFile, LedgerSpan};
 use crate::acts::released::ReleasedEvent;
 use crate::acts::{Act, Action, Scope, Stamp, Standing, Subject, Target, TargetKind, senders::Sender};
 use crate::error::Error;
-use crate::history::{Summaries, Wanted};
+use crate::history::{Folding, Wanted};
 use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::unrecorded::Unrecorded;
@@ -68,19 +68,22 @@ impl LedgerFile {
         span: &LedgerSpan,
         mut take: impl FnMut(Vec<Event>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        self.acts(subject, span, |acts| take(acts.iter().map(Event::from).collect()))
+        // The caller chooses among the events, so nothing else may be folded.
+        let wanted = Wanted { subject: subject.cloned(), all: true, ..Wanted::default() };
+        self.acts(&wanted, span, |acts| take(acts.iter().map(Event::from).collect()))
     }
 
-    /// The same as acts. They include all that are about `subject`, and can include others.
+    /// The same as acts. They include all that are wanted, and can include others.
     #[doc(hidden)]
     pub fn acts(
         &self,
-        subject: Option<&Subject>,
+        wanted: &Wanted,
         span: &LedgerSpan,
         mut take: impl FnMut(Vec<Act>) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let Some((from, to)) = span.entries else { return Ok(()) };
-        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(subject, from, to))?;
+        let (subject, folding) = (wanted.subject.as_ref(), Folding::of(wanted, from));
+        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(subject, folding, from, to))?;
         let unproven = self.read(|_| Ok(self.unproven()?))?;
         let mut more = self.read_from_schema(migrate::WITH_FACTS, |_| self.undone_acts(span))?;
         let others = summaries.listed.acts.iter().cloned().chain(span.gaps.iter().map(|gap| gap.act(to)));
@@ -99,8 +102,8 @@ impl LedgerFile {
 
     pub(super) fn acts_where(&self, mut keep: impl FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
         let (all, mut kept) = (Index(0)..=Index(u64::MAX), Vec::new());
-        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(None, Index(0), self.last))?;
-        let Summaries { acts, .. } = summaries.listed;
+        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(None, Folding::Restarts, Index(0), self.last))?;
+        let acts = summaries.listed.acts;
         let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
         self.each_page(None, all, more, |page| {
             kept.extend(page.into_iter().filter(&mut keep));

@@ -6,7 +6,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerFile;
 use crate::acts::{Act, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject, Summary};
-use crate::history::Summaries;
+use crate::history::{Folding, Summaries};
 use crate::ledger::act_row::ActRow;
 use crate::ledger::migrate;
 use crate::ledger::sql::int;
@@ -35,7 +35,7 @@ impl StoredSummaries {
 
 impl LedgerFile {
     /// Those that reach the entries from `first` to `last`, as they stood after `last`.
-    pub(super) fn summaries(&self, subject: Option<&Subject>, first: Index, last: Index) -> Sqlite<StoredSummaries> {
+    pub(super) fn summaries(&self, subject: Option<&Subject>, folding: Folding, first: Index, last: Index) -> Sqlite<StoredSummaries> {
         let job = if let Some(Subject::Job(key)) = subject { Some(key) } else { None };
         let values = params![int(first.0), int(last.0), job.map(|key| &*key.namespace), job.map(|key| &*key.id)];
         let of_job = "+idx <= ?2 AND (?3 IS NULL OR (+namespace = ?3 AND +job = ?4))";
@@ -62,12 +62,7 @@ impl LedgerFile {
             }
         }
         let mut acts: Vec<Act> = rows.into_iter().map(|row| row.act).collect();
-        // Outside the history of its job, only the record of nomad-restart adds something to the single steps.
-        acts.retain(|act| match &act.action {
-            Action::Summary(_, Summary::Restarted(restart)) => job.is_some() || restart.is_driven,
-            _ => true,
-        });
         acts.sort_by_cached_key(|act| (!matches!(act.action, Action::Summary(_, Summary::Restarted(_))), act.at.index));
-        Ok(StoredSummaries { listed: Summaries::new(acts, job.is_some()), older_restarts })
+        Ok(StoredSummaries { listed: Summaries::new(acts, folding), older_restarts })
     }
 }
