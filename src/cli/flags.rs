@@ -123,7 +123,7 @@ pub struct ReplayFlags {
     /// secrets.
     #[arg(long, value_name = "INDEX: JQ", allow_hyphen_values = true, value_parser = patch)]
     pub patch: Vec<(LogMoment, String)>,
-    /// Stop after the last entry that is proven to be committed: by a snapshot, by a later entry, or by the logs of most
+    /// Use only entries that are proven to be committed: by a snapshot, by a later entry, or by the logs of most
     /// servers.
     #[arg(long, hide_short_help = true)]
     pub committed_only: bool,

@@ -10,7 +10,7 @@ use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::history::subject::{self, Haystack};
 use raftscope::ledger::LedgerFile;
-use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, in_older_snapshot};
+use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, UnprovenEntries, in_older_snapshot};
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
@@ -89,7 +89,7 @@ impl SpecCommand {
         let until = Some(replay.range.1).filter(|until| *until < replay.base.index());
         replay.range.1 = replay.range.1.max(replay.base.index());
         let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Log(&replay))?;
-        let mut keeper = SpecKeeper::new(key.clone());
+        let (mut keeper, unproven) = (SpecKeeper::new(key.clone()), UnprovenEntries::of(&key, &replay));
         reporter.run(&mut replay, &mut [&mut keeper])?;
         let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
         let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
@@ -97,10 +97,18 @@ impl SpecCommand {
         let found = found.ok_or_else(|| self.not_found(&key))?;
         self.print(&key, &found.spec, found.version.map(|_| found.spec.version), reporter)?;
         found.caveats.iter().for_each(|caveat| report_caveat(&key, *caveat, reporter));
-        let is_unsure = found
-            .caveats
-            .iter()
-            .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
+        let unproven = unproven.behind(&found);
+        if let Some(at) = unproven {
+            reporter.warn(format!(
+                "entry {at} is unproven: the cluster may not have committed this change of {key}; --committed-only \
+                 leaves it out"
+            ));
+        }
+        let is_unsure = unproven.is_some()
+            || found
+                .caveats
+                .iter()
+                .any(|caveat| matches!(caveat, SpecCaveat::BeforeGap(_) | SpecCaveat::PreservedUnknown));
         Ok(if is_unsure && !self.replay.allow_incomplete { Exit::Incomplete } else { exit })
     }
 

@@ -92,4 +92,5 @@ mod synth;
 mod ten_mistakes;
 #[cfg(unix)]
 mod terminal;
+mod unproven;
 mod what_if;

@@ -15,6 +15,7 @@ mod log;
 mod loose;
 pub(crate) mod mirror;
 pub mod msgpack;
+mod omitted;
 pub mod parcel;
 mod pinned;
 mod pipe;

@@ -106,12 +106,15 @@ impl ReplaySource {
         Ok(ReplaySource { proven: committed::by_snapshots(&evidence), evidence, altered: Vec::new() })
     }
 
-    /// Ends the log at the last entry that is proven to be committed.
+    /// Ends the log at the last entry that is proven to be committed, and leaves out unproven entries before gaps.
     pub fn leave_out_uncommitted(&mut self, mut notes: impl Notes) -> Result<(), Error> {
         let evidence = &mut self.evidence;
+        let proven = committed::proven(evidence, self.proven)?;
+        let unproven = committed::unproven_before_gaps(evidence);
+        unproven.iter().for_each(|range| notes.note(committed::left_out(&evidence.window.path, range)));
+        evidence.omit(unproven);
         let Some((first, last)) = evidence.log.bounds() else { return Ok(()) };
         let path = &evidence.window.path;
-        let proven = committed::proven(evidence, self.proven)?;
         let based = evidence.snapshots.iter().any(|snapshot| snapshot.info().index <= proven && snapshot.is_usable());
         if proven < first && !based {
             return Err(Error::OutOfEvidence(format!(
@@ -120,10 +123,7 @@ impl ReplaySource {
             )));
         }
         if proven < last {
-            let (n, next) = (last.0 - proven.0, proven.next());
-            notes.note(format!(
-                "{path}: entries {next} to {last} ({n}) are left out: nothing proves that they were committed"
-            ));
+            notes.note(committed::left_out(path, &(proven.next()..=last)));
             let log = mem::replace(&mut evidence.log, Box::new(NoLog));
             evidence.log = Box::new(Altered::up_to(log, proven));
         }

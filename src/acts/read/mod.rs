@@ -14,11 +14,12 @@ mod recall;
 mod requests;
 
 use std::collections::{HashMap, HashSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
-use super::{Act, Action, Effect, Scope, Stamp};
+use super::{Act, Action, Effect, Scope, Stamp, Standing};
 use crate::entry::message::Message;
 use crate::evidence::configuration::Server;
 use crate::evidence::{Evidence, LogType, Record};
@@ -27,7 +28,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::TableRow;
 use crate::replay::base::Hole;
 use crate::replay::clock::EntryTime;
-use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::{Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
@@ -57,6 +58,8 @@ pub(crate) struct ActReader<'b> {
     holes: Vec<Hole>,
     /// What the snapshot shows of those holes; it waits until the log comes to them.
     in_gaps: Vec<Act>,
+    /// Entries before gaps that a later leader may have replaced.
+    unproven: Vec<RangeInclusive<Index>>,
     /// The last entry that is asked for.
     last_entry: Index,
     nodes: HashMap<Id, String>,
@@ -82,6 +85,7 @@ impl<'b> ActReader<'b> {
             first_entry: Index(0),
             holes: Vec::new(),
             in_gaps: Vec::new(),
+            unproven: Vec::new(),
             last_entry: Index(u64::MAX),
             nodes: HashMap::new(),
             servers: None,
@@ -98,6 +102,7 @@ impl<'b> ActReader<'b> {
             checks_job_index: replay.chosen.rules.enforce_index_in_fsm,
             first_entry: replay.holdings.bounds.map_or(after_base, |(first, _)| first.min(after_base)),
             holes: replay.holdings.holes.clone(),
+            unproven: committed::unproven_before_gaps(&replay.evidence),
             last_entry: replay.range.1,
             ..ActReader::new(bodies, scope)
         };
@@ -135,7 +140,11 @@ impl<'b> ActReader<'b> {
         self.push(Act { effect, ..Act::new(self.at, sender, action) });
     }
 
-    fn push(&mut self, act: Act) {
+    fn push(&mut self, mut act: Act) {
+        let is_from_entry = !matches!(act.effect, Effect::BeforeLog | Effect::InGap);
+        if is_from_entry && self.unproven.iter().any(|range| range.contains(&act.at.index)) {
+            act.standing = Standing::Unproven;
+        }
         self.acts.push(act);
     }
 

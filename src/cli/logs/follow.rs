@@ -9,7 +9,6 @@ use raftscope::types::Index;
 
 use super::{LogsCommand, Pass, row};
 use crate::cli::exit::Exit;
-use crate::cli::flags::ReplayFlags;
 use crate::cli::follow::{self, Following};
 use crate::cli::terminal::Reporter;
 
@@ -19,7 +18,7 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
         // Columns that are fitted to the first few rows would wrap all later ones.
         command.output.style.width = None;
     }
-    let plan = ReplayFlags::default().follow_plan(command.range.get(), &command.rows.types)?;
+    let plan = command.replay_flags().follow_plan(command.range.get(), &command.rows.types)?;
     let mut following = Following::open(path, plan, reporter)?;
     let reporter = &reporter.immediate();
     let mut pass = Pass::new(&command, Index(0), command.output.rows(row::FIELDS), reporter);

@@ -47,6 +47,9 @@ pub struct LogsCommand {
     /// Keep printing entries as a running server appends them.
     #[arg(long, conflicts_with_all = ["resolve", "salvage"])]
     follow: bool,
+    /// Leave out the entries that are not proven to be committed.
+    #[arg(long, conflicts_with = "salvage", hide_short_help = true)]
+    committed_only: bool,
     #[command(flatten)]
     range: RangeFlags,
     #[command(flatten)]
@@ -67,7 +70,7 @@ impl LogsCommand {
         let mut out = self.output.rows(row::FIELDS);
         if self.resolve {
             // The listing goes on where the replay cannot; a warning says so.
-            let replay = ReplayFlags { rules: self.rules.clone(), allow_incomplete: true, ..ReplayFlags::default() };
+            let replay = ReplayFlags { rules: self.rules.clone(), allow_incomplete: true, ..self.replay_flags() };
             return match replay.open(&path, self.range.get(), Purpose::History, &self.rows.types, reporter)? {
                 Some(replay) => {
                     self.rows.filter.check(&replay.evidence)?;
@@ -79,6 +82,7 @@ impl LogsCommand {
         let evidence = replay::open(&path)?;
         self.rows.filter.check(&evidence)?;
         evidence.window.notes.iter().for_each(|n| reporter.note(n.as_str()));
+        let evidence = if self.committed_only { committed_part(evidence, reporter)? } else { evidence };
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
             evidence::check_empty(log, &evidence.window.path)?;
@@ -94,6 +98,17 @@ impl LogsCommand {
         pass.look_behind(log, to)?;
         pass.end()
     }
+
+    fn replay_flags(&self) -> ReplayFlags {
+        ReplayFlags { committed_only: self.committed_only, ..ReplayFlags::default() }
+    }
+}
+
+fn committed_part(evidence: Evidence, reporter: &Reporter) -> Result<Evidence, Error> {
+    let proven = replay::committed::by_snapshots(&evidence);
+    let mut source = replay::ReplaySource { evidence, proven, altered: Vec::new() };
+    source.leave_out_uncommitted(reporter)?;
+    Ok(source.evidence)
 }
 
 /// The index of the restore that left this gap. The listing can end inside the skipped indexes.

@@ -7,11 +7,14 @@ mod life;
 mod past;
 mod settings;
 mod submittable;
+mod unproven;
 
 pub use current::{RunnableJob, runnable_jobs};
 pub use fidelity::FileFlaw;
 pub use folder::write_jobs;
 pub(crate) use past::JobPasts;
+#[doc(hidden)]
+pub use unproven::UnprovenEntries;
 
 use crate::error::Error;
 use crate::evidence::Record;

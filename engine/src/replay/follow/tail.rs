@@ -1,6 +1,7 @@
 //! The end of a followed log: reads it, outlasts a server that is away, and knows how much of it is committed.
 
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -31,6 +32,8 @@ pub(super) struct LogTail {
     /// The last entry that those two account for.
     counted: Index,
     committed_only: bool,
+    /// With `committed_only`, the unproven entries before each doubtful gap. A range can be empty.
+    unproven: Vec<RangeInclusive<Index>>,
     /// Until then an error more likely means a wrong path than a server that is away.
     has_begun: bool,
     troubled_reads: u64,
@@ -46,6 +49,7 @@ impl LogTail {
             bytes: 0,
             counted: Index(0),
             committed_only,
+            unproven: Vec::new(),
             has_begun: is_unused(path),
             troubled_reads: 0,
         }
@@ -79,7 +83,7 @@ impl LogTail {
             Err(error) if self.has_begun || error.is_overtaken() => Some(format!("{error}; it is tried again")),
             Err(error) => return Err(error),
         };
-        let (departure, log) = (mirror.departure, mirror.evidence(mirror.last()).log);
+        let (departure, evidence) = (mirror.departure, mirror.evidence(mirror.last()));
         if let Some(store) = mirror.new_store.take() {
             notes.note(format!("the server has changed its log store; now reading {store}"));
         }
@@ -90,19 +94,37 @@ impl LogTail {
             notes.warn(trouble);
         }
         match departure {
-            Some(Departure::Replaced) => (self.proven, self.counted) = Default::default(),
+            Some(Departure::Replaced) => (self.proven, self.counted, self.unproven) = Default::default(),
             Some(Departure::Overwritten(first)) => {
                 (self.proven, self.counted) = (self.proven.min(first.prev()), self.counted.min(first.prev()));
             }
             _ => {}
         }
+        if self.committed_only {
+            self.find_unproven(&evidence, &mut notes);
+        }
         self.proven = self.proven.max(self.newest_snapshot(Index(u64::MAX)).map_or(Index(0), |info| info.index));
-        log.entries(self.counted.next()..=Index(u64::MAX), &mut |record| {
+        evidence.log.entries(self.counted.next()..=Index(u64::MAX), &mut |record| {
             let message = (record.kind == LogType::Command).then(|| Message::read(record.data)).flatten();
             self.proven = self.proven.max(committed::proves(&record, message.as_ref(), || None).unwrap_or_default());
             self.bytes += record.data.len() as u64;
             self.counted = record.index;
         })
+    }
+
+    /// Runs before the snapshot after a new gap has raised `proven`.
+    fn find_unproven(&mut self, evidence: &Evidence, mut notes: impl Notes) {
+        let known = std::mem::take(&mut self.unproven);
+        for end in committed::doubtful_ends(evidence) {
+            let range = known.iter().find(|range| *range.end() == end).cloned().unwrap_or_else(|| {
+                let range = committed::unproven_up_to(evidence, end, self.proven);
+                if !range.is_empty() {
+                    notes.note(committed::left_out(&evidence.window.path, &range));
+                }
+                range
+            });
+            self.unproven.push(range);
+        }
     }
 
     pub fn newest_snapshot(&self, up_to: Index) -> Option<SnapshotInfo> {
@@ -112,7 +134,8 @@ impl LogTail {
 
     /// The last entry to hand out; 0 without one.
     pub fn last(&self) -> Index {
-        if self.committed_only { self.counted.min(self.proven) } else { self.counted }
+        let last = if self.committed_only { self.counted.min(self.proven) } else { self.counted };
+        self.unproven.iter().find(|range| range.contains(&last)).map_or(last, |range| range.start().prev())
     }
 
     pub fn is_empty(&self) -> bool {
@@ -120,7 +143,9 @@ impl LogTail {
     }
 
     pub fn evidence(&self) -> Evidence {
-        self.mirror().evidence(self.last())
+        let mut evidence = self.mirror().evidence(self.last());
+        evidence.omit(self.unproven.iter().filter(|range| !range.is_empty()).cloned().collect());
+        evidence
     }
 }
 

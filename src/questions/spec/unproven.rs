@@ -1,0 +1,34 @@
+//! Finds out whether a specification rests on an entry that the cluster may not have committed.
+
+use std::ops::RangeInclusive;
+
+use super::{FoundSpec, SpecCaveat};
+use crate::fsm::state::fold;
+use crate::replay::{Replay, committed};
+use crate::types::{Index, JobKey};
+
+#[doc(hidden)]
+pub struct UnprovenEntries {
+    ranges: Vec<RangeInclusive<Index>>,
+    /// The entries that made the versions of the job in the base.
+    confirmed: Vec<Index>,
+}
+
+impl UnprovenEntries {
+    /// For a replay that has not run yet.
+    pub fn of(key: &JobKey, replay: &Replay) -> Self {
+        let state = replay.state();
+        let versions = state.versions(&fold(key)).iter().filter(|job| job.key == *key).chain(state.job(key));
+        let confirmed = versions.map(|job| job.job_modify_index).collect();
+        UnprovenEntries { ranges: committed::unproven_before_gaps(&replay.evidence), confirmed }
+    }
+
+    /// The unproven entry that made this version, or that removed the job.
+    pub fn behind(&self, found: &FoundSpec) -> Option<Index> {
+        // A scheduler plans only for committed jobs.
+        let is_planned = found.caveats.iter().any(|caveat| matches!(caveat, SpecCaveat::FromPlan(_)));
+        let made = Some(found.index).filter(|index| !is_planned && !self.confirmed.contains(index));
+        let mut entries = made.into_iter().chain(found.spec.purged.map(|(index, _)| index));
+        entries.find(|index| self.ranges.iter().any(|range| range.contains(index)))
+    }
+}
