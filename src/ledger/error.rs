@@ -1,4 +1,6 @@
-use std::io;
+use std::env;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 use rusqlite::{ErrorCode, ffi};
 
@@ -49,9 +51,36 @@ fn version_advice(version: i64) -> &'static str {
 
 const WRITE_FAILURES: [i32; 2] = [ffi::SQLITE_IOERR_WRITE, ffi::SQLITE_IOERR_SHMSIZE];
 
+/// A folder without room for so many bytes counts as full. SQLite has already deleted the file that did not fit.
+const PROBE_BYTES: usize = 8 << 20;
+
+/// Where SQLite keeps sorted rows and the journals of statements.
+fn temporary_folder() -> PathBuf {
+    let named = ["SQLITE_TMPDIR", "TMPDIR"].into_iter().filter_map(env::var_os).map(PathBuf::from);
+    named.chain(["/var/tmp".into()]).find(|folder| folder.is_dir()).unwrap_or_else(env::temp_dir)
+}
+
+fn is_full(folder: &Path) -> bool {
+    let written = tempfile::tempfile_in(folder).and_then(|mut file| file.write_all(&vec![1; PROBE_BYTES]));
+    written.is_err_and(|error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+}
+
+/// SQLite does not say which of its files could not grow.
 fn cannot_grow(reason: &str) -> LedgerProblem {
-    let text = format!("{reason}; everything saved earlier is intact, so free some space and run again");
+    let folder = temporary_folder();
+    let place = match is_full(&folder) {
+        true => format!("the temporary folder {} has no space left (set TMPDIR to move it)", folder.display()),
+        false => format!("check the ledger's folder and the temporary folder {}", folder.display()),
+    };
+    let text = format!("{reason}: {place}; everything saved earlier is intact, so free some space and run again");
     io::Error::new(io::ErrorKind::StorageFull, text).into()
+}
+
+pub(super) fn damaged(detail: &str) -> LedgerProblem {
+    let text = format!(
+        "the ledger is damaged ({detail}); use a backup, or copy what is left with `sqlite3 FILE .recover | sqlite3 NEW`"
+    );
+    io::Error::new(io::ErrorKind::InvalidData, text).into()
 }
 
 impl From<rusqlite::Error> for LedgerProblem {
@@ -59,6 +88,7 @@ impl From<rusqlite::Error> for LedgerProblem {
         match error.sqlite_error_code() {
             Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => LedgerProblem::Busy,
             Some(ErrorCode::NotADatabase) => LedgerProblem::NotALedger("not a SQLite file"),
+            Some(ErrorCode::DatabaseCorrupt) => damaged(&error.to_string()),
             Some(ErrorCode::DiskFull) => cannot_grow("the disk is full"),
             _ if error.sqlite_error().is_some_and(|error| WRITE_FAILURES.contains(&error.extended_code)) => {
                 cannot_grow("a write failed, as on a full disk or at a quota")

@@ -5,14 +5,18 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
-use rusqlite::{Connection, OpenFlags, ffi};
+use rusqlite::{Connection, ErrorCode, OpenFlags, ffi};
 use tempfile::NamedTempFile;
 
+use super::error::damaged;
 use super::output::OutputFile;
 use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, migrate};
 
 /// How long readers wait for the commit of a single run, and that commit for readers.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Every reader checks a ledger up to this size. The check of a larger one would take far longer than the answer.
+const ALWAYS_CHECKED_BYTES: i64 = 16 << 20;
 
 /// A new ledger. It has no name before it is complete, so whatever ends the run leaves nothing behind.
 #[derive(Debug)]
@@ -56,6 +60,7 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     conn.busy_timeout(PATIENCE)?;
     check(&conn)?;
+    check_integrity(&conn)?;
     export::adopt(&conn)?;
     Ok(conn)
 }
@@ -66,16 +71,53 @@ pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProb
     if !path.is_file() || !is_sqlite(path)? {
         return Ok(None);
     }
-    let conn = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    let needs_rollback = |error: rusqlite::Error| {
-        error.sqlite_error().is_some_and(|error| error.extended_code == ffi::SQLITE_READONLY_ROLLBACK)
-    };
-    if migrate::version(&conn).is_err_and(needs_rollback) {
+    let mut conn = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
+    match migrate::version(&conn).err().as_ref().and_then(rusqlite::Error::sqlite_error) {
         // A killed run left its journal, and only a connection that may write can restore the file from it.
-        migrate::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
+        Some(error) if error.extended_code == ffi::SQLITE_READONLY_ROLLBACK => {
+            migrate::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
+        }
+        Some(error) if matches!(error.code, ErrorCode::ReadOnly | ErrorCode::CannotOpen) => conn = connect_alone(path)?,
+        _ => {}
     }
     check(&conn)?;
+    if is_small(&conn)? {
+        check_integrity(&conn)?;
+    }
     Ok(Some(conn))
+}
+
+/// Reads a copy of a recorder's ledger where SQLite cannot create the files that it keeps beside one. No recorder is
+/// using it, or those files would exist.
+fn connect_alone(path: &Path) -> Result<Connection, LedgerProblem> {
+    let path = path.canonicalize()?.into_os_string();
+    for ending in ["-wal", "-journal"] {
+        let mut beside = path.clone();
+        beside.push(ending);
+        if Path::new(&beside).metadata().is_ok_and(|found| found.len() > 0) {
+            let text = format!("a part of the ledger is in its {ending} file; copy both to a folder that is writable");
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, text).into());
+        }
+    }
+    let escaped: String = path.as_encoded_bytes().iter().map(|byte| format!("%{byte:02x}")).collect();
+    let uri = format!("file:{escaped}?immutable=1");
+    Ok(connect(Path::new(&uri), OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?)
+}
+
+/// Checks a ledger that was too large to be checked when it was opened.
+pub(super) fn check_large(conn: &Connection) -> Result<(), LedgerProblem> {
+    if is_small(conn)? { Ok(()) } else { check_integrity(conn) }
+}
+
+fn is_small(conn: &Connection) -> rusqlite::Result<bool> {
+    let pragma = |pragma| conn.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
+    Ok(pragma("page_count")? * pragma("page_size")? <= ALWAYS_CHECKED_BYTES)
+}
+
+/// A query that uses a damaged index returns too few rows and no error. `quick_check` does not find that either.
+fn check_integrity(conn: &Connection) -> Result<(), LedgerProblem> {
+    let verdict: String = conn.query_row("PRAGMA main.integrity_check(1)", [], |row| row.get(0))?;
+    if verdict == "ok" { Ok(()) } else { Err(damaged(verdict.lines().last().unwrap_or_default())) }
 }
 
 /// SQLite itself takes a short file of any kind for an empty database and would write over it.

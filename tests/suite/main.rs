@@ -59,6 +59,7 @@ mod fuzzed;
 mod help_examples;
 mod house;
 mod investigation;
+mod ledger_damage;
 mod ledger_docs;
 mod ledger_file;
 mod ledger_kept;

@@ -59,6 +59,7 @@ impl LedgerFile {
     }
 
     pub fn info(&self) -> Result<LedgerInfo, LedgerError> {
+        self.read(file::check_large)?;
         self.read(|conn| Ok(LedgerInfo::read(&*conn.unchecked_transaction()?, self.name.clone())?))
     }
 
