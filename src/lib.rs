@@ -19,6 +19,8 @@ pub mod api;
 pub mod audit;
 pub mod compare;
 pub mod doctor;
+#[doc(hidden)]
+pub mod feed;
 pub mod filter;
 pub mod follow;
 pub mod history;

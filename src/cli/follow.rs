@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
+use raftscope::feed::overwritten;
 use raftscope::follow::{FollowPlan, FollowStep, FollowedBodies, Follower, NewEntries, StartCause};
 use raftscope::render::Format;
 use raftscope::replay::range::Range;
@@ -201,8 +202,4 @@ impl Following {
         reasons.iter().filter(|reason| !self.warned.contains(*reason)).for_each(|reason| self.reporter.warn(reason));
         self.warned = reasons.into_iter().collect();
     }
-}
-
-pub fn overwritten(first: Index) -> String {
-    format!("a new leader overwrote entry {first} and all later ones")
 }

@@ -11,7 +11,7 @@ use crate::types::{Index, Term};
 use crate::words::Event;
 
 /// Names an event alike on every server and in every run: `1609-3-9f2c41ab77d0`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventId {
     pub index: Index,
     pub term: Term,

@@ -25,6 +25,7 @@ const ROOMS: &[&str] = &[
     "history",
     "audit",
     "doctor",
+    "feed",
     "ledger",
     "record",
     "api",

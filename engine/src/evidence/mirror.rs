@@ -193,12 +193,10 @@ impl Mirror {
         let is_related = shares_entry.unwrap_or_else(|| {
             let mut snapshots = found.snapshots.iter().map(Snapshot::info);
             match overwritten {
-                // On another store, a server goes on from its newest snapshot.
-                Some(first) if is_other_store => {
-                    snapshots.any(|info| info.index.next() == first && self.leads_to(info))
-                }
+                // Only a snapshot can join logs that share no entry. A rebuilt cluster reuses indexes without one.
+                Some(first) => snapshots.any(|info| info.index.next() == first && self.leads_to(info)),
                 None if is_other_store && snapshots.any(|info| info.index > ours.0 || self.leads_to(info)) => true,
-                _ => their_first > our_first && theirs.1 >= ours.1,
+                None => their_first > our_first && theirs.1 >= ours.1,
             }
         });
         let was_committed = |first| self.snapshots().any(|snapshot| snapshot.info().index >= first);

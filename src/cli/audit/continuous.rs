@@ -11,7 +11,7 @@ use raftscope::record::{self, Recorder};
 use raftscope::replay::Replay;
 
 use super::AuditCommand;
-use super::follow::{Findings, INTERVAL};
+use super::follow::{FindingLines, INTERVAL};
 use crate::cli::exit::Exit;
 use crate::cli::follow::{Following, check_format};
 use crate::cli::terminal::Reporter;
@@ -25,12 +25,12 @@ impl AuditCommand {
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let bodies = following.bodies();
         let mut ledger = options.db.map(Ledger::open_to_record).transpose()?;
-        let (mut findings, mut summary) = (Findings::new(&self.output), None);
+        let (mut findings, mut summary) = (FindingLines::new(&self.output), None);
         while let Some(mut replay) = following.start()? {
             if summary.is_none() {
                 self.query.rows.filter.check(&replay.evidence)?;
             }
-            findings.started(following.cause());
+            findings.feed.start_over(following.cause());
             let mut audit = Audit::of_log(&replay, &bodies, types.clone(), options.min_running);
             let recorder = ledger.take().map(|ledger| Recorder::new(ledger, &replay, &bodies, types, options.ledger));
             let (mut recorder, mut revision, mut reported) = (recorder.transpose()?, None, HashSet::new());

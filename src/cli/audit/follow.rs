@@ -2,19 +2,18 @@
 //!
 //! A replay cannot continue over several logs or an altered one. [`run`] audits those again whenever they change.
 
-use std::collections::HashSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use raftscope::audit::fault::Fault;
-use raftscope::audit::finding::{Finding, FindingKind};
+use raftscope::audit::finding::Finding;
 use raftscope::audit::report::AuditReport;
 use raftscope::error::Error;
 use raftscope::evidence::{self, LogEnd};
+use raftscope::feed::FindingFeed;
 use raftscope::follow::StartCause;
 use raftscope::render::{Format, Style};
-use raftscope::types::{Index, Term};
 
 use super::{COLUMNS, text};
 use crate::cli::exit::Exit;
@@ -73,7 +72,7 @@ pub(super) fn run(
     audit: &dyn Fn(&Reporter) -> Result<AuditReport, Error>,
 ) -> Result<Exit, Error> {
     follow::check_format(output, "findings")?;
-    let (mut last, mut findings) = (None::<AuditReport>, Findings::new(output));
+    let (mut last, mut findings) = (None::<AuditReport>, FindingLines::new(output));
     // The notes about the evidence are the same each time.
     let quiet = reporter.quieter();
     let exit = on_each_change(interval, paths, reporter, |ends| {
@@ -81,7 +80,7 @@ pub(super) fn run(
         let before = last.as_ref().map(|last| last.evidence.cluster.clone());
         if let Some(why) = before.and_then(|before| exchanged(ends, [before, report.evidence.cluster.clone()])) {
             reporter.warn(format!("{}: {why}", report.evidence.path));
-            findings.started(StartCause::Replaced);
+            findings.feed.start_over(StartCause::Replaced);
         }
         findings.print_new(&report)?;
         if last.replace(report).is_none() {
@@ -109,23 +108,14 @@ fn exchanged([before, now]: LogEnds, ids: [Option<Arc<str>>; 2]) -> Option<Strin
     is_older.then(|| format!("the log was replaced: it ended with {} and ends with {}", end(before), end(now)))
 }
 
-/// What a finding is about, and where.
-type Subject = (FindingKind, [Option<Arc<str>>; 3], Option<&'static str>, Index, Term);
-
-pub(super) struct Findings<'o> {
+pub(super) struct FindingLines<'o> {
     output: &'o Output,
-    printed: HashSet<Subject>,
+    pub feed: FindingFeed,
 }
 
-impl<'o> Findings<'o> {
+impl<'o> FindingLines<'o> {
     pub fn new(output: &'o Output) -> Self {
-        Findings { output, printed: HashSet::new() }
-    }
-
-    pub fn started(&mut self, cause: StartCause) {
-        if cause == StartCause::Replaced {
-            self.printed.clear();
-        }
+        FindingLines { output, feed: FindingFeed::default() }
     }
 
     pub fn summary(&self, report: &AuditReport, reporter: &Reporter) -> Result<(), Error> {
@@ -138,19 +128,11 @@ impl<'o> Findings<'o> {
         Ok(())
     }
 
-    /// Prints the findings that are new: another one, or the same at another entry. People see faults.
+    /// Prints the findings that are new. People see faults.
     pub fn print_new(&mut self, report: &AuditReport) -> Result<(), Error> {
-        let Findings { output, printed } = self;
-        let subject = |finding: &Finding| {
-            let names = [&finding.namespace, &finding.parent, &finding.job].map(Clone::clone);
-            (finding.kind, names, finding.counter, finding.at.index, finding.at.term)
-        };
-        // A finding before the log that the report has dropped cannot come again.
-        let listed: HashSet<Subject> = report.all_findings().into_iter().map(subject).collect();
-        printed.retain(|known @ (.., index, _)| {
-            Some(index.next()) >= report.evidence.first_index || listed.contains(known)
-        });
-        let mut is_new = |finding: &Finding| printed.insert(subject(finding));
+        let FindingLines { output, feed } = self;
+        feed.forget_dropped(report);
+        let mut is_new = |finding: &Finding| feed.is_new(finding);
         if output.style.format != Format::Table {
             let new: Vec<&Finding> = report.all_findings().into_iter().filter(|finding| is_new(finding)).collect();
             return if new.is_empty() { Ok(()) } else { output.records(COLUMNS, new) };

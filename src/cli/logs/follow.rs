@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use raftscope::error::Error;
+use raftscope::feed;
 use raftscope::follow::NewEntries;
 use raftscope::render::Format;
 use raftscope::types::Index;
@@ -32,7 +33,7 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
             }
         }
         if let Some(first) = overwritten {
-            reporter.warn(follow::overwritten(first));
+            reporter.warn(feed::overwritten(first));
         }
         pass.last = to;
         pass.scan(&evidence, from, to)?;

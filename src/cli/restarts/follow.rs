@@ -1,15 +1,15 @@
 //! `restarts --follow`: the steps of restarts as they happen.
 
-use std::collections::HashSet;
 use std::path::Path;
 
 use raftscope::error::Error;
+use raftscope::feed::StepFeed;
 use raftscope::follow::StartCause;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
-use raftscope::restarts::story::{RestartStep, story};
+use raftscope::restarts::story::RestartStep;
 use raftscope::restarts::{Collector, Restart};
-use raftscope::types::{Index, Term};
+use raftscope::types::Index;
 use serde::Serialize;
 
 use super::senders::VariableSenders;
@@ -18,23 +18,6 @@ use crate::cli::audit;
 use crate::cli::exit::Exit;
 use crate::cli::follow::{self, Following};
 use crate::cli::terminal::Reporter;
-
-/// A step without its batch and time, which later entries can correct.
-#[derive(PartialEq, Eq, Hash)]
-struct StepKey {
-    index: Index,
-    term: Term,
-    alloc: Option<String>,
-    what: String,
-}
-
-#[derive(Default)]
-struct PrintedSteps {
-    /// Of the restarts that are still remembered.
-    keys: HashSet<StepKey>,
-    /// A replay that has just started over repeats the entries up to this one.
-    repeated: Index,
-}
 
 #[derive(Serialize)]
 struct StepLine<'l> {
@@ -55,40 +38,37 @@ impl RestartsCommand {
         }
         let mut following = Following::open(path, flags.follow_plan(range, &self.query.rows.types)?, reporter)?;
         let bodies = following.bodies();
-        let (mut id, mut printed, mut heard) = (self.id.clone(), PrintedSteps::default(), Index(0));
+        let (mut id, mut feed) = (self.id.clone(), StepFeed::default());
         while let Some(mut replay) = following.start()? {
-            match following.cause() {
-                StartCause::First => self.query.rows.filter.check(&replay.evidence)?,
-                StartCause::Replaced => printed = PrintedSteps::default(),
-                StartCause::Reinterpreted => printed.repeated = heard,
-                StartCause::Overwritten(first) => printed.repeated = first.prev(),
+            if following.cause() == StartCause::First {
+                self.query.rows.filter.check(&replay.evidence)?;
             }
+            feed.start_over(following.cause());
             let (mut collector, mut senders) = (Collector::default(), VariableSenders::new(&bodies));
             while following.advance(&mut replay, &mut [&mut collector, &mut senders])? {
                 let mut found = self.found(&collector, &senders, &replay);
                 if let Some(id) = &mut id {
-                    if self.print_one(pick(&found, id)?, id, &mut printed, reporter)? {
+                    if self.print_one(pick(&found, id)?, id, &mut feed, replay.range.1, reporter)? {
                         // The follower has warned already.
                         return Ok(flags.judge(replay, &reporter.muted()));
                     }
                 } else {
                     found.restarts.extend(found.singles.into_iter().filter(|_| self.single));
-                    self.print_new(&found.restarts, &mut printed)?;
+                    self.print_new(&found.restarts, &mut feed, replay.range.1)?;
                 }
                 if collector.forget_settled(replay.state()) {
                     senders.keep_only(&collector.driver_writes());
                 }
-                heard = replay.range.1;
             }
         }
         Ok(following.exit())
     }
 
     fn follow_altered(&self, path: &Path, mut id: String, reporter: &Reporter) -> Result<Exit, Error> {
-        let (mut printed, quiet) = (PrintedSteps::default(), reporter.quieter());
+        let (mut feed, quiet) = (StepFeed::default(), reporter.quieter());
         audit::follow::on_each_change(audit::follow::INTERVAL, &[path.to_path_buf()], reporter, |[before, _]| {
             let (restart, _, replay) = self.find_one(path, &id, if before.is_none() { reporter } else { &quiet })?;
-            let has_ended = self.print_one(restart, &mut id, &mut printed, reporter)?;
+            let has_ended = self.print_one(restart, &mut id, &mut feed, replay.range.1, reporter)?;
             Ok(has_ended.then(|| self.query.replay.judge(replay, reporter)))
         })
     }
@@ -98,31 +78,23 @@ impl RestartsCommand {
         &self,
         restart: Restart,
         id: &mut String,
-        printed: &mut PrintedSteps,
+        feed: &mut StepFeed,
+        now: Index,
         reporter: &Reporter,
     ) -> Result<bool, Error> {
         // Another one may begin like it later.
         id.clone_from(&restart.id);
-        self.print_new(std::slice::from_ref(&restart), printed)?;
+        self.print_new(std::slice::from_ref(&restart), feed, now)?;
         if !restart.goes_on() {
             reporter.note(format!("{}: {}", restart.id, restart.status));
         }
         Ok(!restart.goes_on())
     }
 
-    fn print_new(&self, restarts: &[Restart], printed: &mut PrintedSteps) -> Result<(), Error> {
-        let before = std::mem::take(printed);
-        for restart in restarts {
-            for step in &story(restart) {
-                let key =
-                    StepKey { index: step.index, term: step.term, alloc: step.alloc.clone(), what: step.what.clone() };
-                if step.index > before.repeated && !before.keys.contains(&key) {
-                    self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })?;
-                }
-                printed.keys.insert(key);
-            }
-        }
-        Ok(())
+    fn print_new(&self, restarts: &[Restart], feed: &mut StepFeed, now: Index) -> Result<(), Error> {
+        feed.news(restarts, now).iter().try_for_each(|(restart, step)| {
+            self.print_step(&StepLine { restart: self.id.is_none().then_some(&restart.id), step })
+        })
     }
 
     fn print_step(&self, line: &StepLine<'_>) -> Result<(), Error> {

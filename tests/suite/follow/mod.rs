@@ -3,6 +3,7 @@
 mod commands;
 mod feed;
 pub mod program;
+mod rebuild;
 pub mod recordings;
 mod replay;
 
