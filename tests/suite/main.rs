@@ -59,6 +59,7 @@ mod fuzzed;
 mod help_examples;
 mod house;
 mod investigation;
+mod ledger_damage;
 mod ledger_docs;
 mod ledger_file;
 mod ledger_kept;
@@ -93,4 +94,5 @@ mod synth;
 mod ten_mistakes;
 #[cfg(unix)]
 mod terminal;
+mod unproven;
 mod what_if;
