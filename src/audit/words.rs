@@ -12,6 +12,7 @@ use crate::entry::message_type::short;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::types::{JobKey, Version};
+use crate::words::times;
 
 /// What somebody who sees a wrong count wants to know, in that order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +94,7 @@ fn headline(fault: &Fault) -> String {
 
 /// `about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)`
 fn dated(entry: &DatedEntry) -> String {
-    let time = entry.time.map(|at| format!("{}, ", at.words()));
+    let time = entry.time.map(|at| format!("{}, ", times::of_entry(at)));
     let at = &entry.at;
     let entry = match &*at.entry {
         "snapshot" => format!("the snapshot at entry {}", at.index),
@@ -137,11 +138,8 @@ fn stretch(fault: &Fault) -> String {
             return format!("since {}{earlier}{undated}", dated(&fault.since));
         }
     };
-    let times = fault.since.time.zip(until.time).map(|(from, until)| {
-        let (from, until) = (from.time, until.time);
-        let is_same_day = from.strftime("%F").to_string() == until.strftime("%F").to_string();
-        format!("from {} to {}, ", from.strftime("%F %T"), until.strftime(if is_same_day { "%T" } else { "%F %T" }))
-    });
+    let ends = fault.since.time.zip(until.time);
+    let times = ends.map(|(from, until)| format!("from {}, ", times::span(from.time, until.time)));
     let named = |at: &EntryRef| match short(&at.entry) {
         "" => at.index.to_string(),
         name => format!("{} ({name})", at.index),
@@ -310,6 +308,12 @@ pub fn finding(finding: &Finding) -> String {
 
 /// `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
 pub fn totals(report: &AuditReport) -> String {
+    totals_with(report, "Every count is right.")
+}
+
+/// The same with another first sentence for a complete log in which no count is wrong.
+#[doc(hidden)]
+pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
     let outside = match report.wrong_outside_filter.len() {
         0 => String::new(),
         1 => " 1 job outside the filter is counted wrong.".into(),
@@ -324,7 +328,7 @@ pub fn totals(report: &AuditReport) -> String {
         report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
     let now = match report.wrong_now {
         0 if !outside.is_empty() => "No wrong count matches the filter.".into(),
-        0 if report.complete => "Every count is right.".into(),
+        0 if report.complete => all_right.into(),
         0 => "No count is wrong in the entries that could be read.".into(),
         1 => format!("1 job is counted wrong {when}."),
         n => format!("{} jobs are counted wrong {when}.", number(n)),

@@ -6,7 +6,7 @@ use raftscope::render::{Cell, Field, Tone};
 pub static FIELDS: &[Field<ChangeLine>] = &[
     Field::hidden("table"),
     Field::text("Row", "row").shown(|line| format!("{} {}", line.id.table.name(), line.id).into()),
-    Field::text("Change", "change").spare().shown(|line| line.change.into()),
+    Field::text("Change", "change").shown(|line| line.change.into()),
     Field::text("Field", "field").shown(|line| line.field_text().into()),
     Field::text("Before", "before").shown(|line| line.before_text().into()),
     Field::text("After", "after").shown(|line| {

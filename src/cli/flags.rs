@@ -14,6 +14,7 @@ use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, Filter, JobFact, StatusOwner};
+use raftscope::history::subject::Haystack;
 use raftscope::jq::{Expression, Program};
 use raftscope::render::text::{brief, hanging, visible};
 use raftscope::render::{self, Field, Format, JsonRow, RowWriter, Style};
@@ -24,15 +25,18 @@ use raftscope::replay::whatif::Alterations;
 use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
 use raftscope::shell::quote;
 use raftscope::types::Index;
+use raftscope::words::times;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
+use super::ask::AskedName;
 use super::commitment;
 use super::exit::Exit;
 use super::json_out::JsonOut;
 use super::legacy::{self, append::AppendFlag, range::FromIndexFlag};
 use super::pager::{self, Out};
 use super::progress::ProgressWhen;
+use super::salvage;
 use super::terminal::{self, Reporter};
 
 /// Lets commands flatten `$group`: clap parses `$flags`, of which `$group::from_flags` makes one value or says what is wrong.
@@ -130,6 +134,9 @@ pub struct ReplayFlags {
     /// Continue with a warning when part of the log is missing.
     #[arg(long)]
     pub allow_incomplete: bool,
+    /// Replay a damaged log with the entries that can be carved from its files, and exit with 3.
+    #[arg(long, hide_short_help = true)]
+    pub salvage: bool,
     #[command(flatten)]
     pub appended: AppendFlag,
 }
@@ -173,13 +180,18 @@ impl ReplayFlags {
     fn source(&self, paths: &[PathBuf], types: &MessageTypes, reporter: &Reporter) -> Result<ReplaySource, Error> {
         let alterations = self.alterations()?;
         let mut source = match paths {
+            [path] if self.salvage => salvage::open(path, reporter)?,
             [path] => ReplaySource::open(path, reporter)?,
+            _ if self.salvage => return Err(Error::Usage("--salvage takes one PATH".into())),
             _ => commitment::most_up_to_date(paths, reporter)?,
         };
+        if self.salvage && !self.allow_incomplete {
+            reporter.make_unsure();
+        }
         if self.committed_only {
             source.leave_out_uncommitted(reporter)?;
         }
-        source.altered = self.appended.apply(&mut source.evidence, types, reporter)?;
+        source.altered.extend(self.appended.apply(&mut source.evidence, types, reporter)?);
         source.altered.extend(alterations.apply(&mut source.evidence, reporter)?);
         Ok(source)
     }
@@ -224,7 +236,7 @@ impl ReplayFlags {
 #[command(next_help_heading = "Range")]
 pub struct RangeFlags {
     /// Start at this entry: an index, -3 (the third last), 15:30, "2026-11-30 15:30", 10m or yesterday (both
-    /// counted from the last entry). Times without a zone are UTC.
+    /// counted from the last entry). Times without a zone are UTC, or in that of --tz.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, value_parser = legacy::range::since)]
     since: Option<LogMoment>,
     /// Stop after this entry.
@@ -276,9 +288,9 @@ impl TypeNames {
 #[command(next_help_heading = "Rows")]
 struct RowFlags {
     /// Print only matching rows: KEY=VALUE or KEY!=VALUE, with `*` as a wildcard. Different keys must all match; of one
-    /// key given several times, one value is enough. Keys: parent, job, namespace, type, term, index (5, 5..9, 5.., ..9,
-    /// ~10), status, by (the name or accessor of an ACL token), eval, alloc, node, deployment. The beginning of an ID is
-    /// enough.
+    /// key given several times, one value is enough. Keys: parent, job (web, shop/web), namespace, type, term, index (5,
+    /// 5..9, 5.., ..9, ~10), status, by (the name or accessor of an ACL token), eval, alloc, node (a name or an ID),
+    /// deployment. The beginning of an ID is enough.
     #[arg(long, value_name = "KEY=VALUE", value_parser = filter_of(StatusOwner::Job))]
     filter: Vec<String>,
     /// Print at most N rows.
@@ -302,6 +314,8 @@ pub struct Selection {
     pub filter: Filter,
     pub limit: Option<usize>,
     pub types: MessageTypes,
+    /// The name before PATH. It becomes part of the filter when the log is opened.
+    pub name: Option<AskedName>,
 }
 
 group!(RowFlags => Selection);
@@ -310,7 +324,7 @@ impl Selection {
     fn from_flags(flags: RowFlags, _: &ArgMatches) -> Result<Self, String> {
         let RowFlags { filter, limit, types: TypeNames(types) } = flags;
         let filter = Filter::parse(filter.iter().map(String::as_str), &types)?;
-        Ok(Selection { filter, limit, types })
+        Ok(Selection { filter, limit, types, name: None })
     }
 
     /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.
@@ -342,7 +356,15 @@ impl Query {
     pub fn open_one(&self, paths: &[PathBuf], purpose: Purpose, reporter: &Reporter) -> Result<Option<Replay>, Error> {
         let source = self.replay.source(paths, &self.rows.types, reporter)?;
         self.rows.filter.check(&source.evidence)?;
-        source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)
+        let mut replay = source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)?;
+        if let Some((name, replay)) = self.rows.name.as_ref().zip(replay.as_mut()) {
+            // A job that comes after the range is no typing mistake.
+            let (last, end) = (replay.last(), replay.range.1);
+            replay.range.1 = last;
+            self.rows.filter.require_subject(name.find(Haystack::Log(replay))?)?;
+            replay.range.1 = end;
+        }
+        Ok(replay)
     }
 }
 
@@ -401,6 +423,9 @@ impl Output {
             let option = if jq.is_some() { "--jq" } else { "--pretty" };
             return Err(format!("{option} needs JSON; leave --format out, or use --format json or ndjson"));
         }
+        if format != Format::Table {
+            times::keep_utc();
+        }
         if !flags.no_pager {
             pager::allow();
         }
@@ -420,6 +445,7 @@ impl Output {
     pub fn by_default(&mut self, format: Format) {
         if self.is_default {
             self.style.format = format;
+            times::keep_utc();
         }
     }
 
@@ -489,6 +515,10 @@ pub struct MessageFlags {
     /// When to use colours.
     #[arg(long, global = true, value_name = "WHEN")]
     pub color: Option<ColorWhen>,
+    /// The time zone of input and tables: a name such as Europe/Berlin, an offset, or `local`. The default is
+    /// $RAFTSCOPE_TZ, or UTC. JSON and CSV are always in UTC.
+    #[arg(long = "tz", global = true, value_name = "ZONE", allow_hyphen_values = true, hide_short_help = true)]
+    _zone: Option<String>,
     /// When to show progress.
     #[arg(long, global = true, value_name = "WHEN", hide_short_help = true)]
     pub progress: Option<ProgressWhen>,

@@ -11,6 +11,7 @@ use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
+use raftscope::words::times;
 use serde::Serialize;
 
 use super::audit::{self, text};
@@ -70,7 +71,7 @@ impl FrontPage {
             self.output.document(&FrontDocument { report: &report, problems: &found.problems })?;
         } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
             let end = replay.last();
-            let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", at.words()));
+            let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
             let what = if report.evidence.first_index.is_some() { "the raft log" } else { "a snapshot of the state" };
             self.output.text(&format!(
                 "{shown}: {what} of a Nomad server, up to entry {end}{}\n\n",
@@ -80,7 +81,8 @@ impl FrontPage {
             found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
             let mut words = ProblemText::new(&found, &self.output.style);
             words.headlines(&found.incidents(true), "`raftscope doctor`");
-            self.output.ready_text(&(words.text + &text::overview(&report, &self.output.style)))?;
+            let overview = text::overview(&report, words.open_count().as_deref(), &self.output.style);
+            self.output.ready_text(&(words.text + &overview))?;
             print_last(history, &self.output)?;
             let shown = shell::quote(&shown.to_string()).into_owned();
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);

@@ -18,6 +18,7 @@ use raftscope::questions::info::{
 use raftscope::render::{Field, Format};
 use raftscope::replay;
 use raftscope::types::Index;
+use raftscope::words::times::{self, TimeStyle};
 
 use super::exit::Exit;
 use super::flags::{Output, PathArg, TypeNames};
@@ -52,8 +53,7 @@ static BUSIEST: &[Field<BusyName>] = &[
     Field::text("Name", "name"),
     Field::number("Evaluations", "evaluations"),
     Field::number("Bytes", "bytes"),
-    Field::text("Mostly since", "")
-        .shown(|row| row.time.map(|at| at.strftime("%F %T").to_string()).unwrap_or_default().into()),
+    Field::text("Mostly since", "").shown(|row| row.time.map(|at| TimeStyle::Full.of(at)).unwrap_or_default().into()),
     Field::number("Index", "since"),
 ];
 
@@ -201,7 +201,7 @@ fn summary(report: &EvidenceInfo<'_>) -> String {
         (Some(first), Some(last)) => format!("{}, from index {first} to {last}", report.entries),
         _ => "none".to_owned(),
     };
-    let until = report.time.map(|last| format!(", until {}", last.words())).unwrap_or_default();
+    let until = report.time.map(|last| format!(", until {}", times::of_entry(last))).unwrap_or_default();
     line("Entries", &(entries + &until));
     for span in terms(report) {
         line("Term", &span);
@@ -279,7 +279,7 @@ fn carved_words(found: &SalvageCount) -> String {
 fn terms(report: &EvidenceInfo<'_>) -> Vec<String> {
     const SHOWN: usize = 12;
     let one = |term: &DatedTerm| {
-        let since = term.time.map(|at| format!(" since {}", at.words())).unwrap_or_default();
+        let since = term.time.map(|at| format!(" since {}", times::of_entry(at))).unwrap_or_default();
         format!("{}{since}, entries {} to {}", term.span.term, term.span.first_index, term.span.last_index)
     };
     match &report.terms[..] {

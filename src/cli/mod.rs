@@ -12,6 +12,7 @@ use raftscope::error::Error;
 use raftscope::filter::StatusOwner;
 use raftscope::replay;
 
+mod ask;
 mod at;
 mod audit;
 mod changes;
@@ -40,12 +41,14 @@ mod report;
 mod restarts;
 mod retry;
 mod rules;
+mod salvage;
 mod spec;
 mod state;
 mod terminal;
 mod timeline;
 mod usage;
 mod why;
+mod zone;
 
 pub use exit::Exit;
 use terminal::Reporter;
@@ -155,9 +158,15 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     let command = Cli::command();
     // The words after `--` can be another program's.
     let (own, rest) = args.split_at(args.iter().take_while(|arg| *arg != "--").count());
-    let args: Vec<OsString> = own.iter().cloned().map(with_two_dashes).chain(rest.iter().cloned()).collect();
-    let parsed = command.clone().try_get_matches_from(&args).and_then(|m| Cli::from_arg_matches(&m));
+    let mut args: Vec<OsString> = own.iter().cloned().map(with_two_dashes).collect();
     let reporter = Reporter::without_options();
+    if let Err(error) = zone::set(&args) {
+        return ended(&reporter, Err(error));
+    }
+    operands::undash_durations(&mut args, &command);
+    args.extend_from_slice(rest);
+    let matches = command.clone().try_get_matches_from(&args).and_then(salvage::check);
+    let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
         Ok(cli) => {
             let reporter = Reporter::new(&cli.messages);
@@ -206,6 +215,8 @@ fn with_two_dashes(arg: OsString) -> OsString {
 }
 
 fn finished(reporter: &Reporter, result: Result<Exit, Error>) -> Exit {
+    let is_answer = |exit| matches!(exit, Exit::Success | Exit::Findings);
+    let result = result.map(|exit| if reporter.is_unsure() && is_answer(exit) { Exit::Incomplete } else { exit });
     let exit = ended(reporter, result.and_then(|exit| pager::finish().map_err(Error::Output).map(|()| exit)));
     json_out::note().into_iter().for_each(|note| reporter.note(note));
     exit

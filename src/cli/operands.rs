@@ -1,5 +1,6 @@
 //! A command's own operands, which come first, and PATH, which comes last.
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use raftscope::error::Error;
@@ -8,6 +9,7 @@ use raftscope::replay::range::LogMoment;
 use raftscope::types::Index;
 
 use super::flags::one_path;
+use super::terminal::Reporter;
 
 /// Takes the operands that `names` tells apart from the path behind them.
 pub fn split<const N: usize>(
@@ -33,6 +35,24 @@ pub fn moment(command: &str, name: &str, text: &str) -> Result<LogMoment, Error>
 }
 
 /// The entry that is meant, of those from the replay's base on.
-pub fn resolve(at: LogMoment, replay: &Replay) -> Result<Index, Error> {
-    at.resolve(&*replay.evidence.log, replay.base.index().max(Index(1)), replay.last())
+pub fn resolve(at: LogMoment, replay: &Replay, reporter: &Reporter) -> Result<Index, Error> {
+    at.resolve_with_notes(&*replay.evidence.log, replay.base.index().max(Index(1)), replay.last(), reporter)
+}
+
+/// Drops the dash of an operand such as `-15m`, which clap would take for options. `15m` means the same.
+pub fn undash_durations(args: &mut [OsString], command: &clap::Command) {
+    let Some(command) = args.iter().skip(1).find_map(|word| command.find_subcommand(word)) else { return };
+    let takes_value = |word: &OsString| {
+        let long = word.to_str().and_then(|word| word.strip_prefix("--"));
+        command.get_arguments().any(|arg| long.is_some() && arg.get_long() == long && arg.get_action().takes_values())
+    };
+    let mut is_value = false;
+    for word in args {
+        let text = word.to_str().and_then(|text| text.strip_prefix('-')).filter(|_| !is_value);
+        let is_duration = |text: &&str| !text.starts_with('-') && matches!(text.parse(), Ok(LogMoment::Ago(_)));
+        if let Some(duration) = text.filter(is_duration) {
+            *word = duration.into();
+        }
+        is_value = takes_value(word);
+    }
 }

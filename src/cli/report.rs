@@ -27,9 +27,10 @@ use raftscope::rows::LogBodies;
 use raftscope::types::text::cut;
 use raftscope::types::{Index, JobKey, Term};
 
+use super::ask::AskFlags;
 use super::exit::Exit;
 use super::export::cannot_write;
-use super::flags::{PathArg, Query, Selection};
+use super::flags::{Query, Selection};
 use super::legacy::db::LedgerFlag;
 use super::legacy::report::ChartFlags;
 use super::terminal::Reporter;
@@ -45,7 +46,7 @@ const LETTERS: usize = 160;
 /// One self-contained HTML page for a post-mortem: problems, their causes, and a timeline.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope report [OPTIONS] -o <FILE> [PATH]",
+    override_usage = "raftscope report [OPTIONS] -o <FILE> [NAME] [PATH]",
     before_help = "Examples:
   raftscope report -o report.html server/raft
   raftscope report --rules 2.0.5 -o report.html server/raft
@@ -53,7 +54,7 @@ const LETTERS: usize = 160;
 )]
 pub struct ReportCommand {
     #[command(flatten)]
-    path: PathArg,
+    ask: AskFlags,
     /// The file to write; `-` is standard output. Of existing files, only earlier reports are overwritten.
     #[arg(short = 'o', long, value_name = "FILE")]
     output: PathBuf,
@@ -72,8 +73,8 @@ pub struct ReportCommand {
 }
 
 impl ReportCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("report")?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.ask.narrow(&mut self.query, "report")?;
         let is_page = |page: File| {
             let mut first = Vec::new();
             let read = page.take(html::MARK.len() as u64).read_to_end(&mut first);
@@ -121,7 +122,7 @@ impl ReportCommand {
         path: &Path,
         reporter: &Reporter,
     ) -> Result<(AuditReport, PostMortem), Error> {
-        let Selection { filter, types, limit } = &self.query.rows;
+        let Selection { filter, types, limit, .. } = &self.query.rows;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut doctor = Doctor::new(replay, &bodies);
@@ -158,7 +159,7 @@ impl ReportCommand {
         reporter: &Reporter,
     ) -> Result<ReportPage, Error> {
         let Selection { filter, types, .. } = &self.query.rows;
-        let mut tracks = Tracks::new(types.clone());
+        let mut tracks = Tracks::new(types.clone()).since(replay.since().unwrap_or_default());
         let entries = self.explained(&report, mortem, replay, &mut tracks, reporter)?;
         self.charts.check(&tracks)?;
         let first = replay.since().unwrap_or(replay.base.index().max(Index(1)));

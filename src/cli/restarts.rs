@@ -3,23 +3,26 @@
 use std::path::Path;
 
 use clap::Args;
+use jiff::Timestamp;
 use raftscope::audit::words::job_name;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::restarts::collect::FoundRestarts;
-use raftscope::restarts::json::{SCHEMA_VERSION, rfc3339};
+use raftscope::restarts::json::SCHEMA_VERSION;
 use raftscope::restarts::story::{RestartStep, story};
 use raftscope::restarts::threshold::Amount;
 use raftscope::restarts::{Batch, Below, Collector, Restart, RestartKind, RestartStatus};
 use raftscope::rows::LogBodies;
 use raftscope::types::Term;
+use raftscope::words::times;
 use serde_json::json;
 
 use self::senders::VariableSenders;
+use super::ask::AskFlags;
 use super::exit::Exit;
-use super::flags::{Output, PathArg, Query};
+use super::flags::{Output, Query};
 use super::legacy::plan::PlanFlags;
 use super::terminal::Reporter;
 
@@ -72,7 +75,7 @@ const RESTARTS: [Field<Restart>; 19] = [
 static STEPS: &[Field<RestartStep>] = &[
     Field::number("Index", "index"),
     Field::number("Term", "term"),
-    Field::text("Time", "time"),
+    Field::text("Time", "time").shown(|step| step.time.as_deref().map(in_zone).unwrap_or_default().into()),
     Field::number("Batch", "batch"),
     Field::text("Alloc", "alloc").shown(|step| alloc(step).into()),
     Field::text("What", "what"),
@@ -88,15 +91,15 @@ fn alloc(step: &RestartStep) -> &str {
 /// A running allocation may not be serving yet: the log has no results of checks.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope restarts [OPTIONS] [PATH]",
+    override_usage = "raftscope restarts [OPTIONS] [NAME] [PATH]",
     before_help = "Examples:
   raftscope restarts server/raft
   raftscope restarts --id web@80 server/raft
-  raftscope restarts --min-running 75% --filter job=web --format json server/raft"
+  raftscope restarts --min-running 75% --format json web server/raft"
 )]
 pub struct RestartsCommand {
     #[command(flatten)]
-    path: PathArg,
+    ask: AskFlags,
     /// Print the steps of one restart. Takes an ID from the list or from nomad-restart, or its beginning.
     #[arg(long, value_name = "ID")]
     id: Option<String>,
@@ -118,10 +121,10 @@ pub struct RestartsCommand {
 }
 
 impl RestartsCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("restarts")?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.ask.narrow(&mut self.query, "restarts")?;
         match &self.id {
-            _ if self.follow => self.follow(&path, reporter),
+            _ if self.follow => self.query.look_up_name(&path, reporter).and_then(|()| self.follow(&path, reporter)),
             Some(id) => self.one(&path, id, reporter),
             None if self.planning.plan => self.planning.run(&path, &self.query, &self.output, reporter),
             None => self.list(&path, reporter),
@@ -234,6 +237,7 @@ impl RestartsCommand {
             ..JobFact::of(&restart.job)
         });
         for member in restart.batches.iter().flat_map(|batch| &batch.members) {
+            facts.nodes.extend(replay.state().alloc(&member.alloc).map(|alloc| alloc.node_id.to_string().into()));
             facts.allocs.push(member.alloc.to_string().into());
             facts.allocs.extend(member.replacement.as_ref().map(|id| id.to_string().into()));
         }
@@ -269,7 +273,11 @@ fn no_such(id: &str, restarts: &[&Restart]) -> Error {
 }
 
 fn to_the_second(nanos: i64) -> String {
-    rfc3339(nanos - nanos.rem_euclid(1_000_000_000))
+    Timestamp::from_second(nanos.div_euclid(1_000_000_000)).map(|time| times::rfc3339(time, None)).unwrap_or_default()
+}
+
+fn in_zone(time: &str) -> String {
+    time.parse().map_or_else(|_| time.to_owned(), |time| times::rfc3339(time, None))
 }
 
 /// A duration in few characters.

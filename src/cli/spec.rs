@@ -1,6 +1,7 @@
 //! `spec`: a job's specification, ready to be submitted again.
 
 mod all;
+mod tags;
 
 use std::path::PathBuf;
 
@@ -14,11 +15,13 @@ use raftscope::questions::spec::{FileFlaw, JobSpec, SpecCaveat, SpecKeeper, in_o
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::types::JobKey;
+use raftscope::words::times::TimeStyle;
 
 use super::exit::Exit;
 use super::flags::ReplayFlags;
 use super::operands;
 use super::terminal::Reporter;
+use tags::VersionTags;
 
 /// A job's specification as it was submitted, ready for `nomad job run`.
 #[derive(Args, Debug)]
@@ -51,8 +54,10 @@ pub struct SpecCommand {
     /// Print the job as it was after this entry: an index, -3, 15:30 or 10m.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
-    /// Print this version of the job.
-    #[arg(long, value_name = "N")]
+    /// Print this version of the job: its number, or its tag.
+    #[arg(id = "version", long = "version", value_name = "N|TAG")]
+    number_or_tag: Option<String>,
+    #[arg(skip)]
     version: Option<u64>,
     /// Print the stored file even if running it would not give this job.
     #[arg(long)]
@@ -74,13 +79,19 @@ enum SpecFormat {
 }
 
 impl SpecCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         if let Some(folder) = self.output.as_ref().filter(|_| self.all) {
             return self.write_all(folder, reporter);
         }
         let ([name], path) = operands::split("spec", &self.operands, ["JOB"])?;
         let range = Range { since: None, until: self.until };
+        self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
+        let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());
         if let Some(ledger) = LedgerFile::open(&path)? {
+            if tag.is_some() {
+                let text = "--version: a ledger needs the number; `raftscope history` shows which version was tagged";
+                return Err(Error::Usage(text.into()));
+            }
             return self.of_ledger(&name, &ledger, &range, reporter);
         }
         let replay = self.replay.open_whole_log(&path, range, &MessageTypes::new(), reporter)?;
@@ -90,7 +101,11 @@ impl SpecCommand {
         replay.range.1 = replay.range.1.max(replay.base.index());
         let key = subject::find_job(&name, self.namespace.as_deref(), Haystack::Log(&replay))?;
         let mut keeper = SpecKeeper::new(key.clone());
-        reporter.run(&mut replay, &mut [&mut keeper])?;
+        let mut tags = VersionTags::new(key.clone());
+        reporter.run(&mut replay, &mut [&mut keeper, &mut tags])?;
+        if let Some(tag) = tag {
+            self.version = Some(tags.version(&tag)?);
+        }
         let found = keeper.find(self.version, until, &LogBodies::of(&replay.evidence))?;
         let found = if found.is_some() { found } else { in_older_snapshot(&key, self.version, &replay)? };
         let exit = self.replay.judge(replay, reporter);
@@ -132,7 +147,7 @@ impl SpecCommand {
     fn print(&self, key: &JobKey, spec: &JobSpec, version: Option<u64>, reporter: &Reporter) -> Result<(), Error> {
         super::print(&self.text(spec, version, reporter)?)?;
         if let Some((at, time)) = spec.purged {
-            let time = time.map(|time| format!("at {} ", time.time.strftime("%F %T"))).unwrap_or_default();
+            let time = time.map(|time| format!("at {} ", TimeStyle::Full.of(time.time))).unwrap_or_default();
             let last = if self.version.is_none() { "; this is its last specification" } else { "" };
             reporter.note(format!("{key} was removed {time}by entry {at}{last}"));
         }

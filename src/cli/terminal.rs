@@ -1,6 +1,6 @@
 //! What the terminal can show, and what is said on stderr.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::env;
 use std::io::{self, IsTerminal, Write};
 use std::rc::Rc;
@@ -15,6 +15,7 @@ use super::exit::Exit;
 use super::flags::{ColorWhen, MessageFlags};
 use super::pager;
 use super::progress::{Progress, ProgressWhen};
+use super::salvage;
 
 /// The width of the terminal that stdout is; `None` when it is none.
 pub fn width() -> Option<usize> {
@@ -59,6 +60,7 @@ pub struct Reporter {
     /// With `--quiet`, warnings wait here until it is known whether the command succeeds.
     held: Option<Rc<RefCell<Vec<String>>>>,
     attempts: Rc<RefCell<Attempts>>,
+    is_unsure: Rc<Cell<bool>>,
 }
 
 /// Keeps a command that runs again from repeating its messages.
@@ -83,6 +85,7 @@ impl Reporter {
             progress,
             held: flags.quiet.then(Rc::default),
             attempts: Rc::default(),
+            is_unsure: Rc::default(),
         }
     }
 
@@ -95,6 +98,7 @@ impl Reporter {
             progress: ProgressWhen::Never,
             held: None,
             attempts: Rc::default(),
+            is_unsure: Rc::default(),
         }
     }
 
@@ -106,6 +110,15 @@ impl Reporter {
     /// For a command without an end: no warning waits for one, and there is no progress.
     pub fn immediate(&self) -> Self {
         Reporter { held: None, progress: ProgressWhen::Never, ..self.clone() }
+    }
+
+    /// Whatever the command finds, it exits with 3.
+    pub fn make_unsure(&self) {
+        self.is_unsure.set(true);
+    }
+
+    pub fn is_unsure(&self) -> bool {
+        self.is_unsure.get()
     }
 
     /// The command runs again.
@@ -135,6 +148,9 @@ impl Reporter {
         replay.run(&mut with(&mut progress, subscribers))?;
         drop(progress);
         replay.warn_of_mismatches(self);
+        if !self.is_unsure() && salvage::can_help(replay) {
+            self.note("--salvage replays the entries that can be carved from the damaged log");
+        }
         self.detail(&format!("the state after entry {}, term {}", replay.reached.index, replay.reached.term));
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! `why`: one entry explained, or why an allocation or evaluation exists and ended.
 
-use std::path::PathBuf;
-
 use clap::Args;
 use raftscope::error::Error;
+use raftscope::filter::Filter;
+use raftscope::fsm::id::Id;
+use raftscope::fsm::state::State;
 use raftscope::history::chain::ChainTracer;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
@@ -13,28 +14,36 @@ use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
-use raftscope::types::Index;
+use raftscope::types::{Index, JobKey};
 
+use super::ask::{ActFilterFlag, AskFlags};
 use super::changes;
 use super::exit::Exit;
 use super::flags::{Output, ReplayFlags, TypeNames};
-use super::history::{self, EventLines};
+use super::history::EventLines;
 use super::legacy::keys::WhyDocument;
 use super::terminal::Reporter;
+
+const WHAT: &str = "An entry, a job, a node, the ID of an allocation or evaluation, or an error as the server logs it; \
+                    then the log, `.` by default";
 
 /// What an entry did, or why an allocation or evaluation exists, ended or was replaced.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope why [OPTIONS] WHAT [PATH]",
+    mut_arg("operands", |operands| operands.value_name("WHAT PATH").help(WHAT)),
     before_help = "Examples:
   raftscope why 1609 server/raft                   what an entry did, and who sent it
   raftscope why 34b015a4 server/raft               from the request to the allocation, and to its end
   raftscope why 'max claims reached' server/raft   the requests that ended with this error"
 )]
 pub struct WhyCommand {
-    /// An entry, the ID of an allocation or evaluation, or an error as the server logs it; then the log, `.` by default.
-    #[arg(value_name = "WHAT PATH", allow_negative_numbers = true)]
-    operands: Vec<PathBuf>,
+    #[command(flatten)]
+    ask: AskFlags,
+    #[command(flatten)]
+    filter_flag: ActFilterFlag,
+    #[arg(skip)]
+    filter: Filter,
     #[command(flatten)]
     types: TypeNames,
     #[command(flatten)]
@@ -44,19 +53,29 @@ pub struct WhyCommand {
 }
 
 impl WhyCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let (Some(what), path) = history::what_and_path("why", &self.operands)? else {
-            return Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into()));
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let (what, path) = match (self.ask.name_and_path("why")?, &self.ask.operands[..]) {
+            ((Some(name), path), _) => (name.text, path),
+            // An error can begin like a path.
+            (_, [what, path]) => (what.to_string_lossy().into_owned(), path.clone()),
+            (_, [what]) if !what.exists() && !what.has_root() => (what.to_string_lossy().into_owned(), ".".into()),
+            _ => return Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into())),
         };
+        self.filter = self.filter_flag.parse(&self.types.0)?;
         let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
-        match Question::of(&what, &replay)? {
+        self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
+        self.filter.check(&replay.evidence)?;
+        match Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter)? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {
                 let wanted = Wanted { only: Some(Box::new(move |event| event.index == at)), ..Wanted::default() };
                 self.print(wanted, &mut replay, reporter)?;
             }
+            Question::Entry(_) if !self.filter.is_empty() => {
+                return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
+            }
             Question::Entry(at) => self.explain(at, &mut replay, reporter)?,
-            Question::Subject(subject) => self.trace(subject, &what, &mut replay, reporter)?,
+            Question::Subject(subject) => self.trace(subject, &mut replay, reporter)?,
             Question::Error { not_a_name } => {
                 if !self.refusals(&what, &mut replay, reporter)? {
                     not_a_name.map_or(Ok(()), Err)?;
@@ -68,30 +87,38 @@ impl WhyCommand {
         Ok(self.replay.judge(replay, reporter))
     }
 
-    fn trace(&self, subject: Subject, what: &str, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+    fn trace(&self, subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
         let mut wanted = Wanted::default();
-        match &subject {
-            Subject::Alloc(id) | Subject::Eval(id) => {
-                let mut tracer = ChainTracer::default();
-                reporter.run(replay, &mut [&mut tracer])?;
-                replay.rewind()?;
-                let chain = tracer.chain(id);
+        if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
+            let mut tracer = ChainTracer::default();
+            reporter.run(replay, &mut [&mut tracer])?;
+            let id = match &subject {
+                Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
+                Subject::Job(job) => latest_work(job, replay.state(), reporter),
+                _ => None,
+            };
+            replay.rewind()?;
+            if let Some(chain) = id.map(|id| tracer.chain(&id)) {
                 wanted.only = Some(Box::new(move |event| chain.takes(event)));
-            }
-            Subject::Object(_) => {}
-            _ => {
-                let what = shell::quote(what);
-                return Err(Error::Usage(format!("`raftscope history {what}` shows what happened to it")));
             }
         }
         self.print(Wanted { subject: Some(subject), ..wanted }, replay, reporter)
+    }
+
+    /// `--namespace`, `--by` and `--filter` choose among the lines of an answer.
+    fn lines(&self, wanted: Wanted) -> EventLines<'_> {
+        let spans_namespaces = wanted.subject.is_none();
+        let mut lines = EventLines::new(wanted, &self.output);
+        lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        lines.filter = self.filter.clone();
+        lines
     }
 
     fn print(&self, wanted: Wanted, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::answering(&wanted, replay, &bodies);
-        if !EventLines::new(wanted, &self.output).of_replay(history, replay, reporter)? {
+        if !self.lines(wanted).of_replay(history, replay, reporter)? {
             reporter.note("the log mentions it, but no entry changed it");
         }
         Ok(())
@@ -103,7 +130,7 @@ impl WhyCommand {
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::of_error(error, replay, &bodies);
         let wanted = Wanted { only: Some(Box::new(|_| true)), ..Wanted::default() };
-        EventLines::new(wanted, &self.output).of_replay(history, replay, reporter)
+        self.lines(wanted).of_replay(history, replay, reporter)
     }
 
     fn explain(&self, at: Index, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
@@ -143,9 +170,9 @@ enum Question {
 }
 
 impl Question {
-    fn of(what: &str, replay: &Replay) -> Result<Self, Error> {
+    fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, Error> {
         const SHORT_ID: usize = 8;
-        let subject = || subject::find(what, None, Haystack::Log(replay)).map(Question::Subject);
+        let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
         let Ok(moment) = what.parse::<LogMoment>() else {
             // Several words are no name.
             return Ok(match what.contains(' ') {
@@ -153,11 +180,37 @@ impl Question {
                 false => subject().unwrap_or_else(|error| Question::Error { not_a_name: Some(error) }),
             });
         };
-        let entry = moment.resolve(&*replay.evidence.log, replay.range.0, replay.last()).map(Question::Entry);
+        let entry = moment.resolve_with_notes(&*replay.evidence.log, replay.range.0, replay.last(), reporter);
+        let entry = entry.map(Question::Entry);
         // One short ID in forty has only digits.
         let can_be_id = what.len() >= SHORT_ID && (entry.is_err() || what.starts_with('0'));
         if can_be_id { subject().or(entry) } else { entry }
     }
+}
+
+/// What explains the present state of a job: the evaluation that could not place it, or else the allocation that
+/// changed last.
+fn latest_work(job: &JobKey, state: &State, reporter: &Reporter) -> Option<Id> {
+    state.job(job)?;
+    let evals = || state.evals().filter(|eval| eval.job == *job);
+    let blocked = evals().find(|eval| eval.status == "blocked");
+    let allocs = state.allocs().filter(|alloc| alloc.job_key == *job);
+    let (id, what) = match blocked {
+        Some(blocked) => {
+            // The evaluation that gave up is the one that a request began.
+            let earlier =
+                evals().filter(|eval| eval.status == "complete" && eval.indexes.create < blocked.indexes.create);
+            let eval = earlier.max_by_key(|eval| (eval.indexes.create, &eval.id)).unwrap_or(blocked);
+            (&eval.id, "the evaluation that could not place it")
+        }
+        None => {
+            let latest = allocs.max_by_key(|alloc| (!alloc.is_terminal(), alloc.indexes.modify, &alloc.id))?;
+            (&latest.id, "its latest allocation")
+        }
+    };
+    let name = job.to_string();
+    reporter.note(format!("this is {what}; `raftscope history {}` shows the whole job", shell::quote(&name)));
+    Some(id.clone())
 }
 
 fn no_such_error(replay: &Replay) -> String {

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, carried};
+use crate::acts::{decode, senders};
 use crate::entry::body::acl::TokenNames;
+use crate::entry::message::Message;
 use crate::entry::wire::Wire;
 use crate::error::Error;
 use crate::evidence::msgpack::Reader;
@@ -46,7 +48,8 @@ impl Sought<'_> {
     fn is_missing_in(&mut self, facts: &Facts<'_>) -> bool {
         let key = self.condition.key;
         let jobs = facts.jobs.iter().filter_map(|job| key.of_job(job));
-        self.is_still_missing(key.of_row(facts).iter().map(|text| &**text).chain(jobs))
+        !facts.jobs.iter().any(|job| key.fits_job(self.value, job))
+            && self.is_still_missing(key.of_row(facts).iter().map(|text| &**text).chain(jobs))
     }
 }
 
@@ -56,20 +59,24 @@ impl Filter {
     pub fn check(&self, evidence: &Evidence) -> Result<(), Error> {
         self.check_numbers(evidence)?;
         // A valid status that no job has is no mistake.
-        let named = self.0.iter().filter(|c| !c.negated && c.key.needs_body() && c.key != Key::Status);
+        let named = self.conditions.iter().filter(|c| c.must_exist && c.key.needs_body() && c.key != Key::Status);
         let mut sought: Vec<Sought<'_>> = named
             .flat_map(|condition| condition.values.iter().map(move |value| (condition, value)))
             .filter(|(condition, value)| !value.fits("") || condition.key != Key::Parent && !value.is_pattern())
             .map(|(condition, value)| Sought { condition, value, others: BTreeSet::new() })
             .collect();
         let mut tokens = Vec::new();
-        let needs_tokens = self.0.iter().any(|condition| condition.key == Key::By);
-        let is_done = |sought: &[Sought<'_>]| sought.is_empty() && !needs_tokens;
+        let needs_tokens = self.conditions.iter().any(|condition| condition.key == Key::By);
+        let (mut nodes, needs_nodes) = (BTreeSet::new(), !self.node_names().is_empty());
+        let is_done = |sought: &[Sought<'_>]| sought.is_empty() && !needs_tokens && !needs_nodes;
         if let Some((first, last)) = evidence.log.bounds().filter(|_| !is_done(&sought)) {
             evidence.log.scan(first..=last, &mut |scanned| {
                 if let Scanned::Entry(record) = scanned {
                     let facts = carried::facts(&record).0;
                     sought.retain_mut(|sought| sought.is_missing_in(&facts));
+                    if needs_nodes && !facts.nodes.is_empty() {
+                        nodes.extend(registered_node(&record));
+                    }
                     // Upserts and the bootstrap of ACL tokens.
                     if needs_tokens && matches!(facts.kind, EntryType::Command(21 | 23)) {
                         tokens.extend(tokens_of(&record));
@@ -87,15 +94,23 @@ impl Filter {
             let facts = facts_of(fsm.state());
             sought.retain_mut(|sought| sought.is_missing_in(&facts));
             let bodies = LogBodies::of(evidence);
+            for (id, node) in rows::all(TableName::Nodes, fsm.state()).iter().filter(|_| needs_nodes) {
+                nodes.insert((id.key.id.to_string(), node.build(&bodies)?.text("Name").to_owned()));
+            }
             for (_, token) in rows::all(TableName::AclTokens, fsm.state()).iter().filter(|_| needs_tokens) {
                 let row = token.build(&bodies)?;
                 tokens.push(TOKEN_FIELDS.map(|field| row.text(field).to_owned()));
             }
         }
+        nodes.iter().for_each(|(id, name)| self.learn_node(id, name));
+        let names: Vec<String> = nodes.iter().map(|(_, name)| name.to_ascii_lowercase()).collect();
+        sought.retain_mut(|sought| {
+            sought.condition.key != Key::Node || sought.is_still_missing(names.iter().map(String::as_str))
+        });
         let is_meant = |value: &Value, [accessor, name, _]: &SenderToken| value.fits(name) || value.begins(accessor);
-        for condition in self.0.iter().filter(|condition| condition.key == Key::By) {
+        for condition in self.conditions.iter().filter(|condition| condition.key == Key::By) {
             let meant = tokens.iter().filter(|token| condition.values.iter().any(|value| is_meant(value, token)));
-            condition.senders.replace(meant.map(|[.., secret]| secret.clone()).collect());
+            condition.learned.replace(meant.map(|[.., secret]| secret.clone()).collect());
         }
         for Sought { others, .. } in sought.iter_mut().filter(|sought| sought.condition.key == Key::By) {
             others.extend(tokens.iter().flat_map(|[accessor, name, _]| [accessor, name]).cloned());
@@ -105,8 +120,7 @@ impl Filter {
         });
         let Some(Sought { condition, value, others }) = sought.first() else { return Ok(()) };
         let key = condition.key.name();
-        let Value::Text(pieces) = value else { return Ok(()) };
-        let typed = pieces.join("*");
+        let Some(typed) = value.typed() else { return Ok(()) };
         let hint = suggest::hint(&typed, others.iter().map(String::as_str));
         Err(Error::Usage(format!("--filter {key}={typed}: not found{hint}")))
     }
@@ -114,8 +128,8 @@ impl Filter {
     /// Lets `by` match a row whose [`Facts::sender`] is the accessor, or without one the name, in place of a secret.
     pub(crate) fn learn_sender(&self, name: &str, accessor: Option<&str>) {
         let is_meant = |value: &Value| value.fits(name) || accessor.is_some_and(|accessor| value.begins(accessor));
-        for condition in self.0.iter().filter(|c| c.key == Key::By && c.values.iter().any(is_meant)) {
-            condition.senders.borrow_mut().insert(accessor.unwrap_or(name).to_owned());
+        for condition in self.conditions.iter().filter(|c| c.key == Key::By && c.values.iter().any(is_meant)) {
+            condition.learned.borrow_mut().insert(accessor.unwrap_or(name).to_owned());
         }
     }
 
@@ -123,7 +137,7 @@ impl Filter {
     fn check_numbers(&self, evidence: &Evidence) -> Result<(), Error> {
         let snapshots = evidence.snapshots.iter().map(|snapshot| (snapshot.info().index, snapshot.info().term));
         let Some((index, term)) = snapshots.chain(last_entry_of(&*evidence.log)).max() else { return Ok(()) };
-        for condition in self.0.iter().filter(|condition| !condition.negated) {
+        for condition in self.conditions.iter().filter(|condition| !condition.negated) {
             let last = if condition.key == Key::Term { term.0 } else { index.0 };
             if let [Value::Numbers(from, to)] = condition.values[..]
                 && from == to
@@ -135,6 +149,13 @@ impl Filter {
         }
         Ok(())
     }
+}
+
+/// The ID and the name of the node that an entry registers.
+fn registered_node(record: &Record<'_>) -> Option<(String, String)> {
+    let Message::NodeRegister(register) = decode(record)? else { return None };
+    let node = register.node.as_ref()?;
+    Some((node.id.to_string(), senders::text_at(record.data, node.at, b"Name")?.to_string()))
 }
 
 fn tokens_of(record: &Record<'_>) -> Vec<SenderToken> {

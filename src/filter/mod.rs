@@ -10,16 +10,19 @@
 //! - `KEY!=VALUE` holds where no fact of that key has the value, so also where there is none.
 //!   Several of them must all hold.
 //! - IDs match by their beginning, as everywhere in Nomad.
-//! - Case does not matter in keys, types, statuses and IDs. It does in names.
+//! - A job or parent can have its namespace in front, as in `shop/web`, and a node can be named.
+//! - Case does not matter in keys, types, statuses, IDs and the names of nodes. It does in other names.
 
 use std::borrow::Cow;
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
 
 use clap::ValueEnum;
 
+use crate::acts::Subject;
 use crate::types::{Index, Term};
 
+mod asked;
 mod known;
 mod parse;
 #[cfg(test)]
@@ -75,6 +78,13 @@ impl Key {
         value.fits(text) || self.is_id() && value.begins(text)
     }
 
+    fn fits_job(self, value: &Value, job: &JobFact<'_>) -> bool {
+        let Some(text) = self.of_job(job) else { return false };
+        let namespace = Key::Namespace.of_job(job).filter(|_| matches!(self, Key::Job | Key::Parent));
+        value.fits(text)
+            || namespace.is_some_and(|namespace| value.is_in(namespace) && value.fits(&format!("{namespace}/{text}")))
+    }
+
     fn is_id(self) -> bool {
         matches!(self, Key::Eval | Key::Alloc | Key::Node | Key::Deployment)
     }
@@ -114,6 +124,16 @@ impl Value {
         text.ends_with(last.as_str())
     }
 
+    /// Whether it begins with the namespace and a slash.
+    fn is_in(&self, namespace: &str) -> bool {
+        let Value::Text(pieces) = self else { return false };
+        pieces.first().and_then(|first| first.strip_prefix(namespace)).is_some_and(|rest| rest.starts_with('/'))
+    }
+
+    fn typed(&self) -> Option<String> {
+        if let Value::Text(pieces) = self { Some(pieces.join("*")) } else { None }
+    }
+
     fn is_pattern(&self) -> bool {
         matches!(self, Value::Text(pieces) if pieces.len() > 1)
     }
@@ -141,49 +161,65 @@ struct Condition {
     key: Key,
     negated: bool,
     values: Vec<Value>,
-    /// The secrets of the tokens that `by` names, once the evidence was searched for them.
-    senders: RefCell<BTreeSet<String>>,
+    /// The secrets of the tokens that `by` names, or the IDs of the nodes that `node` names, once they were looked up.
+    learned: RefCell<BTreeSet<String>>,
+    /// A value that the evidence lacks is a mistake.
+    must_exist: bool,
 }
 
 impl Condition {
+    fn new(key: Key, negated: bool, values: Vec<Value>) -> Self {
+        Condition { key, negated, values, learned: RefCell::default(), must_exist: !negated }
+    }
+
+    fn holds_for(&self, job: &JobFact<'_>) -> bool {
+        self.values.iter().any(|value| self.key.fits_job(value, job))
+    }
+
     fn any(&self, text: &str) -> bool {
-        self.values.iter().any(|value| self.key.fits(value, text))
+        self.values.iter().any(|value| self.key.fits(value, text)) || self.learned.borrow().contains(text)
     }
 
     fn is_in(&self, facts: &Facts<'_>) -> bool {
-        let is_sender = |secret: &str| self.key == Key::By && self.senders.borrow().contains(secret);
+        let is_sender = |secret: &str| self.key == Key::By && self.learned.borrow().contains(secret);
         facts.sender.as_deref().is_some_and(is_sender)
             || self.key.of_row(facts).iter().any(|text| self.any(text))
-            || facts.jobs.iter().filter_map(|job| self.key.of_job(job)).any(|text| self.any(text))
+            || facts.jobs.iter().any(|job| self.holds_for(job))
     }
 }
 
 /// Everything that `--filter` asked for; the default lets every row through.
 #[derive(Clone, Debug, Default)]
-pub struct Filter(Vec<Condition>);
+pub struct Filter {
+    conditions: Vec<Condition>,
+    /// What the name before PATH means, once it was looked up.
+    subject: OnceCell<Subject>,
+}
 
 impl Filter {
     /// True when every row passes.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.conditions.is_empty() && self.subject().is_none()
     }
 
     /// True when index, term and type do not decide alone: the row's other facts are looked at.
     pub fn needs_body(&self) -> bool {
-        self.0.iter().any(|condition| condition.key.needs_body())
+        self.subject().is_some() || self.conditions.iter().any(|condition| condition.key.needs_body())
     }
 
     pub fn needs_type(&self) -> bool {
-        self.0.iter().any(|condition| condition.key == Key::Type)
+        self.conditions.iter().any(|condition| condition.key == Key::Type)
     }
 
     pub fn needs_sender(&self) -> bool {
-        self.0.iter().any(|condition| condition.key == Key::By)
+        self.conditions.iter().any(|condition| condition.key == Key::By)
     }
 
     /// The first and the last index that can match, given those of the log.
     pub fn index_bounds(&self, first: Index, last: Index) -> (Index, Index) {
-        let Some(indexes) = self.0.iter().find(|c| c.key == Key::Index && !c.negated) else { return (first, last) };
+        let Some(indexes) = self.conditions.iter().find(|c| c.key == Key::Index && !c.negated) else {
+            return (first, last);
+        };
         let ends = indexes.values.iter().map(|value| value.ends(last));
         let (from, to) = ends.fold((u64::MAX, 0), |(from, to), (a, b)| (from.min(a), to.max(b)));
         (first.max(Index(from)), last.min(Index(to)))
@@ -192,7 +228,7 @@ impl Filter {
     /// The check that needs no body: false where no row of this entry can match. `last` is the
     /// last index of the log, from which `~N` counts.
     pub fn may_match(&self, index: Index, term: Term, kind: EntryType, last: Index) -> bool {
-        self.0.iter().filter(|condition| !condition.key.needs_body()).all(|condition| {
+        self.conditions.iter().filter(|condition| !condition.key.needs_body()).all(|condition| {
             let number = if condition.key == Key::Term { term.0 } else { index.0 };
             let holds = |value: &Value| match value {
                 Value::Type(wanted) => *wanted == kind,
@@ -208,10 +244,10 @@ impl Filter {
             return false;
         }
         let of_job = |c: &&Condition| c.key.describes_job() && !c.negated;
-        let of_row = self.0.iter().filter(|c| c.key.needs_body() && !of_job(c));
-        let fits =
-            |job: &JobFact<'_>| self.0.iter().filter(of_job).all(|c| c.key.of_job(job).is_some_and(|text| c.any(text)));
+        let of_row = self.conditions.iter().filter(|c| c.key.needs_body() && !of_job(c));
+        let fits = |job: &JobFact<'_>| self.conditions.iter().filter(of_job).all(|c| c.holds_for(job));
         of_row.into_iter().all(|c| c.is_in(facts) != c.negated)
-            && (!self.0.iter().any(|c| of_job(&c)) || facts.jobs.iter().any(fits))
+            && self.subject().is_none_or(|subject| asked::is_about(facts, subject))
+            && (!self.conditions.iter().any(|c| of_job(&c)) || facts.jobs.iter().any(fits))
     }
 }

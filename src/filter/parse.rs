@@ -16,9 +16,9 @@ impl Filter {
         for given in arguments {
             let (key, negated, values) =
                 condition(given, types).map_err(|detail| format!("--filter {given}: {detail}"))?;
-            match filter.0.iter_mut().find(|condition| condition.key == key && condition.negated == negated) {
+            match filter.conditions.iter_mut().find(|condition| condition.key == key && condition.negated == negated) {
                 Some(condition) => condition.values.extend(values),
-                None => filter.0.push(Condition { key, negated, values, senders: Default::default() }),
+                None => filter.conditions.push(Condition::new(key, negated, values)),
             }
         }
         Ok(filter)

@@ -23,6 +23,7 @@ use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, RowError};
 use crate::types::{Index, Term};
+use crate::words::times::TimeStyle;
 
 /// The outcome of an entry that had no state to be applied to.
 pub(crate) const UNKNOWN_OUTCOME: &str = "unknown";
@@ -293,7 +294,7 @@ impl<'e> Explanation<'e> {
             n if n > SHOWN => lines.push(format!("and {} more", n - SHOWN)),
             _ => {}
         }
-        let time = self.time.iter().map(|at| format!("{}, ", at.time.strftime("%F %T"))).collect::<String>();
+        let time = self.time.iter().map(|at| format!("{}, ", TimeStyle::Full.of(at.time))).collect::<String>();
         let by = &self.sender.distinct;
         let by = if by.is_empty() { String::new() } else { format!(", sent by {by}") };
         lines.push(format!("{time}entry {}, term {}: {}{by}", self.index, self.term, short(&self.entry)));

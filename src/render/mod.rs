@@ -14,6 +14,7 @@ use serde_json::value::RawValue;
 use crate::entry::json_text::members;
 use crate::error::Error;
 use crate::jq::Program;
+use crate::words::times;
 
 pub mod csv;
 mod json;
@@ -135,7 +136,7 @@ impl Cell {
     }
 
     pub fn time(time: Option<Timestamp>) -> Self {
-        Cell { text: time.map(|time| format!("{time:.3}")).unwrap_or_default(), tone: Tone::Plain, time }
+        Cell { text: time.map(|time| times::rfc3339(time, Some(3))).unwrap_or_default(), tone: Tone::Plain, time }
     }
 }
 

@@ -6,6 +6,8 @@ use textwrap::core::Fragment;
 use textwrap::wrap_algorithms::wrap_first_fit;
 use unicode_width::UnicodeWidthStr;
 
+use crate::words::times::TimeStyle;
+
 /// True for characters that move the cursor, hide text or turn its direction round.
 pub(super) fn is_tricky(c: char) -> bool {
     matches!(c,
@@ -65,7 +67,9 @@ pub fn brief(text: &str) -> String {
             skipped = 36;
         } else if is_start && begins(rest, "0000-00-00T00:00:00") {
             let end = rest.find(|c: char| !matches!(c, '0'..='9' | '-' | 'T' | ':' | '.')).unwrap_or(rest.len());
-            out += &rest.get(..19).unwrap_or_default().replace('T', " ");
+            let in_utc = rest.get(..=end).filter(|time| time.ends_with('Z')).and_then(|time| time.parse().ok());
+            let as_it_is = || rest.get(..19).unwrap_or_default().replace('T', " ");
+            out += &in_utc.map_or_else(as_it_is, |time| TimeStyle::Full.of(time));
             skipped = end + usize::from(rest.get(end..).is_some_and(|after| after.starts_with('Z')));
         } else {
             out.push(c);
@@ -129,7 +133,7 @@ mod tests {
         let id = "34b015a4-1c5b-7a51-0f3d-1d2c4ab5c6d7";
         assert_eq!(brief(&format!("alloc {id}, {id}é a{id}")), format!("alloc 34b015a4, 34b015a4é a{id}"));
         assert_eq!(brief("34b015a4-1c5b"), "34b015a4-1c5b");
-        assert_eq!(brief("at 2026-11-30T14:05:42.123Z, 2026-11-30"), "at 2026-11-30 14:05:42, 2026-11-30");
+        assert_eq!(brief("at 2026-11-30T14:05:42.123Z, 2026-11-30"), "at 2026-11-30 14:05:42 UTC, 2026-11-30");
     }
 
     #[test]

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use crate::doctor::Mark;
 use crate::types::Index;
+use crate::words::times::{self, TimeStyle};
 
 const MOST_TICKS: i64 = 8;
 /// Milliseconds before the first problem or cause, to show what people did just before.
@@ -63,8 +64,8 @@ impl TimeAxis {
         self.value(point) < self.from
     }
 
-    pub fn unit(&self) -> &'static str {
-        if self.times.is_empty() { "Entry" } else { "UTC" }
+    pub fn unit(&self) -> String {
+        self.times.last_key_value().map_or("Entry".to_owned(), |(_, time)| TimeStyle::Zone.of(*time))
     }
 
     pub fn ticks(&self) -> Vec<AxisTick> {
@@ -78,18 +79,20 @@ impl TimeAxis {
             Some(step) => step,
             None => round(DAY * 1000),
         };
-        let format = match step / 1000 {
-            ..60 => "%T",
-            DAY.. => "%F",
-            _ if self.to - self.from > DAY * 1000 => "%m-%d %H:%M",
-            _ => "%H:%M",
+        let style = match step / 1000 {
+            ..60 => TimeStyle::Clock,
+            DAY.. => TimeStyle::Date,
+            _ if self.to - self.from > DAY * 1000 => TimeStyle::DayAndMinute,
+            _ => TimeStyle::Minute,
         };
         let tick = |value: i64| {
             let time = Timestamp::from_millisecond(value).ok().filter(|_| !self.times.is_empty());
-            let label = time.map_or_else(|| value.to_string(), |time| time.strftime(format).to_string());
+            let label = time.map_or_else(|| value.to_string(), |time| style.of(time));
             AxisTick { percent: self.percent_of(value), label }
         };
-        let all = (self.from / step..=self.to / step).map(|n| tick(n * step));
+        // Ticks are at round times of the zone.
+        let ahead = self.times.last_key_value().map_or(0, |(_, time)| times::offset_seconds(*time) * 1000);
+        let all = ((self.from + ahead) / step..=(self.to + ahead) / step).map(|n| tick(n * step - ahead));
         // A label needs room on both sides.
         all.filter(|tick| (5.0..95.0).contains(&tick.percent)).collect()
     }

@@ -10,6 +10,7 @@ use crate::audit::report::AuditReport;
 use crate::audit::words;
 use crate::evidence::window::TermSpan;
 use crate::types::{Index, JobKey};
+use crate::words::times::TimeStyle;
 
 mod axis;
 pub mod fit;
@@ -75,7 +76,7 @@ impl LogView {
     /// When an entry was written, as an axis shows it: with the date if the log is longer than a day.
     fn clock(&self, index: Index) -> Option<String> {
         let (_, time) = self.times.get(self.times.partition_point(|(at, _)| *at <= index).checked_sub(1)?)?;
-        Some(time.strftime(if self.is_longer_than_a_day() { "%m-%d %H:%M" } else { "%H:%M:%S" }).to_string())
+        Some(if self.is_longer_than_a_day() { TimeStyle::DayAndMinute } else { TimeStyle::Clock }.of(*time))
     }
 
     fn is_longer_than_a_day(&self) -> bool {

@@ -37,6 +37,8 @@ pub struct EntryTally {
 #[derive(Default)]
 pub struct Tracks {
     names: MessageTypes,
+    /// Earlier entries are not tallied.
+    since: Index,
     pub parents: BTreeMap<JobKey, Vec<CountChange>>,
     /// Jobs that are not dead, allocations that run, and evaluations that wait.
     pub cluster: Vec<CountChange>,
@@ -79,6 +81,12 @@ fn note(track: &mut Vec<CountChange>, change: CountChange) {
 impl Tracks {
     pub fn new(names: MessageTypes) -> Self {
         Tracks { names, ..Tracks::default() }
+    }
+
+    /// Tallies types and jobs only from this entry on.
+    #[doc(hidden)]
+    pub fn since(self, since: Index) -> Self {
+        Tracks { since, ..self }
     }
 
     fn note_parent(&mut self, key: &JobKey, change: CountChange, state: &State) {
@@ -166,7 +174,9 @@ impl Subscriber for Tracks {
             self.reconciles.push(index);
         }
         let name: Arc<str> = short(&entry_name(entry.record, &self.names)).into();
-        self.tally(&entry, &name);
+        if index >= self.since {
+            self.tally(&entry, &name);
+        }
         let net = entry.net;
         let change = |child, counts| CountChange { index, entry: name.clone(), child, counts };
         for row in &net.summaries {

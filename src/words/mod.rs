@@ -3,6 +3,7 @@
 mod acts;
 mod event;
 mod summaries;
+pub mod times;
 
 pub use event::Event;
 pub(crate) use event::kind;

@@ -228,5 +228,5 @@ fn a_ledger_keeps_the_history() {
     let by = lines(&["--by", "Bootstrap Token", &db]);
     assert!(by.contains(&"156 | etl | purged | Bootstrap Token".to_owned()), "{by:#?}");
     refused(&["history", "--by", "Bootstrap Tokn", &db], &["did you mean `Bootstrap Token`"]);
-    assert!(run_to(0, &["history", &db]).stdout.starts_with("2026-11-30, the ledger begins at 14:04:33\n"));
+    assert!(run_to(0, &["history", &db]).stdout.starts_with("2026-11-30, the ledger begins at 14:04:33 UTC\n"));
 }

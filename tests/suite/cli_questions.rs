@@ -104,7 +104,7 @@ fn why_follows_an_allocation_from_the_request_to_its_replacement() {
     assert!(rows.iter().any(|row| row["index"] == alloc["CreateIndex"]));
     let of_others = rows.iter().filter(|row| row["job"] != "web" && row["job"] != "");
     assert_eq!(of_others.count(), 0, "{rows:#?}");
-    refused(&["why", "web", &path], &["raftscope history web"]);
+    assert!(run_to(0, &["why", "web", &path]).stderr.contains("raftscope history default/web"));
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn audit_names_the_first_negative_count_its_entry_and_the_leader_change_before_i
 #[test]
 fn the_table_of_an_audit_names_them_too() {
     let table = raftscope(["audit", &fixture("horizontal_hey")]).expect_code(1).stdout;
-    let first = "✗ horizontal_hey: Running is -18, should be 0\n  since about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)\n";
+    let first = "✗ horizontal_hey: Running is -18, should be 0\n  since about 2021-01-18 03:35:18 UTC, entry 1609 (term 3, JobRegister)\n";
     assert!(table.starts_with(first), "{table}");
     for words in [
         "Entry 1609 registered the child periodic-1610940918 with status \"running\" already set.",

@@ -3,6 +3,7 @@
 //! One binary instead of many: each would link the whole program and SQLite again, and cargo runs binaries one after
 //! another, so that the slowest test of each would be waited for.
 
+mod asking;
 #[cfg(unix)]
 mod at;
 mod audit_findings;

@@ -1,8 +1,9 @@
 //! How answers name an entry, and when it was written.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 
 use super::Replayed;
@@ -11,6 +12,29 @@ use crate::entry::message_type::MessageTypes;
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{EvidenceError, Log, LogType, Record};
 use crate::types::{Index, Term};
+
+static ZONE: OnceLock<TimeZone> = OnceLock::new();
+
+/// Sets the zone in which people type and read times, once, before any time is parsed.
+#[doc(hidden)]
+pub fn set_zone(zone: TimeZone) {
+    ZONE.get_or_init(|| zone);
+}
+
+/// UTC unless the program has set another.
+#[doc(hidden)]
+pub fn zone() -> TimeZone {
+    ZONE.get().cloned().unwrap_or(TimeZone::UTC)
+}
+
+/// `2026-11-30 15:30:00 to 15:40:00 UTC`. The date and the zone appear twice only if they change.
+#[doc(hidden)]
+pub fn span_words(from: Timestamp, to: Timestamp, zone: &TimeZone) -> String {
+    let [from, to] = [from, to].map(|time| time.to_zoned(zone.clone()));
+    let first = if from.offset() == to.offset() { "%F %T" } else { "%F %T %Z" };
+    let second = if from.date() == to.date() { "%T %Z" } else { "%F %T %Z" };
+    format!("{} to {}", from.strftime(first), to.strftime(second))
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryRef {

@@ -8,13 +8,16 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::error::Error;
 use crate::evidence::Log;
-use crate::replay::clock::EntryTime;
+use crate::replay::clock::{EntryTime, span_words, zone};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
 mod parse;
 
 pub use parse::parse_number;
+
+/// In place of an offset: that of the [`zone`] on the day in question. No real zone is this far from UTC.
+const IN_ZONE: Offset = Offset::MIN;
 
 /// One entry, named before its log is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,7 +52,7 @@ impl fmt::Display for LogMoment {
             LogMoment::Ago(duration) => write!(f, "{duration:#}"),
             LogMoment::Day { yesterday, time, offset } => {
                 write!(f, "{} {time}", if *yesterday { "yesterday" } else { "today" })?;
-                if *offset == Offset::UTC { Ok(()) } else { write!(f, "{offset}") }
+                if [Offset::UTC, IN_ZONE].contains(offset) { Ok(()) } else { write!(f, "{offset}") }
             }
         }
     }
@@ -58,10 +61,38 @@ impl fmt::Display for LogMoment {
 impl LogMoment {
     /// Its entry in a log that ends at `last`. `oldest` is the base of a replay, else the first entry.
     pub fn resolve(self, log: &dyn Log, oldest: Index, last: Index) -> Result<Index, Error> {
-        self.last(&mut || LogTimes::read(log, oldest, last), oldest, last)
+        self.resolve_with_notes(log, oldest, last, ())
     }
 
-    fn last(self, times: TimesReader<'_>, oldest: Index, last: Index) -> Result<Index, Error> {
+    /// The same, with a warning for a time after the last entry.
+    #[doc(hidden)]
+    pub fn resolve_with_notes(
+        self,
+        log: &dyn Log,
+        oldest: Index,
+        last: Index,
+        notes: impl Notes,
+    ) -> Result<Index, Error> {
+        let times = if self.is_time() { LogTimes::read(log, oldest, last)? } else { LogTimes::none(last) };
+        self.last(&times, oldest, notes)
+    }
+
+    /// Whether it is a time after the last entry.
+    #[doc(hidden)]
+    pub fn is_past_end(self, log: &dyn Log, oldest: Index, last: Index) -> Result<bool, Error> {
+        if !self.is_time() {
+            return Ok(false);
+        }
+        let times = LogTimes::read(log, oldest, last)?;
+        Ok(times.end_before(times.of(self)?))
+    }
+
+    fn is_time(self) -> bool {
+        !matches!(self, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))
+    }
+
+    fn last(self, times: &LogTimes, oldest: Index, mut notes: impl Notes) -> Result<Index, Error> {
+        let last = times.last;
         let found = match self {
             LogMoment::At(n) if n > last.0 => {
                 return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}")));
@@ -69,45 +100,56 @@ impl LogMoment {
             LogMoment::At(n) | LogMoment::AtMost(n) => Some(Index(n).min(last)),
             LogMoment::Back(n) => last.0.checked_sub(n.saturating_sub(1)).map(Index),
             _ => {
-                let times = times()?;
                 let time = times.of(self)?;
+                if times.end_before(time) {
+                    notes.warn(format!("{}; the last entry is used", times.outside(time, "after", oldest)));
+                }
                 // People copy times that are shown in seconds.
                 let is_rounded = time.subsec_nanosecond() == 0 && !matches!(self, LogMoment::AsOf(_));
                 let rest = if is_rounded { 999_999_999 } else { 0 };
                 let end = time.checked_add(SignedDuration::from_nanos(rest)).unwrap_or(time);
-                times.last_entry(|at| at <= end)
+                let found = times.last_entry(|at| at <= end).filter(|index| *index >= oldest);
+                return found.ok_or_else(|| Error::OutOfEvidence(times.outside(time, "before", oldest)));
             }
         };
         let outside = || Error::OutOfEvidence(format!("the evidence only reaches from entry {oldest} to {last}"));
         found.filter(|index| *index >= oldest).ok_or_else(outside)
     }
 
-    /// The first entry from then on; `None` if all are older.
-    fn first(self, times: TimesReader<'_>, oldest: Index, last: Index) -> Result<Option<Index>, Error> {
-        match self {
-            LogMoment::At(n) if n <= last.0 => Ok(Some(Index(n))),
-            LogMoment::At(_) => self.last(times, oldest, last).map(Some),
-            LogMoment::AtMost(n) => Ok(Some(Index(n).min(last))),
-            LogMoment::AsOf(_) => {
-                let times = times()?;
-                let time = times.of(self)?;
-                Ok(Some(times.last_entry(|at| at <= time).unwrap_or_default()))
+    /// The first entry from then on, which can be before `oldest`; `None` if all are older.
+    fn first(self, times: &LogTimes, oldest: Index, mut notes: impl Notes) -> Result<Option<Index>, Error> {
+        let last = times.last;
+        let from = match self {
+            LogMoment::At(n) if n <= last.0 => Index(n),
+            LogMoment::At(_) => self.last(times, oldest, ())?,
+            LogMoment::AtMost(n) => Index(n).min(last),
+            LogMoment::Back(n) => Index(last.0.saturating_sub(n.saturating_sub(1))),
+            LogMoment::AsOf(time) => {
+                times.of(self)?;
+                times.last_entry(|at| at <= time).unwrap_or_default()
             }
-            LogMoment::Back(n) => Ok(Some(Index(last.0.saturating_sub(n.saturating_sub(1))))),
             _ => {
-                let times = times()?;
                 let time = times.of(self)?;
                 match times.last_entry(|at| at < time) {
-                    None => Ok(Some(Index(0))),
-                    Some(before) if before < last => Ok(Some(before.next())),
+                    None => Index(0),
+                    Some(before) if before < last => before.next(),
                     // Nobody asks for a time of day that is still to come.
                     Some(_) if matches!(self, LogMoment::Clock(_)) => {
-                        Err(Error::OutOfEvidence(format!("the log ends at entry {last}, before {self}")))
+                        return Err(Error::OutOfEvidence(times.outside(time, "after", oldest)));
                     }
-                    Some(_) => Ok(None),
+                    Some(_) => {
+                        notes.warn(times.outside(time, "after", oldest));
+                        return Ok(None);
+                    }
                 }
             }
+        };
+        if from < oldest && !self.is_time() {
+            notes.note(format!("the log begins at entry {oldest}, after {self}"));
+        } else if from < oldest && times.begin_after(times.of(self)?) {
+            notes.warn(times.outside(times.of(self)?, "before", oldest));
         }
+        Ok(Some(from))
     }
 }
 
@@ -147,27 +189,23 @@ impl Range {
         last: Index,
         mut notes: impl Notes,
     ) -> Result<IndexSpan, Error> {
-        for day in [self.since, self.until].into_iter().flatten().filter(|end| matches!(end, LogMoment::Day { .. })) {
-            notes.note(format!("{day} is {}, counted from the last entry", times()?.of(day)?));
+        let ends = || [self.since, self.until].into_iter().flatten();
+        let times = &if ends().any(LogMoment::is_time) { LogTimes { last, ..times()? } } else { LogTimes::none(last) };
+        for day in ends().filter(|end| matches!(end, LogMoment::Day { .. })) {
+            notes.note(format!("{day} is {}, counted from the last entry", times.of(day)?));
         }
         let to = match self.until {
             Some(LogMoment::At(n)) if n > last.0 => {
                 notes.note(format!("there is no entry {n}; the last one, {last}, is used"));
                 last
             }
-            Some(until) => until.last(times, oldest, last)?,
+            Some(until) => until.last(times, oldest, &mut notes)?,
             None => last,
         };
         let Some(since) = self.since else { return Ok(Some((oldest, to))) };
-        let Some(from) = since.first(times, oldest, last)? else {
-            notes.note(format!("all entries are older than {since}"));
-            return Ok(None);
-        };
+        let Some(from) = since.first(times, oldest, &mut notes)? else { return Ok(None) };
         if matches!(since, LogMoment::AtMost(n) if n > last.0) {
             notes.note(format!("there is no entry {since}; the last one, {last}, is used"));
-        }
-        if from < oldest {
-            notes.note(format!("the log begins at entry {oldest}, after {since}"));
         }
         let from = from.max(oldest);
         match self.until {
@@ -203,6 +241,27 @@ impl LogTimes {
         Ok(LogTimes { times, last })
     }
 
+    fn none(last: Index) -> Self {
+        LogTimes { times: Vec::new(), last }
+    }
+
+    fn end_before(&self, time: Timestamp) -> bool {
+        self.times.iter().all(|(_, at)| *at < time)
+    }
+
+    /// To the second, because people copy times that are shown in seconds.
+    fn begin_after(&self, time: Timestamp) -> bool {
+        self.times.iter().all(|(_, at)| at.as_second() > time.as_second())
+    }
+
+    /// Says that `time` is on one `side` of the evidence.
+    fn outside(&self, time: Timestamp, side: &str, oldest: Index) -> String {
+        let ends = self.times.first().zip(self.times.last());
+        let span = ends.map(|((_, from), (_, to))| span_words(*from, *to, &zone())).unwrap_or_default();
+        let time = time.to_zoned(zone()).strftime("%F %T %Z");
+        format!("{time} is {side} the evidence, which reaches from {span} (entry {oldest} to {})", self.last)
+    }
+
     fn of(&self, moment: LogMoment) -> Result<Timestamp, Error> {
         let (Some((_, first)), Some((_, last))) = (self.times.first(), self.times.last()) else {
             return Err(Error::OutOfEvidence("no entry of this log has a time; give an index instead".into()));
@@ -211,15 +270,16 @@ impl LogTimes {
             LogMoment::Time(time) | LogMoment::AsOf(time) => time,
             LogMoment::Ago(duration) => last.checked_sub(duration).unwrap_or(Timestamp::MIN),
             LogMoment::Clock(clock) => {
-                let at = |day: Date| day.to_datetime(clock).to_zoned(TimeZone::UTC).map_or(*last, |at| at.timestamp());
-                let day = last.to_zoned(TimeZone::UTC).date();
+                let at = |day: Date| zone().to_timestamp(day.to_datetime(clock)).unwrap_or(*last);
+                let day = zone().to_datetime(*last).date();
                 let (today, yesterday) = (at(day), at(day.yesterday().unwrap_or(day)));
                 if today > *last && yesterday >= *first { yesterday } else { today }
             }
             LogMoment::Day { yesterday, time, offset } => {
-                let today = offset.to_datetime(*last).date();
+                let zone = if offset == IN_ZONE { zone() } else { TimeZone::fixed(offset) };
+                let today = zone.to_datetime(*last).date();
                 let day = if yesterday { today.yesterday().unwrap_or(today) } else { today };
-                offset.to_timestamp(day.to_datetime(time)).unwrap_or(*last)
+                zone.to_timestamp(day.to_datetime(time)).unwrap_or(*last)
             }
             LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_) => *last,
         })
@@ -247,7 +307,7 @@ mod tests {
 
     fn resolved(text: &str, log: &Seconds) -> Result<u64, Error> {
         let moment: LogMoment = text.parse().unwrap();
-        moment.last(&mut || times(log), Index(1), Index(log.len() as u64)).map(|index| index.0)
+        moment.last(&times(log)?, Index(1), ()).map(|index| index.0)
     }
 
     /// The first index of `--since` with this text, or `None` for an empty range.
@@ -297,7 +357,7 @@ mod tests {
         }
         let short = [Some(0), Some(60)];
         assert_eq!(resolved("15:30", &short).unwrap(), 2);
-        assert!(since("15:30", &short).unwrap_err().to_string().contains("before 15:30"));
+        assert!(since("15:30", &short).unwrap_err().to_string().contains("15:30:00 UTC is after the evidence"));
         assert!(resolved("15:30", &[None; 3]).unwrap_err().to_string().contains("give an index"));
     }
 

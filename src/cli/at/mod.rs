@@ -13,6 +13,7 @@ use raftscope::replay::clock::EntryTime;
 use raftscope::replay::range::Range;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::types::Index;
+use raftscope::words::times;
 
 use super::exit::Exit;
 use super::flags::{ReplayFlags, TypeNames};
@@ -54,9 +55,15 @@ impl AtCommand {
             return Err(Error::Usage(text.into()));
         }
         let ([moment], path) = operands::split("at", &self.operands, ["MOMENT"])?;
-        let range = Range { since: None, until: Some(operands::moment("at", "MOMENT", &moment)?) };
+        let moment = operands::moment("at", "MOMENT", &moment)?;
+        let range = Range { since: None, until: Some(moment) };
         let replay = self.replay.open(&path, range, Purpose::State, &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        let may_be_late = replay.range.1 == replay.last() && !self.replay.allow_incomplete;
+        if may_be_late && moment.is_past_end(&*replay.evidence.log, replay.range.0, replay.last())? {
+            let text = "the log ends before that time, so nothing ran; write -1 for the last entry";
+            return Err(Error::OutOfEvidence(text.into()));
+        }
         reporter.run(&mut replay, &mut [])?;
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         let (reached, asked) = (replay.reached.index, replay.range.1);
@@ -83,7 +90,7 @@ impl AtCommand {
 
 /// `entry 1609`, with its time if the log has one.
 pub fn entry_words(replay: &Replay, index: Index) -> Result<String, Error> {
-    let time = EntryTime::at(&*replay.evidence.log, index)?.map(|at| format!(" ({})", at.words()));
+    let time = EntryTime::at(&*replay.evidence.log, index)?.map(|at| format!(" ({})", times::of_entry(at)));
     Ok(format!("entry {index}{}", time.unwrap_or_default()))
 }
 

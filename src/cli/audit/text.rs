@@ -37,11 +37,21 @@ pub fn report(report: &AuditReport, fail_on: FailOn, all: bool, style: &Style) -
     }
 }
 
-/// The same without the faults that healed, which the totals count.
-pub fn overview(report: &AuditReport, style: &Style) -> String {
+/// The same without the faults that healed, which the totals count. With `open_problems`, as in `2 errors`, the
+/// totals do not read as an all-clear.
+pub fn overview(report: &AuditReport, open_problems: Option<&str>, style: &Style) -> String {
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);
-    text + &summary(report, style)
+    let is_checked = report.complete && report.nothing_checked.is_none();
+    let is_all_right = is_checked && report.wrong_now == 0 && report.wrong_outside_filter.is_empty();
+    match open_problems {
+        Some(problems) if is_all_right => {
+            line(&mut text, 0, &words::totals_with(report, &format!("Open now: {problems}.")), style);
+        }
+        Some(problems) => text += &format!("Open now: {problems}.\n{}", summary(report, style)),
+        None => text += &summary(report, style),
+    }
+    text
 }
 
 /// A paragraph or a few for each fault. Several with one cause share its explanation.

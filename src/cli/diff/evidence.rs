@@ -49,9 +49,13 @@ impl DiffCommand {
         if self.output.style.format == Format::Table {
             let [from, to] = [&old, &new].map(|replay| entry_words(replay, replay.reached.index));
             self.output.text(&format!("from {}, {}, to {}, {}\n\n", a.display(), from?, b.display(), to?))?;
-            self.output.text(&overview::text(&changes, &new, rows.limit))?;
+            self.output.text(&overview::text(&changes, &new, rows.limit)?)?;
         }
-        self.print_changes(changes, reporter)?;
+        let is_narrowed = !self.tables.is_empty() || !rows.filter.is_empty() || rows.limit.is_some();
+        match overview::counts(&changes).filter(|_| self.output.style.format == Format::Table && !is_narrowed) {
+            Some(counts) => self.output.text(&counts)?,
+            None => self.print_changes(changes, reporter)?,
+        }
         let judged = [old, new].map(|replay| self.query.replay.judge(replay, reporter));
         // Rows that are missing from damaged evidence look like changes.
         Ok(match (judged, are_equal) {

@@ -17,6 +17,7 @@ use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
+use raftscope::words::times;
 use serde::Serialize;
 
 use super::at::entry_words;
@@ -102,7 +103,7 @@ impl DiffCommand {
         let tables = tables(&self.tables);
         let replay = self.query.open(&path, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
-        let [a, b] = ends.map(|end| operands::resolve(end, &replay));
+        let [a, b] = ends.map(|end| operands::resolve(end, &replay, reporter));
         let (a, b) = (a?, b?);
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
         let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);
@@ -208,7 +209,7 @@ impl DiffCommand {
                     "A is {a}, B is {b}; they part at entry {} ({}{}), and {} at the end\n",
                     at.index,
                     short(&at.entry),
-                    at.time.map(|at| format!(", {}", at.words())).unwrap_or_default(),
+                    at.time.map(|at| format!(", {}", times::of_entry(at))).unwrap_or_default(),
                     match rows {
                         0 => "come together again".to_owned(),
                         1 => "1 row differs".to_owned(),

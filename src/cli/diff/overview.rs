@@ -1,27 +1,64 @@
 //! One line for each changed object that people manage. Between two backups, most other rows are the scheduler's.
 
+use std::collections::BTreeMap;
+
+use raftscope::error::Error;
 use raftscope::fsm::table::TableName;
 use raftscope::questions::changes::ChangeLine;
 use raftscope::questions::diff::StateChange;
-use raftscope::render::text::visible;
+use raftscope::render::text::{brief, visible};
 use raftscope::replay::Replay;
+use raftscope::rows::{self, LogBodies, RowId};
 use serde_json::Value;
 
 /// Fields that change along with any other.
-const BOOKKEEPING: &[&str] = &["Index", "SubmitTime", "ModifyTime", "UpdatedAt", "Hash", "NomadTokenID", "Stable"];
+const BOOKKEEPING: &[&str] =
+    &["Index", "SubmitTime", "ModifyTime", "UpdatedAt", "Hash", "NomadTokenID", "Stable", "ComputedClass"];
+/// A longer table hides the overview.
+const MOST_LINES: usize = 40;
 const FIELDS_SHOWN: usize = 3;
 const LONGEST_VALUE: usize = 40;
 
-pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> String {
+pub fn text(changes: &[StateChange], new: &Replay, limit: Option<usize>) -> Result<String, Error> {
+    let (bodies, mut names) = (LogBodies::of(&new.evidence), Vec::new());
+    for table in [TableName::Nodes, TableName::AclTokens, TableName::AclRoles, TableName::HostVolumes] {
+        for (id, row) in rows::all(table, new.state()) {
+            names.push((id, row.build(&bodies)?.text("Name").to_owned()));
+        }
+    }
     let lines = changes.iter().filter_map(|change| match change {
         StateChange::Row(_, line) => Some(line),
         StateChange::Table(..) => None,
     });
-    let lines: Vec<_> = lines.filter(|line| !BOOKKEEPING.iter().any(|name| line.field.ends_with(name))).collect();
-    let sentences = lines.chunk_by(|a, b| a.id == b.id).filter_map(|lines| sentence(lines, new));
+    let lines = lines.filter(|line| !BOOKKEEPING.iter().any(|name| line.field.ends_with(name)));
+    let lines: Vec<_> = lines.filter(|line| !line.field.starts_with("/Events")).collect();
+    let sentences = lines.chunk_by(|a, b| a.id == b.id).filter_map(|lines| sentence(lines, new, &names));
     let text: String =
         sentences.take(limit.unwrap_or(usize::MAX)).map(|line| visible(&line).into_owned() + "\n").collect();
-    if text.is_empty() { text } else { text + "\n" }
+    Ok(if text.is_empty() { text } else { text + "\n" })
+}
+
+/// How many rows of each table differ, in place of a long list of fields; `None` if the list is short.
+pub fn counts(changes: &[StateChange]) -> Option<String> {
+    let lines = changes.iter().filter_map(|change| match change {
+        StateChange::Row(_, line) if !line.is_index_only() => Some(line),
+        _ => None,
+    });
+    let lines: Vec<_> = lines.collect();
+    if lines.len() <= MOST_LINES {
+        return None;
+    }
+    let mut tables: BTreeMap<&str, BTreeMap<&str, usize>> = BTreeMap::new();
+    for line in lines.chunk_by(|a, b| a.id == b.id).filter_map(|row| row.first()) {
+        *tables.entry(line.id.table.name()).or_default().entry(line.change).or_default() += 1;
+    }
+    let width = tables.keys().map(|table| table.len()).max().unwrap_or_default();
+    let mut text = String::new();
+    for (table, counts) in tables {
+        let counts: Vec<_> = counts.iter().map(|(change, rows)| format!("{rows} {change}")).collect();
+        text += &format!("{table:width$}  {}\n", counts.join(", "));
+    }
+    Some(text + &format!("\nTo see the {} changes, add --tables, --filter, --limit or --json.\n", lines.len()))
 }
 
 fn noun(table: TableName) -> Option<&'static str> {
@@ -42,7 +79,7 @@ fn noun(table: TableName) -> Option<&'static str> {
 }
 
 /// Describes the changes of one row.
-fn sentence(lines: &[&ChangeLine], new: &Replay) -> Option<String> {
+fn sentence(lines: &[&ChangeLine], new: &Replay, names: &[(RowId, String)]) -> Option<String> {
     let first = lines.first()?;
     let (id, noun) = (&first.id, noun(first.id.table)?);
     if first.field.is_empty() {
@@ -57,7 +94,9 @@ fn sentence(lines: &[&ChangeLine], new: &Replay) -> Option<String> {
     }
     let mut fields: Vec<_> = lines.iter().take(FIELDS_SHOWN).map(|line| field_words(line)).collect();
     fields.extend((lines.len() > FIELDS_SHOWN).then(|| format!("and {} more", lines.len() - FIELDS_SHOWN)));
-    Some(format!("{noun} {id} changed: {}", fields.join(", ")))
+    let name = names.iter().find(|(row, name)| row == id && !name.is_empty());
+    let name = name.map_or_else(|| id.to_string(), |(_, name)| format!("{name} ({})", brief(&id.to_string())));
+    Some(format!("{noun} {name} changed: {}", fields.join(", ")))
 }
 
 fn field_words(line: &ChangeLine) -> String {

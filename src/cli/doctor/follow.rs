@@ -92,7 +92,7 @@ impl DoctorCommand {
         match self.output.style.format {
             _ if news.problems.is_empty() => Ok(()),
             Format::Table => {
-                let mut words = ProblemText::new(news, &self.output.style);
+                let mut words = ProblemText::new(news, &self.output.style).with_full_times();
                 words.resolved();
                 words.open(true);
                 self.output.ready_text(&words.text)

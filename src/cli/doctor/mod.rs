@@ -1,6 +1,7 @@
 //! `doctor`: what is wrong with jobs, nodes and the cluster, since when, and what led to it?
 
 mod follow;
+mod idle;
 pub(super) mod text;
 
 use std::path::Path;
@@ -13,14 +14,15 @@ use raftscope::filter::Filter;
 use raftscope::ledger::LedgerFile;
 use raftscope::record::AuditOptions;
 use raftscope::render::Format;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
 use raftscope::types::Index;
 
+use super::ask::AskFlags;
 use super::audit::audit_replay;
 use super::exit::Exit;
-use super::flags::{Output, PathArg, Query};
+use super::flags::{Output, Query};
 use super::terminal::Reporter;
 use text::ProblemText;
 
@@ -30,15 +32,15 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
 /// What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope doctor [OPTIONS] [PATH]",
+    override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",
     before_help = "Examples:
   raftscope doctor server/raft
-  raftscope doctor --all --filter job=report server/raft
+  raftscope doctor --all report server/raft
   raftscope doctor --until 120 --format json server/raft"
 )]
 pub struct DoctorCommand {
     #[command(flatten)]
-    path: PathArg,
+    ask: AskFlags,
     /// Also list the problems that ended, and every problem under a cause.
     #[arg(long)]
     all: bool,
@@ -52,14 +54,20 @@ pub struct DoctorCommand {
 }
 
 impl DoctorCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("doctor")?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.ask.narrow(&mut self.query, "doctor")?;
         match LedgerFile::open(&path)? {
             Some(_) if self.follow => {
                 return Err(Error::Usage("--follow needs a server's directory, not a ledger".into()));
             }
-            Some(ledger) => return self.of_ledger(&ledger, &path, reporter),
-            None if self.follow => return self.follow_log(&path, reporter),
+            Some(ledger) => {
+                self.print_idle(self.idle_in_ledger(&ledger)?, reporter)?;
+                return self.of_ledger(&ledger, &path, reporter);
+            }
+            None if self.follow => {
+                self.query.look_up_name(&path, reporter)?;
+                return self.follow_log(&path, reporter);
+            }
             None => {}
         }
         let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
@@ -69,7 +77,13 @@ impl DoctorCommand {
         let bodies = LogBodies::of(&evidence);
         let mut doctor = Doctor::new(&replay, &bodies);
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
-        let audit = audit_replay(&plan, &mut replay, AuditOptions::default(), &mut [&mut doctor], reporter)?;
+        let mut watched = self.watch_job(&replay, &bodies);
+        let mut subscribers: Vec<&mut dyn Subscriber> = vec![&mut doctor];
+        if let Some((watch, history)) = &mut watched {
+            subscribers.extend([watch as &mut dyn Subscriber, history]);
+        }
+        let audit = audit_replay(&plan, &mut replay, AuditOptions::default(), &mut subscribers, reporter)?;
+        self.print_idle(watched.and_then(|(watch, history)| watch.finish(&history.acts)), reporter)?;
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
             reporter.note(format!("problems that ended before entry {} are not listed", replay.base.index()));

@@ -6,6 +6,7 @@ use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 
 use crate::cli::terminal;
+use raftscope::words::times::{self, TimeStyle};
 
 /// Longer lines are hard to read.
 const LONGEST: usize = 110;
@@ -18,12 +19,19 @@ const HEADLINES: usize = 12;
 pub struct ProblemText<'t> {
     report: &'t DoctorReport,
     style: &'t Style,
+    /// Other times need no date and zone if they have those of this one.
+    reference: Option<Timestamp>,
     pub text: String,
 }
 
 impl<'t> ProblemText<'t> {
     pub fn new(report: &'t DoctorReport, style: &'t Style) -> Self {
-        ProblemText { report, style, text: String::new() }
+        ProblemText { report, style, reference: report.at.time, text: String::new() }
+    }
+
+    /// For output that has no totals, which would give the date and the zone.
+    pub fn with_full_times(self) -> Self {
+        ProblemText { reference: None, ..self }
     }
 
     pub fn open(&mut self, all: bool) {
@@ -81,7 +89,7 @@ impl<'t> ProblemText<'t> {
         self.signed(0, worst, &self.cause(cause));
         let (shown, rest) = incident.problems.split_at(incident.problems.len().min(most));
         for problem in shown {
-            self.signed(2, problem, &format!("{} ({})", problem.text, self.span(problem)));
+            self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
         }
         if !rest.is_empty() {
             self.line(4, &format!("and {}; see --all", summary(rest)));
@@ -90,7 +98,7 @@ impl<'t> ProblemText<'t> {
     }
 
     fn problem(&mut self, problem: &Problem) {
-        self.signed(0, problem, &problem.text);
+        self.signed(0, problem, &headline(problem));
         let cause = match &problem.cause {
             Some(cause) if problem.check == Problem::WRONG_COUNT => format!("The cause: {}.", cause.text),
             Some(cause) if cause.index == problem.since.index => format!("It began when {}.", cause.text),
@@ -112,20 +120,28 @@ impl<'t> ProblemText<'t> {
         self.text.push('\n');
     }
 
+    /// `2 errors and 1 warning`; `None` if no problem is open.
+    pub fn open_count(&self) -> Option<String> {
+        let open = self.report.problems.iter().filter(|problem| problem.open).count();
+        match self.report.problems.iter().filter(|problem| problem.is_open_error()).count() {
+            _ if open == 0 => None,
+            0 => Some(counted(open, "warning")),
+            errors if errors == open => Some(counted(open, "error")),
+            errors => Some(format!("{} and {}", counted(errors, "error"), counted(open - errors, "warning"))),
+        }
+    }
+
     /// `unlisted` open problems do not match the filter or exceed the limit.
     pub fn totals(&mut self, unlisted: usize, all: bool) {
         let DoctorReport { problems, complete, at, .. } = self.report;
         let open = problems.iter().filter(|problem| problem.open).count();
-        let errors = problems.iter().filter(|problem| problem.is_open_error()).count();
-        let mut words = match open {
-            0 if !complete => "Nothing was found".to_owned(),
-            0 if unlisted > 0 => "No matching problem is open".to_owned(),
-            0 => "No problem is open".to_owned(),
-            _ if errors == 0 => counted(open, "warning"),
-            _ if errors == open => counted(open, "error"),
-            _ => format!("{} and {}", counted(errors, "error"), counted(open - errors, "warning")),
+        let mut words = match self.open_count() {
+            Some(count) => count,
+            None if !complete => "Nothing was found".to_owned(),
+            None if unlisted > 0 => "No matching problem is open".to_owned(),
+            None => "No problem is open".to_owned(),
         };
-        let time = at.time.map(|time| time.strftime("%F %T, ").to_string()).unwrap_or_default();
+        let time = at.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
         words += &format!(" at {time}entry {}.", at.index);
         if unlisted > 0 {
             words += &format!(" Not listed: {}.", counted(unlisted, "open problem"));
@@ -149,16 +165,14 @@ impl<'t> ProblemText<'t> {
         let lasted = problem.duration().filter(|_| !problem.since.or_earlier || problem.seconds > Some(0));
         let lasted = lasted.map(|lasted| format!("for {at_least}{lasted}, ")).unwrap_or_default();
         match problem.until {
-            Some(until) => format!("{lasted}from {}, until entry {}", self.mark(problem.since), until.index),
+            Some(until) => format!("{lasted}from {}, until {}", self.mark(problem.since), self.mark(until)),
             None => format!("{lasted}since {}", self.mark(problem.since)),
         }
     }
 
     /// The date appears only if it is not that of the last entry.
     fn mark(&self, Mark { index, time, or_earlier }: Mark) -> String {
-        let day = |time: Timestamp| time.strftime("%F").to_string();
-        let format = if time.map(day) == self.report.at.time.map(day) { "%T, " } else { "%F %T, " };
-        let time = time.map(|time| time.strftime(format).to_string()).unwrap_or_default();
+        let time = time.map(|time| format!("{}, ", times::beside(time, self.reference))).unwrap_or_default();
         format!("{time}entry {index}{}", if or_earlier { " or earlier" } else { "" })
     }
 
@@ -182,6 +196,11 @@ impl<'t> ProblemText<'t> {
             self.text += &format!("{:indent$}{line}\n", "");
         }
     }
+}
+
+/// A problem is worded while it is open. The mark keeps one that has ended from reading as the present.
+fn headline(problem: &Problem) -> String {
+    if problem.open { problem.text.clone() } else { format!("[resolved] {}", problem.text) }
 }
 
 fn worst<'p>(incident: &Incident<'p>) -> Option<&'p Problem> {

@@ -74,7 +74,7 @@ impl HistoryCommand {
     pub(super) fn follow(&self, what: Option<&str>, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         follow::check_format(&self.output, "acts")?;
         // A directory that has no log yet looks like the name of a job.
-        let (what, path) = match &self.operands[..] {
+        let (what, path) = match &self.ask.operands[..] {
             [only] if only.is_dir() && (only.is_absolute() || evidence::last_entry(path).is_err()) => {
                 (None, only.as_path())
             }
@@ -91,7 +91,7 @@ impl HistoryCommand {
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
         let mut feed = Feed {
             output: &self.output,
-            namespace: self.namespace.as_deref().filter(|namespace| spans_namespaces && *namespace != "*"),
+            namespace: self.ask.one_namespace().filter(|_| spans_namespaces),
             wanted,
             since: replay.since().unwrap_or_default(),
             after: self.follow.after,

@@ -1,7 +1,9 @@
 //! Prints events, one line each.
 
+use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
+use jiff::Timestamp;
 use raftscope::error::Error;
 use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
@@ -15,6 +17,10 @@ use raftscope::types::{Index, Term};
 
 use crate::cli::flags::Output;
 use crate::cli::terminal::Reporter;
+use raftscope::filter::{EntryType, Filter, carried};
+use raftscope::fsm::table::TableName;
+use raftscope::replay::base::Base;
+use raftscope::words::times::{self, TimeStyle};
 
 #[derive(serde::Serialize)]
 struct Line {
@@ -22,8 +28,9 @@ struct Line {
     event: Event,
     #[serde(skip_serializing_if = "Option::is_none")]
     standing: Option<Standing>,
+    /// With the date and the zone where they change.
     #[serde(skip)]
-    is_new_day: bool,
+    time: String,
     /// The sender, with the accessor if another token has the same name.
     #[serde(skip)]
     sender: String,
@@ -32,7 +39,7 @@ struct Line {
 macro_rules! fields {
     ($($job:expr)?) => {
         &[
-            Field::number("Time", "time").shown(|line| time(line).into()),
+            Field::number("Time", "time").shown(|line| line.time.as_str().into()),
             Field::number("Index", "index"),
             Field::hidden("term"),
             Field::hidden("kind"),
@@ -55,20 +62,22 @@ static OF_CLUSTER: &[Field<Line>] =
 
 static OF_ONE: &[Field<Line>] = fields!(Field::hidden("job"));
 
-fn time(line: &Line) -> String {
-    let Some(EntryTime { time, .. }) = line.event.time else { return String::new() };
-    time.strftime(if line.is_new_day { "%F %T" } else { "%T" }).to_string()
-}
-
 /// Prints the wanted events of a log or a ledger.
 pub struct EventLines<'p> {
     wanted: Wanted,
     pub range: RangeInclusive<Index>,
     /// Leaves out the events of other namespaces, and those without one.
     pub namespace: Option<String>,
+    pub filter: Filter,
+    /// The end of the evidence, for the filter.
+    pub last: Index,
+    /// The types of the entries, if the filter asks for them.
+    types: HashMap<Index, EntryType>,
     any: bool,
-    /// That of the last line; empty before the first.
-    day: String,
+    /// Some line has no sender.
+    lacks_sender: bool,
+    /// The last time that the reader has seen.
+    pub shown_time: Option<Timestamp>,
     output: &'p Output,
     rows: RowWriter<'p, Line>,
 }
@@ -78,12 +87,17 @@ impl<'p> EventLines<'p> {
         let spans_jobs = matches!(wanted.subject, None | Some(Subject::Token(..) | Subject::Node(..)));
         let rows = output.rows(if spans_jobs || wanted.only.is_some() { OF_CLUSTER } else { OF_ONE });
         let range = Index(0)..=Index(u64::MAX);
-        EventLines { wanted, range, namespace: None, any: false, day: String::new(), output, rows }
+        let (namespace, filter, last, types, any, lacks_sender, shown_time) = Default::default();
+        EventLines { wanted, range, namespace, filter, last, types, any, lacks_sender, shown_time, output, rows }
     }
 
     fn takes(&self, act: &Act) -> bool {
         let is_in_namespace = self.namespace.as_ref().is_none_or(|namespace| *namespace == act.namespace());
-        self.range.contains(&act.index()) && is_in_namespace && self.wanted.takes_act(act)
+        let kind = self.types.get(&act.index()).copied().unwrap_or(EntryType::Snapshot);
+        self.range.contains(&act.index())
+            && is_in_namespace
+            && self.wanted.takes_act(act)
+            && self.filter.matches_act(act, kind, self.last)
     }
 
     pub fn print(&mut self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<(), Error> {
@@ -92,18 +106,11 @@ impl<'p> EventLines<'p> {
                 continue;
             }
             let (event, standing) = (Event::from(&act), Some(act.standing()).filter(|s| *s != Standing::Current));
-            let day = event.time.map(|at| at.time.strftime("%F").to_string()).unwrap_or_default();
-            let is_new_day = day != self.day && !day.is_empty();
-            if is_new_day {
-                self.day = day;
-            }
+            let time =
+                event.time.map(|at| times::beside(at.time, self.shown_time.replace(at.time))).unwrap_or_default();
+            self.lacks_sender |= event.by.is_empty();
             self.any = true;
-            self.rows.row(&Line {
-                sender: namesakes.distinct(&event.by, &event.accessor),
-                event,
-                standing,
-                is_new_day,
-            })?;
+            self.rows.row(&Line { sender: namesakes.distinct(&event.by, &event.accessor), event, standing, time })?;
         }
         Ok(())
     }
@@ -112,9 +119,10 @@ impl<'p> EventLines<'p> {
     pub fn begin(&mut self, time: Option<EntryTime>, what: &str) -> Result<(), Error> {
         let has_heading = self.output.style.format == Format::Table && self.wanted.only.is_none();
         let Some(EntryTime { time, time_from }) = time.filter(|_| has_heading) else { return Ok(()) };
-        self.day = time.strftime("%F").to_string();
+        self.shown_time = Some(time);
         let about = if time_from.is_some() { "about " } else { "" };
-        self.output.ready_text(&format!("{}, the {what} begins at {about}{}\n", self.day, time.strftime("%T")))
+        let [day, clock, zone] = [TimeStyle::Date, TimeStyle::Clock, TimeStyle::Zone].map(|style| style.of(time));
+        self.output.ready_text(&format!("{day}, the {what} begins at {about}{clock} {zone}\n"))
     }
 
     /// False if no event was printed.
@@ -133,6 +141,12 @@ impl<'p> EventLines<'p> {
         reporter: &Reporter,
     ) -> Result<bool, Error> {
         self.range = replay.since().unwrap_or_default()..=replay.range.1;
+        self.last = replay.last();
+        if self.filter.needs_type() {
+            let types = &mut self.types;
+            let mut learn = |record: Record<'_>| types.extend([(record.index, carried::facts(&record).0.kind)]);
+            replay.evidence.log.entries(self.range.clone(), &mut learn)?;
+        }
         // Only the end of the log shows restarts and shortfalls, and which names a table has to tell apart.
         let streams = self.wanted.scope() == Scope::Cluster && self.output.style.format != Format::Table;
         let mut printer = Printer { history, lines: self, streams, held: Vec::new(), began: None, failed: None };
@@ -143,8 +157,20 @@ impl<'p> EventLines<'p> {
         history.acts = held;
         lines.begin(began, "log")?;
         lines.print(history.finish(), history.namesakes())?;
-        lines.finish()
+        let is_table = lines.output.style.format == Format::Table;
+        let is_anonymous = is_table && lines.lacks_sender && has_no_acls(replay);
+        let any = lines.finish()?;
+        if is_anonymous {
+            reporter.note(
+                "By is empty because the cluster has no ACL tokens; only with ACLs does Nomad log who sent a request",
+            );
+        }
+        Ok(any)
     }
+}
+
+fn has_no_acls(replay: &Replay) -> bool {
+    !matches!(replay.base, Base::Nothing(_)) && replay.state().rows(TableName::AclTokens).next().is_none()
 }
 
 /// Prints or holds the wanted events as the replay comes to them.

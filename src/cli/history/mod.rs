@@ -3,18 +3,19 @@
 mod follow;
 mod lines;
 
-use std::path::{Path, PathBuf};
-
 use clap::Args;
 use raftscope::error::Error;
-use raftscope::evidence;
+use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{ActHistory, Wanted};
 use raftscope::ledger::LedgerFile;
+use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
+use raftscope::types::Index;
 
+use super::ask::{self, ActFilterFlag, AskFlags};
 use super::exit::Exit;
-use super::flags::{Output, RangeFlags, ReplayFlags, TypeNames, one_path};
+use super::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
 use super::ledger::{judge, unless_in_gap};
 use super::terminal::Reporter;
 pub use lines::EventLines;
@@ -22,8 +23,9 @@ pub use lines::EventLines;
 /// Who did what, and when: to the cluster, or to one job, allocation, node, policy or variable.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope history [OPTIONS] [WHAT] [PATH]",
+    override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
     mut_arg("since", |since| since.value_parser(follow::since)),
+    mut_arg("filter", |filter| filter.conflicts_with("follow")),
     before_help = "Examples:
   raftscope history server/raft                  what people and tools did to the cluster
   raftscope history web server/raft              the life of the job `web`
@@ -31,17 +33,15 @@ pub use lines::EventLines;
   raftscope history --by 'Bootstrap Token' server/raft   what this token did"
 )]
 pub struct HistoryCommand {
-    /// The name or ID of a job, allocation, evaluation, deployment, node, token, policy, variable, key, service or
-    /// volume; then the log, `.` by default. A prefix settles a shared name, as in `service:web`.
-    #[arg(value_name = "WHAT PATH", allow_negative_numbers = true)]
-    operands: Vec<PathBuf>,
-    /// Look only in this namespace.
-    #[arg(long, value_name = "NAME")]
-    namespace: Option<String>,
-    /// Print only what this token did: its name or accessor, `job:NAME` for a job's workload identities, `server`
-    /// or `client`.
-    #[arg(long, value_name = "NAME")]
-    by: Option<String>,
+    #[command(flatten)]
+    ask: AskFlags,
+    #[command(flatten)]
+    filter_flag: ActFilterFlag,
+    #[arg(skip)]
+    filter: Filter,
+    /// The last entry of a ledger, from which `--filter index=~N` counts.
+    #[arg(skip)]
+    last: Option<Index>,
     /// Also print what servers and clients do by themselves.
     #[arg(long)]
     all: bool,
@@ -58,24 +58,32 @@ pub struct HistoryCommand {
 }
 
 impl HistoryCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let (what, path) = what_and_path("history", &self.operands)?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let (name, path) = self.ask.name_and_path("history")?;
+        let what = name.map(|name| name.text);
+        self.filter = self.filter_flag.parse(&self.types.0)?;
         if self.follow.is_set {
             return self.follow(what.as_deref(), &path, reporter);
         }
         if let Some(ledger) = LedgerFile::open(&path)? {
+            if self.filter.needs_type() {
+                return Err(Error::Usage("--filter type= needs a log; a ledger has the view v_entry_types".into()));
+            }
+            ask::learn_nodes(&self.filter, &ledger)?;
+            self.last = ledger.span(&Range::default(), ())?.entries.map(|(_, last)| last);
             return self.of_ledger(what.as_deref(), ledger, reporter);
         }
         let Some(mut replay) = self.replay.open_whole_log(&path, self.range.get(), &self.types.0, reporter)? else {
             self.lines(Wanted::default()).finish()?;
             return Ok(Exit::Success);
         };
+        self.filter.check(&replay.evidence)?;
         let wanted = self.wanted(what.as_deref(), Haystack::Log(&replay))?;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::answering(&wanted, &replay, &bodies);
         if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
-            let hint = if self.by.is_some() { "; some entries do not say who sent them" } else { "" };
+            let hint = if self.ask.by.is_some() { "; some entries do not say who sent them" } else { "" };
             reporter.note(format!("there is no such event{hint}"));
         }
         Ok(self.replay.judge(replay, reporter))
@@ -84,22 +92,14 @@ impl HistoryCommand {
     fn lines(&self, wanted: Wanted) -> EventLines<'_> {
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
         let mut lines = EventLines::new(wanted, &self.output);
-        lines.namespace = self.namespace.clone().filter(|namespace| spans_namespaces && namespace != "*");
+        lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        (lines.filter, lines.last) = (self.filter.clone(), self.last.unwrap_or_default());
         lines
     }
 
-    /// `--by`, unless it names a sender that needs no lookup.
-    fn by_token(&self) -> Option<&str> {
-        self.by.as_deref().filter(|by| !["server", "client", "unknown token"].contains(by))
-    }
-
     fn wanted(&self, what: Option<&str>, haystack: Haystack<'_>) -> Result<Wanted, Error> {
-        let subject = what.map(|what| subject::find(what, self.namespace.as_deref(), haystack)).transpose()?;
-        let by = match self.by_token() {
-            Some(token) => Some(subject::find_token(token, haystack)?),
-            None => self.by.clone(),
-        };
-        Ok(Wanted { subject, by, all: self.all, only: None })
+        let subject = what.map(|what| subject::find(what, self.ask.namespace.as_deref(), haystack)).transpose()?;
+        Ok(Wanted { all: self.all, ..self.ask.wanted(subject, haystack)? })
     }
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
@@ -112,8 +112,8 @@ impl HistoryCommand {
                 return Ok(judge(&span.gaps, &self.replay, reporter));
             }
         }
-        let mut events = what.map_or(Ok(Vec::new()), |what| ledger.haystack(what, self.namespace.as_deref()))?;
-        if let Some(by) = self.by_token() {
+        let mut events = what.map_or(Ok(Vec::new()), |what| ledger.haystack(what, self.ask.namespace.as_deref()))?;
+        if let Some(by) = self.ask.by_token() {
             events.extend(ledger.haystack(by, None)?);
         }
         let wanted = self.wanted(what, Haystack::Ledger(&events));
@@ -138,24 +138,8 @@ pub fn print_last(mut history: ActHistory<'_>, output: &Output) -> Result<(), Er
     }
     output.text("\nLast changes:\n")?;
     let mut lines = EventLines::new(Wanted::default(), output);
+    // The first line of the page has the date and zone of the last entry.
+    lines.shown_time = history.time().map(|at| at.time);
     lines.print(events.split_off(events.len().saturating_sub(SHOWN)), history.namesakes())?;
     lines.finish().map(drop)
-}
-
-/// What is asked for, and where the log or ledger is. A lone operand is the path if it is a file or holds a log.
-pub fn what_and_path(command: &str, operands: &[PathBuf]) -> Result<(Option<String>, PathBuf), Error> {
-    let text = |operand: &Path| match operand.to_str() {
-        Some(text) => Ok(text.to_owned()),
-        None => Err(Error::Usage(format!("{command}: {} is not text", operand.display()))),
-    };
-    match operands {
-        [] => Ok((None, PathBuf::from("."))),
-        [only]
-            if (only.exists() && !only.is_dir()) || only.as_os_str() == "-" || evidence::last_entry(only).is_ok() =>
-        {
-            Ok((None, only.clone()))
-        }
-        [only] => Ok((Some(text(only)?), PathBuf::from("."))),
-        [what, path @ ..] => Ok((Some(text(what)?), one_path(command, path)?)),
-    }
 }

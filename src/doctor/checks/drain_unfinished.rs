@@ -4,6 +4,7 @@ use super::*;
 use crate::acts::job_name;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
+use crate::words::times;
 
 pub struct DrainUnfinished;
 
@@ -27,7 +28,7 @@ impl Check for DrainUnfinished {
             let holders = if left.is_empty() { holders } else { format!(": it still runs {holders}") };
             let deadline = exam.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
             let deadline = match Mark::at(exam.now.index, deadline.unix_nanos()).time.filter(|_| !deadline.is_zero()) {
-                Some(time) => format!("deadline {}", time.strftime("%F %T")),
+                Some(time) => format!("deadline {}", times::in_utc(time)),
                 None => "no deadline".to_owned(),
             };
             let cause = causes::nodes::drain(node);

@@ -3,13 +3,12 @@
 use std::borrow::Cow;
 use std::io::Write;
 
-use jiff::civil::Date;
-use jiff::tz::TimeZone;
 use unicode_width::UnicodeWidthStr;
 
 use super::text::{brief, is_printable_ascii, visible};
 use super::{Cell, Style, Tone, io};
 use crate::error::Error;
+use crate::words::times::TimeStyle;
 
 mod piped;
 mod terminal;
@@ -61,8 +60,8 @@ pub struct Table<'w> {
     held: Vec<Vec<Cell>>,
     /// `None` while rows are held back.
     layout: Option<TableLayout>,
-    /// The day of the last row: times have none of their own.
-    day: Option<Date>,
+    /// The day and zone of the last row: times have none of their own.
+    day: Option<String>,
 }
 
 impl<'w> Table<'w> {
@@ -78,7 +77,7 @@ impl<'w> Table<'w> {
             }
             if self.style.width.is_some() {
                 cell.text = match cell.time {
-                    Some(time) => time.strftime("%T").to_string(),
+                    Some(time) => TimeStyle::Clock.of(time),
                     None => brief(&cell.text),
                 };
             }
@@ -143,10 +142,11 @@ impl<'w> Table<'w> {
         let Some(TableLayout::Terminal(layout)) = &self.layout else {
             return io(piped::write_row(&mut self.out, &self.columns, cells, self.style.color));
         };
-        let day = cells.iter().find_map(|cell| cell.time).map(|time| time.to_zoned(TimeZone::UTC).date());
-        if let Some(day) = day.filter(|day| self.day != Some(*day)) {
+        let day = cells.iter().find_map(|cell| cell.time);
+        let day = day.map(|time| format!("{} {}", TimeStyle::Date.of(time), TimeStyle::Zone.of(time)));
+        if let Some(day) = day.filter(|day| self.day.as_ref() != Some(day)) {
+            io(writeln!(self.out, "{}", painted(&day, Tone::Dim, self.style.color)))?;
             self.day = Some(day);
-            io(writeln!(self.out, "{}", painted(&day.to_string(), Tone::Dim, self.style.color)))?;
         }
         io(layout.write_row(&mut self.out, cells, self.style.color))
     }

@@ -33,8 +33,8 @@ pub fn section(log: &LogView) -> Markup {
                         }
                     }
                     div {
-                        (bars("What fills the log", &log.types, |tally| tally.bytes))
-                        (bars("The busiest jobs", &log.jobs, |tally| tally.entries))
+                        (bars("What fills the log", "types", &log.types, |tally| tally.bytes))
+                        (bars("The busiest jobs", "jobs", &log.jobs, |tally| tally.entries))
                     }
                 }
             }
@@ -43,10 +43,10 @@ pub fn section(log: &LogView) -> Markup {
 }
 
 /// A list with a bar for each row, as long as `size` says.
-fn bars(title: &str, rows: &[(String, EntryTally)], size: impl Fn(&EntryTally) -> u64) -> Markup {
+fn bars(title: &str, class: &str, rows: &[(String, EntryTally)], size: impl Fn(&EntryTally) -> u64) -> Markup {
     let longest = rows.first().map_or(1, |(_, tally)| size(tally)).max(1) as f64;
     html! {
-        table.bars {
+        table.bars.(class) {
             thead { tr { th { (title) } th {} th.n { "Entries" } th.n { "kB" } } }
             tbody { @for (name, tally) in rows.iter().take(LISTED) { tr {
                 th scope="row" { (visible(name)) }

@@ -8,6 +8,7 @@ use crate::audit::words;
 use crate::report::ReportPage;
 use crate::report::postmortem::PostMortem;
 use crate::types::Index;
+use crate::words::times::{self, TimeStyle};
 
 enum Outlook {
     Good,
@@ -67,7 +68,7 @@ fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
         .at
         .time
         .filter(|_| page.log.times.is_empty())
-        .map(|time| time.strftime("%F %T UTC, ").to_string())
+        .map(|time| format!("{}, ", TimeStyle::Full.of(time)))
         .unwrap_or_default();
     let mut more = format!("As of {time}entry {}.", doctor.at.index);
     if doctor.problems.len() > open {
@@ -88,10 +89,8 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
         Outlook::Warning => ("!", "warning"),
         Outlook::Error => ("✗", "error"),
     };
-    let times = page.log.times.first().zip(page.log.times.last()).map(|((_, first), (_, last))| {
-        let is_same_day = first.strftime("%F").to_string() == last.strftime("%F").to_string();
-        format!(" {} to {} (UTC).", first.strftime("%F %T"), last.strftime(if is_same_day { "%T" } else { "%F %T" }))
-    });
+    let ends = page.log.times.first().zip(page.log.times.last());
+    let times = ends.map(|((_, first), (_, last))| format!(" {}.", times::span(*first, *last)));
     html! {
         p.quiet { "raftscope report on " (visible(&report.evidence.path)) }
         h1.(class) { span { (sign) } " " (answer.trim_end_matches('.')) }
@@ -99,7 +98,7 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
         @if !report.complete && report.nothing_checked.is_none() { (incomplete(page)) }
         @if !report.evidence.altered.is_empty() {
             p.warn {
-                strong { "Not evidence." } " This history did not happen; it was altered: "
+                strong { "Not evidence." } " The log was altered: "
                 (visible(&report.evidence.altered.join("; ")))
             }
         }

@@ -3,13 +3,13 @@
 use std::collections::HashSet;
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 use maud::{Markup, html};
 
 use crate::doctor::Mark;
 use crate::render;
 use crate::types::Index;
 use crate::types::text::cut;
+use crate::words::times;
 
 /// The entries that the page explains.
 pub type EntrySet = HashSet<Index>;
@@ -71,10 +71,9 @@ pub struct Moments<'m> {
 
 impl Moments<'_> {
     pub fn at(&self, mark: Mark) -> Markup {
-        let date = |time: Timestamp| TimeZone::UTC.to_datetime(time).date();
         html! {
             @if let Some(time) = mark.time {
-                (time.strftime(if self.today.map(date) == Some(date(time)) { "%T, " } else { "%F %T, " }))
+                (times::beside(time, self.today)) ", "
             }
             (sentence(&format!("entry {}", mark.index), self.explained))
             @if mark.or_earlier { " or earlier" }

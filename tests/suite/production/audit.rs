@@ -18,7 +18,7 @@ fn report(code: i32, args: &[&str]) -> Value {
 #[test]
 fn text_and_page_name_the_cause_and_the_first_negative_count() {
     let path = fixture("hidden_behind_sibling");
-    let negative = "(term 3, JobRegister); Running first went negative at about 2021-01-18 05:45:44, entry";
+    let negative = "(term 3, JobRegister); Running first went negative at about 2021-01-18 05:45:44 UTC, entry";
     assert!(text(1, &["audit", &path]).contains(&format!("entry 17 {negative} 38 (term 3,")));
     assert!(
         text(0, &["report", "-o", "-", &path])
@@ -55,7 +55,9 @@ fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
     let page = text(0, &["report", "-o", "-", &path]);
     assert!(page.contains("No leader election."));
     for output in [page, text(1, &["audit", &path])] {
-        for words in ["01:40:26, the snapshot restore at index 30", "brought back a wrong count", "restore ended it"] {
+        for words in
+            ["01:40:26 UTC, the snapshot restore at index 30", "brought back a wrong count", "restore ended it"]
+        {
             assert!(output.contains(words), "{words}");
         }
     }

@@ -154,7 +154,7 @@ fn keys_are_rotated_and_removed() {
     let rotated = "11 | root key 5ff2fba1 activated by a key rotation | Bootstrap Token";
     assert_has(&of(&[], case), &[rotated, &format!("13 | {removed} | Bootstrap Token")]);
     assert!(why("2ad3d22c", case).contains(removed));
-    assert!(why("13", case).contains("2026-12-25 00:39:41, entry 13"));
+    assert!(why("13", case).contains("2026-12-25 00:39:41 UTC, entry 13"));
 }
 
 #[test]

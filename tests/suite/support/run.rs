@@ -56,7 +56,7 @@ where
 {
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
     command.args(arguments).stdin(Stdio::null());
-    for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS"] {
+    for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "RAFTSCOPE_TZ"] {
         command.env_remove(setting);
     }
     let line = format!("{command:?}");

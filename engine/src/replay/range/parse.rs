@@ -5,10 +5,11 @@ use std::str::FromStr;
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::temporal::DateTimeParser;
-use jiff::tz::Offset;
+use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, Zoned};
 
-use super::LogMoment;
+use super::{IN_ZONE, LogMoment};
+use crate::replay::clock::zone;
 
 impl FromStr for LogMoment {
     type Err = String;
@@ -47,7 +48,7 @@ fn iso_time(text: &str) -> Option<Timestamp> {
         Ok(time) => Some(time),
         // `DateTime` would accept `[Europe/Berlin]` and ignore it.
         Err(_) if text.contains('[') => text.parse::<Zoned>().ok().map(|time| time.timestamp()),
-        Err(_) => Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok(),
+        Err(_) => zone().to_timestamp(text.parse::<DateTime>().ok()?).ok(),
     }
 }
 
@@ -56,29 +57,37 @@ fn day_and_clock(text: &str) -> Option<LogMoment> {
     if text == "now" {
         return Some(LogMoment::Back(0));
     }
+    let is_utc = zone() == TimeZone::UTC;
     if let Some((time, offset)) = clock(text.strip_prefix('t').unwrap_or(text)) {
-        return Some(LogMoment::Clock(time.wrapping_sub(offset.duration_since(Offset::UTC))));
+        return Some(match offset {
+            None => LogMoment::Clock(time),
+            Some(offset) if is_utc => LogMoment::Clock(time.wrapping_sub(offset.duration_since(Offset::UTC))),
+            // The difference between the two zones depends on the day.
+            Some(offset) => LogMoment::Day { yesterday: false, time, offset },
+        });
     }
     let (day, rest) = text.split_once(' ').unwrap_or((text, "0:00"));
     let (time, offset) = clock(rest.trim_start())?;
     if matches!(day, "today" | "yesterday") {
+        let offset = offset.unwrap_or(if is_utc { Offset::UTC } else { IN_ZONE });
         return Some(LogMoment::Day { yesterday: day == "yesterday", time, offset });
     }
     // Only a year of four digits shows that the month comes next.
     let date = Date::strptime("%Y-%m-%d", day.replace('/', "-")).ok().filter(|date| date.year() >= 1000)?;
-    offset.to_timestamp(date.to_datetime(time)).ok().map(LogMoment::Time)
+    offset.map_or_else(zone, TimeZone::fixed).to_timestamp(date.to_datetime(time)).ok().map(LogMoment::Time)
 }
 
 /// `9:30`, `3pm`, `14:06:07.5+01:00`.
-fn clock(text: &str) -> Option<(Time, Offset)> {
+fn clock(text: &str) -> Option<(Time, Option<Offset>)> {
     let (time, zone) = text.split_at(text.find(['+', '-', 'z', 'u', 'g']).unwrap_or(text.len()));
     let time = time.trim_end().replace(',', ".");
     let formats = ["%H:%M", "%H:%M:%S%.f", "%I %p", "%I:%M %p", "%I:%M:%S %p"];
-    Some((formats.iter().find_map(|format| Time::strptime(format, &time).ok())?, offset(zone)?))
+    let offset = if zone.is_empty() { None } else { Some(offset(zone)?) };
+    Some((formats.iter().find_map(|format| Time::strptime(format, &time).ok())?, offset))
 }
 
 fn offset(zone: &str) -> Option<Offset> {
-    if matches!(zone, "" | "z" | "utc" | "gmt") {
+    if matches!(zone, "z" | "utc" | "gmt") {
         return Some(Offset::UTC);
     }
     // Go prints both the offset and the name: `+0100 CET`.

@@ -1,0 +1,166 @@
+//! The one way to ask: `[NAME] [PATH]`, `--namespace`, `--by` and `--filter`, of a log or a ledger.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::error::Error;
+use raftscope::evidence;
+use raftscope::filter::Filter;
+use raftscope::history::Wanted;
+use raftscope::history::subject::{self, Haystack, Subject};
+use raftscope::ledger::LedgerFile;
+use raftscope::replay::range::LogMoment;
+use raftscope::replay::{self, Purpose};
+
+use super::flags::{Query, one_path};
+use super::terminal::Reporter;
+
+#[derive(Args, Debug)]
+pub struct AskFlags {
+    /// A job (`web`, `shop/web`), a node, or the name or ID of anything else; then the log or ledger, `.` by default.
+    /// A prefix settles a shared name, as in `node:web`.
+    #[arg(value_name = "NAME PATH", allow_negative_numbers = true)]
+    pub operands: Vec<PathBuf>,
+    /// Look only in this namespace.
+    #[arg(long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// Only what this token did or caused: its name or accessor, `server`, `client`, or in a history `job:NAME` for a
+    /// job's workload identities.
+    #[arg(long, value_name = "NAME")]
+    pub by: Option<String>,
+}
+
+/// A name from the command line that is still to be looked up.
+#[derive(Clone, Debug)]
+pub struct AskedName {
+    pub text: String,
+    namespace: Option<String>,
+    /// What to say if nothing has the name, where it looks like a misplaced path, moment or filter.
+    mistake: Option<String>,
+}
+
+impl AskedName {
+    pub fn find(&self, haystack: Haystack<'_>) -> Result<Subject, Error> {
+        const SHORT_ID: usize = 8;
+        let found = subject::find(&self.text, self.namespace.as_deref(), haystack);
+        // `70` is more likely an index than the beginning of an ID.
+        let is_meant = match &found {
+            Ok(Subject::Job(key)) => *key.id == *self.text || key.to_string() == self.text,
+            Ok(Subject::Node(_, name)) if *name == self.text => true,
+            Ok(_) => self.text.len() >= SHORT_ID,
+            Err(error) => !matches!(error, Error::Usage(_)),
+        };
+        self.mistake.clone().filter(|_| !is_meant).map_or(found, |mistake| Err(Error::Usage(mistake)))
+    }
+}
+
+impl AskFlags {
+    /// The name, if there is one, and the path of the log or ledger.
+    pub fn name_and_path(&self, command: &str) -> Result<(Option<AskedName>, PathBuf), Error> {
+        let (name, path) = match &self.operands[..] {
+            [only] if !is_path(only) => (only, PathBuf::from(".")),
+            [name, path] if !is_spelled_as_path(name) => (name, path.clone()),
+            [name, paths @ ..] if paths.len() > 1 && !name.exists() => (name, one_path(command, paths)?),
+            paths => return Ok((None, one_path(command, paths)?)),
+        };
+        let text = name.to_str().ok_or_else(|| Error::Usage(format!("{command}: {} is not text", name.display())))?;
+        let is_misplaced = name.exists() || text.contains('=') || text.parse::<LogMoment>().is_ok();
+        let mistake = one_path(command, &self.operands).err().filter(|_| is_misplaced).map(|error| error.to_string());
+        Ok((Some(AskedName { text: text.to_owned(), namespace: self.namespace.clone(), mistake }), path))
+    }
+
+    /// `None` for all of them.
+    pub fn one_namespace(&self) -> Option<&str> {
+        self.namespace.as_deref().filter(|namespace| *namespace != "*")
+    }
+
+    /// `--by`, unless it names a sender that needs no lookup.
+    pub fn by_token(&self) -> Option<&str> {
+        self.by.as_deref().filter(|by| !["server", "client", "unknown token"].contains(by))
+    }
+
+    /// For commands that print acts: those of the sender that `--by` names.
+    pub fn wanted(&self, subject: Option<Subject>, haystack: Haystack<'_>) -> Result<Wanted, Error> {
+        let by = match self.by_token() {
+            Some(token) => Some(subject::find_token(token, haystack)?),
+            None => self.by.clone(),
+        };
+        Ok(Wanted { subject, by, ..Wanted::default() })
+    }
+
+    /// For commands that print rows: makes the question part of the query's filter, and returns the path. The names in
+    /// a ledger are looked up now, and those in a log when the query opens it.
+    pub fn narrow(&self, query: &mut Query, command: &str) -> Result<PathBuf, Error> {
+        let (name, path) = self.name_and_path(command)?;
+        let filter = &mut query.rows.filter;
+        self.one_namespace().into_iter().for_each(|namespace| filter.require_namespace(namespace));
+        self.by.iter().for_each(|by| filter.require_sender(by, self.by_token().is_some()));
+        let has_names = name.is_some() || self.by_token().is_some() || !filter.node_names().is_empty();
+        let Some(ledger) = has_names.then(|| LedgerFile::open(&path)).transpose()?.flatten() else {
+            query.rows.name = name;
+            return Ok(path);
+        };
+        learn_nodes(filter, &ledger)?;
+        if let Some(token) = self.by_token() {
+            subject::find_token(token, Haystack::Ledger(&ledger.haystack(token, None)?))?;
+        }
+        if let Some(name) = name {
+            let events = ledger.haystack(&name.text, name.namespace.as_deref())?;
+            filter.require_subject(name.find(Haystack::Ledger(&events))?)?;
+        }
+        Ok(path)
+    }
+}
+
+impl Query {
+    /// Looks the name up for `--follow`, which opens the log by itself.
+    pub fn look_up_name(&self, path: &Path, reporter: &Reporter) -> Result<(), Error> {
+        if self.rows.name.is_some() {
+            self.open(path, Purpose::History, &reporter.muted())?;
+        }
+        Ok(())
+    }
+}
+
+/// `--filter` of the commands that print acts.
+#[derive(Args, Debug)]
+pub struct ActFilterFlag {
+    /// Print only matching acts: KEY=VALUE or KEY!=VALUE, with `*` as a wildcard. Keys: job (web, shop/web), parent,
+    /// namespace, node (a name or an ID), alloc, eval, deployment, by, type, term, index (5, 5..9, ~10).
+    #[arg(long, value_name = "KEY=VALUE")]
+    filter: Vec<String>,
+}
+
+impl ActFilterFlag {
+    pub fn parse(&self, types: &MessageTypes) -> Result<Filter, Error> {
+        let filter = Filter::parse(self.filter.iter().map(String::as_str), types).map_err(Error::Usage)?;
+        if filter.needs_status() {
+            return Err(Error::Usage("--filter: an act has no status; try `raftscope timeline`".into()));
+        }
+        Ok(filter)
+    }
+}
+
+/// Lets `node=NAME` match the nodes that have that name in a ledger.
+pub fn learn_nodes(filter: &Filter, ledger: &LedgerFile) -> Result<(), Error> {
+    for name in filter.node_names() {
+        filter.learn_nodes(&ledger.haystack(&name, None)?);
+    }
+    Ok(())
+}
+
+/// Whether a lone operand is PATH. It is a name only if the working directory has a log to look it up in; a directory
+/// without a log then does not hide the job that it is named after.
+fn is_path(operand: &Path) -> bool {
+    let holds_log = |path: &Path| replay::open(path).is_ok();
+    is_spelled_as_path(operand)
+        || (operand.exists() && !operand.is_dir())
+        || evidence::last_entry(operand).is_ok()
+        || !holds_log(Path::new("."))
+        || holds_log(operand)
+}
+
+fn is_spelled_as_path(operand: &Path) -> bool {
+    operand.has_root() || operand.starts_with(".") || operand.starts_with("..") || operand.as_os_str() == "-"
+}

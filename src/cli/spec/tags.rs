@@ -1,0 +1,58 @@
+//! `spec --version TAG`: which version of a job has a tag.
+
+use std::collections::BTreeMap;
+
+use raftscope::entry::message::Message;
+use raftscope::error::Error;
+use raftscope::fsm::state::{State, fold};
+use raftscope::replay::{Rebased, Replayed, Subscriber};
+use raftscope::types::{Index, JobKey, Term};
+
+/// The tags of one job. They outlast a purge, as its specifications do.
+pub struct VersionTags {
+    job: JobKey,
+    versions: BTreeMap<String, u64>,
+}
+
+impl VersionTags {
+    pub fn new(job: JobKey) -> Self {
+        VersionTags { job, versions: BTreeMap::new() }
+    }
+
+    pub fn version(&self, tag: &str) -> Result<u64, Error> {
+        self.versions.get(tag).copied().ok_or_else(|| {
+            let tags = self.versions.keys().cloned().collect::<Vec<_>>().join(", ");
+            let hint = if tags.is_empty() { "give a number".to_owned() } else { format!("its tags are {tags}") };
+            Error::Usage(format!("--version: no version of job {} has the tag `{tag}`; {hint}", self.job))
+        })
+    }
+
+    fn read(&mut self, state: &State) {
+        if state.job(&self.job).is_some() {
+            let versions = state.versions(&fold(&self.job)).iter();
+            self.versions =
+                versions.filter_map(|job| Some((job.tag.as_ref()?.name.to_string(), job.version))).collect();
+        }
+    }
+}
+
+impl Subscriber for VersionTags {
+    fn base(&mut self, state: &State, _: Index, _: Term) {
+        self.read(state);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        let is_tagging = matches!(entry.message, Some(Ok(Message::JobVersionTag(_))));
+        if is_tagging || entry.net.jobs.iter().any(|row| *row.key == self.job) {
+            self.read(entry.state);
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.read(rebased.state);
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.read(restored.state);
+    }
+}

@@ -1,0 +1,153 @@
+//! What a name before PATH, `--namespace` and `--by` add to a filter, and which acts pass one.
+
+use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value};
+use crate::acts::senders::Sender;
+use crate::acts::{Act, Action, Subject, TargetKind};
+use crate::error::Error;
+use crate::types::Index;
+use crate::words::Event;
+
+impl Filter {
+    #[doc(hidden)]
+    pub fn require_namespace(&mut self, namespace: &str) {
+        self.conditions.push(Condition::new(Key::Namespace, false, vec![Value::Text(vec![namespace.to_owned()])]));
+    }
+
+    /// A sender that is no token cannot be looked up.
+    #[doc(hidden)]
+    pub fn require_sender(&mut self, name: &str, is_token: bool) {
+        let name = name.strip_prefix("token:").unwrap_or(name);
+        let condition = Condition::new(Key::By, false, vec![Value::Text(vec![name.to_owned()])]);
+        self.conditions.push(Condition { must_exist: is_token, ..condition });
+    }
+
+    /// Only rows about `subject` match from now on; for a job, also those about its children.
+    #[doc(hidden)]
+    pub fn require_subject(&self, subject: Subject) -> Result<(), Error> {
+        let history = "`raftscope history` shows what happened to it";
+        match subject {
+            Subject::Token(..) => Err(Error::Usage(format!("that is {subject}; write --by for what a token did"))),
+            Subject::Object(_) => Err(Error::Usage(format!("that is {subject}, not a job or a node; {history}"))),
+            _ => {
+                self.subject.get_or_init(|| subject);
+                Ok(())
+            }
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn subject(&self) -> Option<&Subject> {
+        self.subject.get()
+    }
+
+    /// The value of `job=`, if there is just one, without a wildcard.
+    #[doc(hidden)]
+    pub fn one_job(&self) -> Option<&str> {
+        self.one_value(Key::Job)
+    }
+
+    /// The same for `namespace=`.
+    #[doc(hidden)]
+    pub fn one_namespace(&self) -> Option<&str> {
+        self.one_value(Key::Namespace)
+    }
+
+    fn one_value(&self, key: Key) -> Option<&str> {
+        match &self.conditions.iter().find(|condition| condition.key == key && !condition.negated)?.values[..] {
+            [Value::Text(pieces)] if pieces.len() == 1 => pieces.first().map(String::as_str),
+            _ => None,
+        }
+    }
+
+    #[doc(hidden)]
+    pub fn needs_status(&self) -> bool {
+        self.conditions.iter().any(|condition| condition.key == Key::Status)
+    }
+
+    /// The values of `node=` that can be names. Nomad's short IDs have eight hexadecimal digits.
+    #[doc(hidden)]
+    pub fn node_names(&self) -> Vec<String> {
+        let is_id = |text: &str| text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
+        let values = self.conditions.iter().filter(|c| c.key == Key::Node).flat_map(|condition| &condition.values);
+        values.filter_map(Value::typed).filter(|text| !is_id(text)).collect()
+    }
+
+    /// Learns the names of the nodes that these events are about.
+    #[doc(hidden)]
+    pub fn learn_nodes(&self, events: &[Event]) {
+        let targets = events.iter().map(|event| Act::of_event(event.clone()).target());
+        targets
+            .filter(|target| target.kind == TargetKind::Node)
+            .for_each(|node| self.learn_node(&node.object, &node.name));
+    }
+
+    pub(super) fn learn_node(&self, id: &str, name: &str) {
+        let name = name.to_ascii_lowercase();
+        for condition in self.conditions.iter().filter(|c| c.key == Key::Node && c.values.iter().any(|v| v.fits(&name)))
+        {
+            condition.learned.borrow_mut().insert(id.to_owned());
+        }
+    }
+
+    /// `kind` is the type of the act's entry. A gap matches, because it can hide any act.
+    #[doc(hidden)]
+    pub fn matches_act(&self, act: &Act, kind: EntryType, last: Index) -> bool {
+        if self.is_empty() || act.is_gap() {
+            return true;
+        }
+        let (target, mut facts) = (act.target(), Facts::of(act.at.index, act.at.term, kind));
+        let related = act.related.iter().map(|other| (other.kind, &*other.namespace, &*other.id));
+        let own = (target.kind, &*target.namespace, &*target.object);
+        // A shortfall names the node whose drain caused it.
+        let drained = matches!(act.action, Action::Summary(..)).then_some((TargetKind::Node, "", &*target.object));
+        for (kind, namespace, id) in related.chain([own]).chain(drained).filter(|(.., id)| !id.is_empty()) {
+            match kind {
+                TargetKind::Allocation => facts.allocs.push(id.into()),
+                TargetKind::Evaluation => facts.evals.push(id.into()),
+                TargetKind::Deployment => facts.deployments.push(id.into()),
+                TargetKind::Node => facts.nodes.push(id.into()),
+                TargetKind::Job => facts.add_job(job_fact(namespace, id)),
+                TargetKind::Cluster | TargetKind::Object(_) => {}
+            }
+        }
+        if !target.namespace.is_empty() {
+            facts.add_job(job_fact(&target.namespace, &target.job));
+        }
+        let (name, accessor) = match &act.sender {
+            Sender::Token(owner) => (owner.shown().to_owned(), Some(&*owner.accessor).filter(|id| !id.is_empty())),
+            other => (other.to_string(), None),
+        };
+        self.learn_sender(&name, accessor);
+        facts.sender = Some(accessor.unwrap_or(&name).into());
+        self.matches(&facts, last)
+    }
+}
+
+/// An empty `id` leaves only the namespace.
+fn job_fact<'a>(namespace: &'a str, id: &'a str) -> JobFact<'a> {
+    let job = Some(id).filter(|id| !id.is_empty());
+    let parent = job.map(|id| launcher(id).unwrap_or_default().into());
+    JobFact { namespace: Some(namespace.into()), job: job.map(Into::into), parent, status: None }
+}
+
+/// The parent that the ID of a periodic or dispatched child names.
+fn launcher(id: &str) -> Option<&str> {
+    id.get(..["/periodic-", "/dispatch-"].iter().filter_map(|mark| id.rfind(mark)).max()?)
+}
+
+pub(super) fn is_about(facts: &Facts<'_>, subject: &Subject) -> bool {
+    let (ids, id) = match subject {
+        Subject::Job(key) => {
+            return facts.jobs.iter().any(|job| {
+                let names = [job.job.as_deref(), job.parent.as_deref(), job.job.as_deref().and_then(launcher)];
+                Key::Namespace.of_job(job) == Some(&key.namespace) && names.contains(&Some(&key.id))
+            });
+        }
+        Subject::Alloc(id) => (&facts.allocs, id),
+        Subject::Eval(id) => (&facts.evals, id),
+        Subject::Deployment(id) => (&facts.deployments, id),
+        Subject::Node(id, _) => (&facts.nodes, id),
+        Subject::Token(..) | Subject::Object(_) => return false,
+    };
+    ids.contains(&id.to_string().into())
+}

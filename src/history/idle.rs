@@ -1,0 +1,149 @@
+//! Why a job runs nothing although it has no problem: somebody stopped it, purged it or scaled it to 0.
+
+use std::fmt;
+
+use crate::acts::senders::Sender;
+use crate::acts::{Act, Action, Effect, JobAction, JobEdit, Standing, job_name};
+use crate::fsm::row::Job;
+use crate::fsm::state::State;
+use crate::replay::{Rebased, Replayed, Subscriber};
+use crate::types::{Index, JobKey, Term};
+use crate::words::times;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum IdleReason {
+    Stopped,
+    ScaledToZero,
+    Purged,
+    Collected,
+    /// One of those two, or a restore removed it.
+    Gone,
+}
+
+impl IdleReason {
+    fn of(job: Option<&Job>) -> Option<Self> {
+        match job {
+            None => Some(IdleReason::Gone),
+            Some(job) if job.stop => Some(IdleReason::Stopped),
+            Some(job) => job.groups.iter().all(|group| group.count == 0).then_some(IdleReason::ScaledToZero),
+        }
+    }
+}
+
+/// Follows one job through a replay.
+pub struct IdleWatch {
+    job: JobKey,
+    reason: Option<IdleReason>,
+    /// The entry that gave the reason, if it was replayed.
+    since: Option<Index>,
+    has_existed: bool,
+}
+
+impl IdleWatch {
+    pub fn new(job: JobKey) -> Self {
+        IdleWatch { job, reason: None, since: None, has_existed: false }
+    }
+
+    fn look(&mut self, state: &State, index: Option<Index>) {
+        let job = state.job(&self.job);
+        self.has_existed |= job.is_some();
+        let reason = IdleReason::of(job.map(|job| &**job));
+        if reason != self.reason {
+            (self.reason, self.since) = (reason, index);
+        }
+    }
+
+    /// `acts` are those of the same replay, in order.
+    pub fn finish(self, acts: &[Act]) -> Option<IdleJob> {
+        let reason = self.reason?;
+        let last = IdleJob::of_acts(&self.job, acts);
+        let is_gone = |idle: &IdleJob| matches!(idle.reason, IdleReason::Purged | IdleReason::Collected);
+        if let Some(idle) = last.filter(|idle| idle.reason == reason || reason == IdleReason::Gone && is_gone(idle)) {
+            return Some(idle);
+        }
+        let act = acts.iter().find(|act| Some(act.index()) == self.since && action_on(act, &self.job).is_some());
+        self.has_existed.then(|| IdleJob { job: self.job, reason, act: act.cloned() })
+    }
+}
+
+impl Subscriber for IdleWatch {
+    fn base(&mut self, state: &State, _: Index, _: Term) {
+        self.look(state, None);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        if entry.net.jobs.iter().any(|row| *row.key == self.job) {
+            self.look(entry.state, Some(entry.record.index));
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.look(rebased.state, None);
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.look(restored.state, None);
+    }
+}
+
+pub struct IdleJob {
+    job: JobKey,
+    reason: IdleReason,
+    act: Option<Act>,
+}
+
+impl IdleJob {
+    /// From acts alone, in order. They show stops and purges, but not that every count is 0.
+    pub fn of_acts(job: &JobKey, acts: &[Act]) -> Option<Self> {
+        let mut idle = None;
+        for act in acts.iter().filter(|act| act.effect != Effect::Nothing && act.standing != Standing::Undone) {
+            let reason = match action_on(act, job) {
+                Some(JobAction::Stopped { .. } | JobAction::Changed(JobEdit::Stopped, ..)) => IdleReason::Stopped,
+                Some(JobAction::Purged { .. }) => IdleReason::Purged,
+                Some(JobAction::Collected) => IdleReason::Collected,
+                Some(
+                    JobAction::Registered(..)
+                    | JobAction::RegisteredOrUpdated(..)
+                    | JobAction::Changed(..)
+                    | JobAction::Version { .. }
+                    | JobAction::Restored { .. },
+                ) => {
+                    idle = None;
+                    continue;
+                }
+                _ => continue,
+            };
+            // Who stopped a job says more than that it was collected later.
+            if reason != IdleReason::Collected || idle.is_none() {
+                idle = Some((reason, act));
+            }
+        }
+        idle.map(|(reason, act)| IdleJob { job: job.clone(), reason, act: Some(act.clone()) })
+    }
+}
+
+fn action_on<'a>(act: &'a Act, job: &JobKey) -> Option<&'a JobAction> {
+    match &act.action {
+        Action::Job(target, action) if target.key == *job => Some(action),
+        _ => None,
+    }
+}
+
+impl fmt::Display for IdleJob {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what = match self.reason {
+            IdleReason::Stopped => "was stopped",
+            IdleReason::ScaledToZero => "was scaled to 0",
+            IdleReason::Purged => "was purged",
+            IdleReason::Collected => "was garbage-collected",
+            IdleReason::Gone => "was removed",
+        };
+        write!(f, "{} {what}", job_name(&self.job))?;
+        let Some(act) = &self.act else { return f.write_str("; the entry that did it is not in the evidence") };
+        if act.sender != Sender::Unnamed {
+            write!(f, " by {}", act.sender)?;
+        }
+        let time = act.at.time.map(|at| format!("{}, ", times::of_entry(at))).unwrap_or_default();
+        write!(f, " at {time}entry {}", act.index())
+    }
+}

@@ -1,0 +1,102 @@
+//! Times as people read them. Data, such as JSON and ledgers, is always in UTC.
+
+use std::sync::OnceLock;
+
+use jiff::civil::Date;
+use jiff::fmt::temporal::DateTimePrinter;
+use jiff::tz::TimeZone;
+use jiff::{Timestamp, Zoned};
+
+use crate::replay::clock::{self, EntryTime};
+
+static FOR_PROGRAMS: OnceLock<()> = OnceLock::new();
+
+/// Keeps the times within sentences in UTC, whatever zone the user has set: a program reads the output.
+pub fn keep_utc() {
+    FOR_PROGRAMS.get_or_init(|| ());
+}
+
+fn zone() -> TimeZone {
+    if FOR_PROGRAMS.get().is_some() { TimeZone::UTC } else { clock::zone() }
+}
+
+fn zoned(time: Timestamp) -> Zoned {
+    time.to_zoned(zone())
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimeStyle {
+    /// `2026-11-30 15:30:00 CET`
+    Full,
+    /// `2026-11-30 15:30:00`
+    DateAndClock,
+    /// `2026-11-30`
+    Date,
+    /// `15:30:00`
+    Clock,
+    /// `11-30 15:30`
+    DayAndMinute,
+    /// `15:30`
+    Minute,
+    /// `CET`
+    Zone,
+}
+
+impl TimeStyle {
+    pub fn of(self, time: Timestamp) -> String {
+        let format = match self {
+            TimeStyle::Full => "%F %T %Z",
+            TimeStyle::DateAndClock => "%F %T",
+            TimeStyle::Date => "%F",
+            TimeStyle::Clock => "%T",
+            TimeStyle::DayAndMinute => "%m-%d %H:%M",
+            TimeStyle::Minute => "%H:%M",
+            TimeStyle::Zone => "%Z",
+        };
+        zoned(time).strftime(format).to_string()
+    }
+}
+
+/// [`TimeStyle::Full`], after `about ` if the entry has no time of its own.
+pub fn of_entry(at: EntryTime) -> String {
+    format!("{}{}", if at.time_from.is_some() { "about " } else { "" }, TimeStyle::Full.of(at.time))
+}
+
+/// [`TimeStyle::Full`] for a sentence that is stored.
+pub(crate) fn in_utc(time: Timestamp) -> String {
+    time.strftime("%F %T UTC").to_string()
+}
+
+/// The time for a reader who knows the date and zone of `known`: it has only those that differ.
+pub fn beside(time: Timestamp, known: Option<Timestamp>) -> String {
+    let style = match known {
+        Some(known) if offset_seconds(known) != offset_seconds(time) => TimeStyle::Full,
+        Some(known) if date(known) == date(time) => TimeStyle::Clock,
+        Some(_) => TimeStyle::DateAndClock,
+        None => TimeStyle::Full,
+    };
+    style.of(time)
+}
+
+/// `2026-11-30 15:30:00 to 15:40:00 CET`.
+pub fn span(from: Timestamp, to: Timestamp) -> String {
+    clock::span_words(from, to, &zone())
+}
+
+/// RFC 3339 for tables, with `digits` after the second, or with as many as it needs.
+pub fn rfc3339(time: Timestamp, digits: Option<u8>) -> String {
+    let printer = DateTimePrinter::new().precision(digits);
+    match zone().to_offset(time) {
+        offset if offset.is_zero() => printer.timestamp_to_string(&time),
+        offset => printer.timestamp_with_offset_to_string(&time, offset),
+    }
+}
+
+/// How far the zone is ahead of UTC at that time.
+pub(crate) fn offset_seconds(time: Timestamp) -> i64 {
+    zone().to_offset(time).seconds().into()
+}
+
+fn date(time: Timestamp) -> Date {
+    zone().to_datetime(time).date()
+}
