@@ -8,6 +8,7 @@ pub mod chain;
 mod collect;
 mod error_text;
 mod event_id;
+mod idle;
 mod live;
 mod rendered;
 pub(crate) mod revisions;
@@ -31,6 +32,8 @@ pub use crate::words::Event;
 pub use collect::ActHistory;
 pub(crate) use error_text::ErrorText;
 pub use event_id::EventId;
+#[doc(hidden)]
+pub use idle::{IdleJob, IdleWatch};
 pub use rendered::{Drained, History, Stretch};
 pub(crate) use stretches::{Folding, SummedUp, Summaries};
 pub use wanted::{EventTest, Wanted};

@@ -71,7 +71,7 @@ impl HistoryCommand {
     pub(super) fn follow(&self, what: Option<&str>, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         follow::check_format(&self.output, "acts")?;
         // A directory that has no log yet looks like the name of a job.
-        let (what, path) = match &self.operands[..] {
+        let (what, path) = match &self.ask.operands[..] {
             [only] if only.is_dir() && (only.is_absolute() || evidence::last_entry(path).is_err()) => {
                 (None, only.as_path())
             }
@@ -91,7 +91,7 @@ impl HistoryCommand {
         let Some(mut replay) = following.start()? else { return Ok(following.exit()) };
         let wanted = self.wanted(what, Haystack::Log(&replay))?;
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
-        let namespace = self.namespace.clone().filter(|namespace| spans_namespaces && namespace != "*");
+        let namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(str::to_owned);
         let (scope, reporter) = (wanted.scope(), reporter.immediate());
         let mut feed = ActFeed::new(wanted, namespace, replay.since().unwrap_or_default(), self.follow.after);
         if let Some(gap) = feed.missed(&replay) {
