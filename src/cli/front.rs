@@ -1,6 +1,9 @@
 //! `raftscope PATH`: what this is, what is wrong now, what people changed last, and where to look next.
 
+mod ledger;
+
 use clap::Parser;
+use raftscope::ledger::LedgerFile;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::doctor::{Doctor, Problem};
 use raftscope::error::Error;
@@ -45,6 +48,9 @@ struct FrontDocument<'d> {
 impl FrontPage {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("raftscope")?;
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            return self.of_ledger(&ledger, &path, reporter);
+        }
         let shown = path.display();
         let Some(mut replay) = self.query.open(&path, Purpose::History, &reporter.quieter())? else {
             let report = audit::of_nothing(&path)?;

@@ -1,11 +1,15 @@
 //! What commands share when they answer from a ledger, and `info LEDGER`.
 
+use std::path::Path;
+
+use raftscope::doctor::DoctorReport;
+use raftscope::replay::range::{LogMoment, Range};
 use raftscope::error::Error;
-use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo};
+use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo, LedgerSpan};
 use raftscope::render::Format;
 
 use super::exit::Exit;
-use super::flags::{Output, ReplayFlags};
+use super::flags::{Output, Query, ReplayFlags};
 use super::terminal::Reporter;
 
 /// The columns of `info` in CSV.
@@ -28,6 +32,45 @@ pub fn unless_in_gap(error: Error, gaps: &[LedgerGap], flags: &ReplayFlags, repo
         Error::Usage(text) if judge(gaps, flags, reporter) == Exit::Incomplete => Error::OutOfEvidence(text),
         error => error,
     }
+}
+
+/// The problems in a range of a ledger.
+pub struct StoredDiagnosis {
+    pub report: DoctorReport,
+    pub span: LedgerSpan,
+    /// What the ledger lacks apart from its gaps, a sentence each.
+    pub doubts: Vec<String>,
+}
+
+/// With `--committed-only`, the range ends at the last entry that is proven.
+pub fn committed(ledger: &LedgerFile, range: Range, flags: &ReplayFlags, reporter: &Reporter) -> Result<Range, Error> {
+    if !flags.committed_only {
+        return Ok(range);
+    }
+    let (proven, asked) = (ledger.proven()?, ledger.event_span(&range, ())?.entries);
+    let Some((_, last)) = asked.filter(|(_, last)| *last > proven) else { return Ok(range) };
+    reporter.note(format!("entries {} to {last} are left out: nothing proves that they were committed", proven.next()));
+    Ok(Range { until: Some(LogMoment::AtMost(proven.0)), ..range })
+}
+
+/// Warns of what the ledger lacks. `has_ended_too` says that the problems that ended matter.
+pub fn diagnosis(
+    ledger: &LedgerFile,
+    path: &Path,
+    query: &Query,
+    has_ended_too: bool,
+    reporter: &Reporter,
+) -> Result<StoredDiagnosis, Error> {
+    let span = ledger.span(&committed(ledger, query.range.get(), &query.replay, reporter)?, reporter)?;
+    judge(&span.gaps, &query.replay, reporter);
+    let (first, last) = span.entries.unwrap_or_default();
+    // What is open depends on the last state alone.
+    let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
+    let complete = span.entries.is_some() && span.gaps.is_empty() && unexamined.is_none();
+    let doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
+    doubts.iter().for_each(|doubt| reporter.warn(doubt.as_str()));
+    let report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, path);
+    Ok(StoredDiagnosis { report, span, doubts })
 }
 
 pub fn info(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {
@@ -55,7 +98,7 @@ fn summary(info: &LedgerInfo) -> String {
         line("", &format!("{} of them with less detail, for lack of a state", info.entries_without_state));
     }
     if let Some((first, last)) = info.first_time.zip(info.last_time) {
-        line("Time", &format!("{} to {}", first.strftime("%F %T"), last.strftime("%F %T")));
+        line("Time", &raftscope::words::times::span(first, last));
     }
     if let Some(last) = info.expired_through {
         line("Expired", &format!("entries up to {last}"));

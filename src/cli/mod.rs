@@ -5,11 +5,13 @@
 
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
 use std::thread;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use raftscope::error::Error;
 use raftscope::filter::StatusOwner;
+use raftscope::ledger::LedgerFile;
 use raftscope::replay;
 
 mod ask;
@@ -180,7 +182,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             });
             finished(&reporter, result)
         }
-        Err(e) if usage::lone_path(&e).is_some_and(|path| replay::open(&path).is_ok()) => {
+        Err(e) if usage::lone_path(&e).is_some_and(|path| is_log_or_ledger(&path)) => {
             match front::FrontPage::try_parse_from(&args) {
                 Ok(page) => {
                     let reporter = Reporter::new(&page.messages);
@@ -197,6 +199,11 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
         }
         Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
     }
+}
+
+/// A ledger that cannot be opened gets its own error.
+fn is_log_or_ledger(path: &Path) -> bool {
+    replay::open(path).is_ok() || !matches!(LedgerFile::open(path), Ok(None))
 }
 
 /// A run consumes its command.

@@ -1,5 +1,7 @@
 //! `report`: a post-mortem as one HTML page for people who do not have raftscope.
 
+mod ledger;
+
 use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -15,8 +17,8 @@ use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
-use raftscope::history::{History, Wanted};
-use raftscope::ledger::OutputFile;
+use raftscope::history::{ActHistory, Wanted};
+use raftscope::ledger::{LedgerFile, OutputFile};
 use raftscope::record::AuditOptions;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay};
@@ -72,6 +74,18 @@ pub struct ReportCommand {
     unsafe_show_secrets: bool,
 }
 
+struct MadePage {
+    html: String,
+    complete: bool,
+    /// Nothing was checked.
+    is_empty: bool,
+}
+
+/// Draws a page with all its room, then with half of it, and so on, until it is small enough.
+fn fitted(draw: impl Fn(usize) -> String) -> String {
+    [1, 2, 4, 8, 16, 32].into_iter().map(&draw).find(|page| page.len() < LARGEST).unwrap_or_else(|| draw(64))
+}
+
 impl ReportCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.ask.narrow(&mut self.query, "report")?;
@@ -83,22 +97,10 @@ impl ReportCommand {
         let is_file = self.output != Path::new("-");
         let output = is_file.then(|| OutputFile::create(&self.output, is_page)).transpose();
         let output = output.map_err(|e| cannot_write(&self.output, e))?;
-        let replay = self.db.open(&self.query, &path, Purpose::History, reporter)?;
-        let (full, mortem) = match replay {
-            Some(mut replay) => {
-                let (report, mortem) = self.examine(&mut replay, &path, reporter)?;
-                (self.page(report, &mortem, &mut replay, reporter)?, Some(mortem))
-            }
-            None => (ReportPage::new(audit::of_nothing(&path)?, LogView::default()), None),
+        let MadePage { html: page, complete, is_empty } = match LedgerFile::open(&path)? {
+            Some(ledger) => self.of_ledger(&ledger, &path, reporter)?,
+            None => self.of_log(&path, reporter)?,
         };
-        // First with all the room of a page, then with half of it, and so on.
-        let mut page = String::new();
-        for parts in [1, 2, 4, 8, 16, 32, 64] {
-            page = mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts));
-            if page.len() < LARGEST {
-                break;
-            }
-        }
         if let Some(mut output) = output {
             let written = output.file.write_all(page.as_bytes()).and_then(|()| output.finish());
             written.map_err(|e| cannot_write(&self.output, e))?;
@@ -106,13 +108,26 @@ impl ReportCommand {
         } else {
             print(page.as_bytes())?;
         }
-        let complete = mortem.is_some_and(|mortem| mortem.diagnosis().complete);
-        if full.report.nothing_checked.is_some() {
+        if is_empty {
             reporter.warn("nothing was checked");
         } else if !complete {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
         Ok(if complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+    }
+
+    fn of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {
+        let replay = self.db.open(&self.query, path, Purpose::History, reporter)?;
+        let (full, mortem) = match replay {
+            Some(mut replay) => {
+                let (report, mortem) = self.examine(&mut replay, path, reporter)?;
+                (self.page(report, &mortem, &mut replay, reporter)?, Some(mortem))
+            }
+            None => (ReportPage::new(audit::of_nothing(path)?, LogView::default()), None),
+        };
+        let html = fitted(|parts| mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts)));
+        let complete = mortem.is_some_and(|mortem| mortem.diagnosis().complete);
+        Ok(MadePage { html, complete, is_empty: full.report.nothing_checked.is_some() })
     }
 
     /// The first replay: wrong counts, problems and acts.
@@ -126,7 +141,7 @@ impl ReportCommand {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut doctor = Doctor::new(replay, &bodies);
-        let mut history = History::answering(&Wanted::default(), replay, &bodies);
+        let mut history = ActHistory::answering(&Wanted::default(), replay, &bodies);
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
         let options = AuditOptions { prove: self.prove, ..Default::default() };
         let mut report = audit::audit_replay(&plan, replay, options, &mut [&mut doctor, &mut history], reporter)?;
@@ -147,7 +162,7 @@ impl ReportCommand {
             None => None,
         };
         let unlisted = all_open - open(&diagnosis);
-        Ok((report, PostMortem::new(diagnosis, unlisted, history.finish(), start)))
+        Ok((report, PostMortem::of_acts(diagnosis, unlisted, &history.finish(), start)))
     }
 
     /// The second replay: the charts, and the entries that the page links to.

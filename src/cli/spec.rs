@@ -134,8 +134,7 @@ impl SpecCommand {
         }
         let span = ledger.event_span(range, reporter)?;
         let missing = |error| super::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
-        let events = ledger.haystack(name, self.namespace.as_deref())?;
-        let key = subject::find_job(name, self.namespace.as_deref(), Haystack::Ledger(&events)).map_err(missing)?;
+        let key = ledger.find_job(name, self.namespace.as_deref()).map_err(missing)?;
         let (_, until) = span.entries.unwrap_or_default();
         let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
         // A ledger marks an unknown number with the highest one.

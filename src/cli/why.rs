@@ -1,6 +1,9 @@
 //! `why`: one entry explained, or why an allocation or evaluation exists and ended.
 
+mod ledger;
+
 use clap::Args;
+use raftscope::ledger::LedgerFile;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
@@ -62,9 +65,13 @@ impl WhyCommand {
             _ => return Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into())),
         };
         self.filter = self.filter_flag.parse(&self.types.0)?;
+        self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
+        if let Some(ledger) = LedgerFile::open(&path)? {
+            super::ask::learn_nodes(&self.filter, &ledger)?;
+            return self.of_ledger(&what, &ledger, reporter);
+        }
         let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
-        self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
         self.filter.check(&replay.evidence)?;
         match Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter)? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::doctor::{Doctor, DoctorReport, Mark, Problem, ProblemObject};
+use raftscope::doctor::{Doctor, DoctorReport, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::ledger::LedgerFile;
@@ -16,7 +16,6 @@ use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::rows::LogBodies;
-use raftscope::shell;
 use raftscope::types::Index;
 
 use super::ask::AskFlags;
@@ -95,22 +94,8 @@ impl DoctorCommand {
     }
 
     fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let span = ledger.span(&self.query.range.get(), reporter)?;
-        super::ledger::judge(&span.gaps, &self.query.replay, reporter);
-        let (first, last) = span.entries.unwrap_or_default();
-        // What is open depends on the last state alone.
-        let doubt = ledger.unexamined(if self.all { first } else { last }, last)?;
-        let complete = span.entries.is_some() && span.gaps.is_empty() && doubt.is_none();
-        doubt.into_iter().for_each(|doubt| reporter.warn(doubt));
-        let mut problems = ledger.problems(last)?;
-        // Of the commands that problems suggest, only `history` reads a ledger.
-        for problem in problems.iter_mut().filter(|problem| problem.next.starts_with("raftscope ")) {
-            problem.next = match problem.object_kind {
-                ProblemObject::Job => format!("raftscope history {}", shell::quote(&problem.object_name())),
-                _ => "raftscope history".to_owned(),
-            };
-        }
-        self.print(DoctorReport::new(problems, &[], ledger.mark(last)?, complete, path), None, Some(first), reporter)
+        let stored = super::ledger::diagnosis(ledger, path, &self.query, self.all, reporter)?;
+        self.print(stored.report, None, stored.span.entries.map(|(first, _)| first), reporter)
     }
 
     fn print(

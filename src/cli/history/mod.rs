@@ -7,7 +7,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
-use raftscope::history::{ActHistory, Wanted};
+use raftscope::history::{ActHistory, Standing, Wanted};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
@@ -16,7 +16,7 @@ use raftscope::types::Index;
 use super::ask::{self, ActFilterFlag, AskFlags};
 use super::exit::Exit;
 use super::flags::{Output, RangeFlags, ReplayFlags, TypeNames};
-use super::ledger::{judge, unless_in_gap};
+use super::ledger::{committed, judge, unless_in_gap};
 use super::terminal::Reporter;
 pub use lines::EventLines;
 
@@ -104,7 +104,7 @@ impl HistoryCommand {
 
     /// A ledger has what people did and the lives of jobs, for as long as it was kept.
     fn of_ledger(&self, what: Option<&str>, ledger: LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
-        let span = ledger.event_span(&self.range.get(), reporter)?;
+        let span = ledger.event_span(&committed(&ledger, self.range.get(), &self.replay, reporter)?, reporter)?;
         if let Some(warning) = ledger.unrecorded_events()? {
             reporter.warn(warning);
             if ledger.first_event()?.is_none() {
@@ -112,18 +112,22 @@ impl HistoryCommand {
                 return Ok(judge(&span.gaps, &self.replay, reporter));
             }
         }
-        let mut events = what.map_or(Ok(Vec::new()), |what| ledger.haystack(what, self.ask.namespace.as_deref()))?;
-        if let Some(by) = self.ask.by_token() {
-            events.extend(ledger.haystack(by, None)?);
-        }
-        let wanted = self.wanted(what, Haystack::Ledger(&events));
+        let wanted = (|| {
+            let subject = what.map(|what| ledger.find(what, self.ask.namespace.as_deref())).transpose()?;
+            let by = self.ask.by_token().map(|by| ledger.find_token(by)).transpose()?.or(self.ask.by.clone());
+            Ok(Wanted { subject, by, all: self.all, only: None })
+        })();
         let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
+        ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.note(what));
         let (subject, namesakes) = (wanted.subject.clone(), ledger.namesakes(&span)?);
         let mut lines = self.lines(wanted);
         if span.entries.is_some() {
             lines.begin(ledger.began()?, "ledger")?;
         }
-        ledger.acts(subject.as_ref(), &span, |events| lines.print(events, &namesakes))?;
+        ledger.acts(subject.as_ref(), &span, |mut acts| {
+            acts.retain(|act| !self.replay.committed_only || matches!(act.standing(), Standing::Current | Standing::Undone));
+            lines.print(acts, &namesakes)
+        })?;
         lines.finish()?;
         Ok(judge(&span.gaps, &self.replay, reporter))
     }
