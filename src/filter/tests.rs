@@ -1,6 +1,7 @@
 use super::*;
 use crate::evidence::LogType;
 use crate::entry::message_type::MessageTypes;
+use crate::evidence::LogType;
 
 fn parsed(arguments: &[&str]) -> Filter {
     Filter::parse(arguments.iter().copied(), &MessageTypes::new()).unwrap_or_else(|e| panic!("{e}"))
