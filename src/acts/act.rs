@@ -3,10 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::job_changes::JobChange;
+use super::node_changes::NodeChange;
 use super::object::{ClusterObject, ObjectKind};
+use super::object_changes::ObjectChange;
 use super::placement::UnplacedGroup;
 use super::released::ReleasedEvent;
 use super::senders::Sender;
+use super::trouble::{FailedTask, TaskEventFacts, Trouble};
 use super::{ObjectRef, Summary};
 use crate::fsm::id::{Id, Word};
 use crate::replay::clock::EntryTime;
@@ -149,8 +153,15 @@ pub(crate) enum ClusterAction {
 /// A job or object that a restore changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undone {
-    pub name: String,
+    pub what: UndoneItem,
     pub how: Rollback,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum UndoneItem {
+    Job(JobKey),
+    Object(ClusterObject),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -167,8 +178,8 @@ pub(crate) struct GroupCount {
     pub count: i64,
 }
 
-/// What changed, a phrase each; `None` if the earlier version is not in the evidence.
-pub(crate) type Phrases = Option<Vec<String>>;
+/// `None` if the earlier version is not in the evidence.
+pub(crate) type Changes<C> = Option<Vec<C>>;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -176,12 +187,15 @@ pub(crate) enum JobAction {
     Registered(Vec<GroupCount>),
     /// Nothing shows whether the job existed before.
     RegisteredOrUpdated(Vec<GroupCount>),
-    Changed(JobEdit, Phrases),
+    Changed(JobEdit, Changes<JobChange>),
     /// The earlier counts are unknown.
     ScaledTo(Vec<GroupCount>),
+    /// What the sender of a scaling says about it, in an entry of its own.
+    ScalingEvent(ScalingEvent),
     Resubmitted,
     Evaluated,
     Launched,
+    LaunchForced,
     Dispatched,
     /// An allocation of a periodic or dispatched job ended, after so many nanoseconds.
     RunEnded {
@@ -209,8 +223,19 @@ pub(crate) enum JobAction {
     Version {
         number: u64,
         made_by: VersionSource,
-        changes: Phrases,
+        changes: Changes<JobChange>,
+        tag: Option<String>,
     },
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ScalingEvent {
+    pub group: String,
+    /// `None` if the sender only reports something.
+    pub count: Option<i64>,
+    /// `None` also for the fixed text of `nomad job scale`.
+    pub message: Option<String>,
+    pub is_error: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -219,9 +244,18 @@ pub(crate) enum RunEnding {
     Succeeded,
     /// The client reported no exit.
     Completed,
-    Failed(Option<String>),
+    Failed(Option<TaskTrouble>),
+    /// It exceeded `max_run_duration`.
+    TimedOut,
     Stopped,
     Lost,
+}
+
+/// A task failed, or waits for a template.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskTrouble {
+    pub task: String,
+    pub what: Trouble,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -263,24 +297,22 @@ pub(crate) enum AllocAction {
     },
     Status {
         status: Word,
-        failure: Option<String>,
+        failure: Option<FailedTask>,
     },
     /// The same where the earlier status is unknown.
     Reported {
         status: Word,
-        failure: Option<String>,
+        failure: Option<FailedTask>,
     },
     Health {
         is_healthy: bool,
     },
-    /// A task failed, or waits for a template.
-    TaskTrouble {
-        task: String,
-        what: String,
-    },
+    TaskTrouble(TaskTrouble),
+    /// It exceeded `max_run_duration`.
+    TimedOut,
     TaskEvent {
         task: String,
-        event: String,
+        event: TaskEventFacts,
     },
     Collected,
     Purged,
@@ -292,6 +324,8 @@ pub(crate) struct EvalAction {
     pub trigger: Option<Word>,
     pub status: Word,
     pub unplaced: Vec<UnplacedGroup>,
+    /// Why it failed, in the scheduler's words.
+    pub error: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -312,16 +346,27 @@ pub(crate) enum DeploymentAction {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeAction {
     Joined,
-    Rejoined,
+    Rejoined {
+        changes: Vec<NodeChange>,
+        /// It is ready, after it was down or disconnected.
+        is_back: bool,
+    },
     /// One of those two.
     Registered,
     Status(Word),
-    DrainStarted,
+    /// It is ready, after it was down or disconnected.
+    Back,
+    DrainStarted {
+        message: Option<String>,
+    },
     DrainDisabled {
         is_eligible: bool,
+        message: Option<String>,
     },
     DrainFinished,
     Eligibility(Word),
+    /// The leader made it ineligible, after rejecting too many plans for it.
+    PlansRejected,
     Purged,
     Collected,
 }
@@ -330,11 +375,17 @@ pub(crate) enum NodeAction {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ObjectAction {
     Created,
-    Changed(Phrases),
+    /// A token or role was created, and grants these.
+    CreatedWith(Grants),
+    /// A node registered in a pool that did not exist.
+    CreatedForNode(NodeTarget),
+    Changed(Changes<ObjectChange>),
     /// One of those two.
     Written,
     Deleted,
     DeletedWithNode,
+    /// The leader deleted a token that had expired.
+    Expired,
     /// A write or deletion that had no effect, with the reason if it is known.
     Unchanged(Option<String>),
     /// The servers copied the action from the authoritative region.
@@ -347,6 +398,11 @@ pub(crate) enum ObjectAction {
     Rotated {
         is_full: bool,
         is_prepublished: bool,
+    },
+    /// The activation of the key `by` made this one `inactive` or `rekeying`.
+    Superseded {
+        by: String,
+        state: Word,
     },
     /// With the paths of the variables that are still encrypted with the key.
     KeyRemoved {
@@ -364,6 +420,13 @@ pub(crate) enum ObjectAction {
         is_release: bool,
     },
     Restored(Rollback),
+}
+
+/// The names of policies and roles.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Grants {
+    pub policies: Vec<String>,
+    pub roles: Vec<String>,
 }
 
 impl Act {
@@ -396,21 +459,24 @@ impl Act {
             }
             Action::Released(event) => event.scope,
             Action::Summary(_, Summary::Restarted(_)) => Scope::Cluster,
+            // Such an event adds nothing to the scaling before it.
+            Action::Job(_, J::ScalingEvent(ScalingEvent { message: None, is_error: false, .. })) => Scope::Object,
             Action::Summary(_, Summary::Shortfall(_))
-            | Action::Job(_, J::Launched | J::RunEnded { .. } | J::Collected | J::Restored { .. })
-            | Action::Alloc(_, A::TaskTrouble { .. })
+            | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
+            | Action::Job(_, J::Collected | J::Restored { .. })
+            | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut)
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Object(_, O::Restored(_)) => Scope::Job,
-            Action::Deployment(_, D::Started { .. }) | Action::Object(_, O::Serving { .. } | O::Claimed { .. }) => {
-                Scope::Object
-            }
+            Action::Deployment(_, D::Started { .. })
+            | Action::Object(_, O::Serving { .. } | O::Claimed { .. } | O::Superseded { .. }) => Scope::Object,
             Action::Object(object, action) if self.is_housekeeping(object.kind, action) => Scope::Object,
             Action::Cluster(_)
             | Action::Job(..)
             | Action::Deployment(..)
             | Action::Object(..)
             | Action::Alloc(_, A::Stopped | A::Rescheduled | A::Restarted)
-            | Action::Node(_, N::DrainStarted | N::DrainDisabled { .. } | N::Eligibility(_) | N::Purged)
+            | Action::Node(_, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_))
+            | Action::Node(_, N::PlansRejected | N::Purged)
             | Action::Refused(RefusedRequest { is_by_user: true, .. }) => Scope::Cluster,
             Action::Alloc(..) | Action::Eval(..) | Action::Node(..) | Action::Refused(_) => Scope::Object,
         }
@@ -418,7 +484,16 @@ impl Act {
 
     /// The narrowest history that lists it.
     pub(crate) fn listed_in(&self) -> Scope {
-        self.scope()
+        match &self.action {
+            Action::Node(_, NodeAction::Status(status)) if is_lost(status.as_str()) => Scope::Cluster,
+            Action::Node(_, NodeAction::Rejoined { changes, .. }) if changes.iter().any(NodeChange::is_configured) => {
+                Scope::Cluster
+            }
+            Action::Node(_, NodeAction::Back | NodeAction::Rejoined { is_back: true, .. })
+            | Action::Job(_, JobAction::LaunchForced) => Scope::Cluster,
+            Action::Eval(_, eval) if eval.status == "failed" => Scope::Job,
+            _ => self.scope(),
+        }
     }
 
     /// Anything can have happened there.
@@ -442,4 +517,9 @@ impl Act {
             _ => false,
         }
     }
+}
+
+/// Whether a node with this status has missed its heartbeats.
+pub(super) fn is_lost(status: &str) -> bool {
+    matches!(status, "down" | "disconnected")
 }

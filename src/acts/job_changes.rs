@@ -1,51 +1,140 @@
-//! What an update changed in a job, in the words of its owner.
+//! What an update changed in a job.
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
 
-/// Fields that are said with their values, and how people call them.
-const VALUES: &[(&str, &str)] = &[
-    ("image", "image"),
-    ("CPU", "CPU"),
-    ("Cores", "cores"),
-    ("MemoryMB", "memory"),
-    ("MemoryMaxMB", "memory limit"),
-    ("SizeMB", "disk"),
-    ("Priority", "priority"),
-    ("Spec", "schedule"),
-    ("NodePool", "node pool"),
-    ("Driver", "driver"),
-];
+/// `within` names the group or task if there are several.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JobChange {
+    Count {
+        group: String,
+        from: i64,
+        to: i64,
+    },
+    Group {
+        name: String,
+        is_added: bool,
+    },
+    Task {
+        name: String,
+        is_added: bool,
+    },
+    /// An empty value is `None`.
+    Value {
+        within: Option<String>,
+        field: JobField,
+        from: Option<String>,
+        to: Option<String>,
+    },
+    Block {
+        within: Option<String>,
+        block: JobBlock,
+    },
+    /// The values are secret.
+    Key {
+        within: Option<String>,
+        map: JobMap,
+        key: String,
+        how: KeyChange,
+    },
+    /// So many other fields.
+    Others(usize),
+}
 
-/// Fields whose changes people want to see.
-const NAMES: &[(&str, &str)] = &[
-    ("Constraints", "constraints"),
-    ("Affinities", "affinities"),
-    ("Spreads", "spreads"),
-    ("Datacenters", "datacenters"),
-    ("Networks", "network"),
-    ("Services", "services"),
-    ("Templates", "templates"),
-    ("Volumes", "volumes"),
-    ("Update", "update strategy"),
-    ("Config", "driver configuration"),
-];
+/// Fields whose values are kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JobField {
+    Image,
+    Cpu,
+    Cores,
+    Memory,
+    MemoryLimit,
+    Disk,
+    Priority,
+    Schedule,
+    NodePool,
+    Driver,
+}
 
-/// The changes between two rows of one job, a phrase each; empty if it stayed the same.
-pub fn changes(before: &Row, after: &Row) -> Vec<String> {
-    let was_stopped = before["Stop"] == Row::Bool(true);
-    let mut words = JobWords { said: Vec::new(), more: 0, was_stopped, redactor: Redactor::hiding() };
-    words.object(before, after, Secrecy::ROW, "");
-    let JobWords { mut said, more, .. } = words;
-    if more > 0 {
-        let and = if said.is_empty() { "" } else { "and " };
-        let fields = if said.is_empty() { "fields" } else { "more fields" };
-        let (fields, _) = fields.split_at(fields.len() - usize::from(more == 1));
-        said.push(format!("{and}{more} {fields}"));
+impl JobField {
+    fn of(key: &str) -> Option<Self> {
+        Some(match key {
+            "image" => JobField::Image,
+            "CPU" => JobField::Cpu,
+            "Cores" => JobField::Cores,
+            "MemoryMB" => JobField::Memory,
+            "MemoryMaxMB" => JobField::MemoryLimit,
+            "SizeMB" => JobField::Disk,
+            "Priority" => JobField::Priority,
+            "Spec" => JobField::Schedule,
+            "NodePool" => JobField::NodePool,
+            "Driver" => JobField::Driver,
+            _ => return None,
+        })
     }
-    said
+}
+
+/// Parts of a job that are named when they change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JobBlock {
+    Constraints,
+    Affinities,
+    Spreads,
+    Datacenters,
+    Networks,
+    Services,
+    Templates,
+    Volumes,
+    Update,
+    Config,
+}
+
+impl JobBlock {
+    fn of(key: &str) -> Option<Self> {
+        Some(match key {
+            "Constraints" => JobBlock::Constraints,
+            "Affinities" => JobBlock::Affinities,
+            "Spreads" => JobBlock::Spreads,
+            "Datacenters" => JobBlock::Datacenters,
+            "Networks" => JobBlock::Networks,
+            "Services" => JobBlock::Services,
+            "Templates" => JobBlock::Templates,
+            "Volumes" => JobBlock::Volumes,
+            "Update" => JobBlock::Update,
+            "Config" => JobBlock::Config,
+            _ => return None,
+        })
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum JobMap {
+    Env,
+    Meta,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum KeyChange {
+    Added,
+    Removed,
+    Changed,
+}
+
+/// The changes between two rows of one job; empty if it stayed the same.
+pub(crate) fn changes(before: &Row, after: &Row) -> Vec<JobChange> {
+    let was_stopped = before["Stop"] == Row::Bool(true);
+    let mut diff = JobDiff { changes: Vec::new(), others: 0, was_stopped, redactor: Redactor::hiding() };
+    diff.object(before, after, Secrecy::ROW, None);
+    diff.changes.extend((diff.others > 0).then_some(JobChange::Others(diff.others)));
+    diff.changes
 }
 
 /// Servers turn empty lists and maps into null, so a stored job and a submitted one differ in that.
@@ -59,17 +148,16 @@ pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
     }
 }
 
-struct JobWords {
-    said: Vec<String>,
-    /// Changed fields that nobody has a word for.
-    more: usize,
+struct JobDiff {
+    changes: Vec<JobChange>,
+    others: usize,
     was_stopped: bool,
     redactor: Redactor,
 }
 
-impl JobWords {
+impl JobDiff {
     /// `at` names the group or task if there are several.
-    fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: &str) {
+    fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: Option<&str>) {
         for (key, new, old) in after.beside(before) {
             let (old, new) = (old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
             match key {
@@ -84,22 +172,27 @@ impl JobWords {
         }
     }
 
-    fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: &str) {
-        let word = |words: &[(&str, &'static str)]| words.iter().find(|(k, _)| *k == key).map(|(_, word)| *word);
+    fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: Option<&str>) {
+        let within = at.map(str::to_owned);
         match (old, new) {
-            _ if key == "Env" => self.keys("env", old, new, at),
-            _ if key == "Meta" => self.keys("meta", old, new, at),
+            _ if key == "Env" => self.keys(JobMap::Env, old, new, at),
+            _ if key == "Meta" => self.keys(JobMap::Meta, old, new, at),
             (Row::List(old), Row::List(new)) if matches!(key, "TaskGroups" | "Tasks") => {
                 self.named(key, old, new, secrecy.item(), at);
             }
             (Row::Object(_), Row::Object(_)) if key == "Config" && old["image"] != new["image"] => {
                 self.object(old, new, secrecy, at);
             }
-            _ if let Some(word) = word(NAMES) => self.said.push(format!("{at}{word}")),
+            _ if let Some(block) = JobBlock::of(key) => self.changes.push(JobChange::Block { within, block }),
             (Row::Object(_), Row::Object(_)) => self.object(old, new, secrecy, at),
-            _ => match word(VALUES).and_then(|word| Some((word, self.text(old, secrecy)?, self.text(new, secrecy)?))) {
-                Some((word, old, new)) => self.said.push(format!("{at}{word} {old} → {}", short_image(&old, &new))),
-                None => self.more += 1,
+            _ => match JobField::of(key)
+                .and_then(|field| Some((field, self.text(old, secrecy)?, self.text(new, secrecy)?)))
+            {
+                Some((field, from, to)) => {
+                    let [from, to] = [from, to].map(|text| Some(text).filter(|text| !text.is_empty()));
+                    self.changes.push(JobChange::Value { within, field, from, to });
+                }
+                None => self.others += 1,
             },
         }
     }
@@ -109,62 +202,54 @@ impl JobWords {
         let mut json = Vec::new();
         value.write(secrecy, &mut self.redactor, &mut json);
         match serde_json::from_slice(&json).ok().filter(|_| secrecy.hides_text().is_none())? {
-            Value::Null => Some("none".to_owned()),
-            Value::String(text) if text.is_empty() => Some("none".to_owned()),
+            Value::Null => Some(String::new()),
             Value::String(text) => Some(text),
             Value::Number(number) => Some(number.to_string()),
             _ => None,
         }
     }
 
-    /// The keys only: values are secret.
-    fn keys(&mut self, word: &str, old: &Row, new: &Row, at: &str) {
+    fn keys(&mut self, map: JobMap, old: &Row, new: &Row, at: Option<&str>) {
         let mut keys = old.beside(new);
         keys.sort_by_key(|(key, ..)| *key);
         for (key, old, new) in keys {
-            let what = match (old, new) {
-                (None, _) => "added",
-                (_, None) => "removed",
-                (old, new) if old != new => "changed",
+            let how = match (old, new) {
+                (None, _) => KeyChange::Added,
+                (_, None) => KeyChange::Removed,
+                (old, new) if old != new => KeyChange::Changed,
                 _ => continue,
             };
-            self.said.push(format!("{at}{word} {key} {what}"));
+            self.changes.push(JobChange::Key { within: at.map(str::to_owned), map, key: key.to_owned(), how });
         }
     }
 
     /// Groups or tasks, which belong together by name.
-    fn named(&mut self, key: &str, old: &[Row], new: &[Row], secrecy: Secrecy, at: &str) {
+    fn named(&mut self, key: &str, old: &[Row], new: &[Row], secrecy: Secrecy, at: Option<&str>) {
         let name = |value: &Row| value.text("Name").to_owned();
-        let what = if key == "Tasks" { "task" } else { "group" };
+        let part = |name, is_added| match key {
+            "Tasks" => JobChange::Task { name, is_added },
+            _ => JobChange::Group { name, is_added },
+        };
         let is_only = old.len() == 1 && new.len() == 1;
         for item in old.iter().filter(|item| !new.iter().any(|n| name(n) == name(item))) {
-            self.said.push(format!("{what} {} removed", name(item)));
+            self.changes.push(part(name(item), false));
         }
         for after in new {
             let name = name(after);
             let Some(before) = old.iter().find(|o| o.text("Name") == name) else {
-                self.said.push(format!("{what} {name} added"));
+                self.changes.push(part(name, true));
                 continue;
             };
             let (old, new) = (before.int("Count"), after.int("Count"));
             if key == "TaskGroups" && old != new {
-                self.said.push(format!("{name} {old} → {new}"));
+                self.changes.push(JobChange::Count { group: name.clone(), from: old, to: new });
             }
             let (mut before, mut after) = (before.clone(), after.clone());
             if key == "TaskGroups" {
                 before.set("Count", 0);
                 after.set("Count", 0);
             }
-            let at = if is_only { at.to_owned() } else { format!("{name} ") };
-            self.object(&before, &after, secrecy, &at);
+            self.object(&before, &after, secrecy, if is_only { at } else { Some(&name) });
         }
-    }
-}
-
-/// `redis:7.2 → 7.4`: the part that is the same is said once.
-fn short_image<'n>(old: &str, new: &'n str) -> &'n str {
-    match (old.rsplit_once(':'), new.rsplit_once(':')) {
-        (Some((a, _)), Some((b, tag))) if a == b && !tag.contains('/') => tag,
-        _ => new,
     }
 }

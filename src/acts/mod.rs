@@ -6,18 +6,22 @@
 mod act;
 pub mod carried;
 mod facts;
-mod job_changes;
+pub(crate) mod job_changes;
+mod message;
 mod names;
+pub(crate) mod node_changes;
 pub(crate) mod object;
-mod object_changes;
+pub(crate) mod object_changes;
 pub(crate) mod placement;
 mod read;
 pub(crate) mod released;
+pub(crate) mod schedule;
 pub(crate) mod senders;
 mod subject;
 mod summary;
 mod target;
 pub(crate) mod tasks;
+pub(crate) mod trouble;
 pub(crate) mod versions;
 
 pub(crate) use act::*;

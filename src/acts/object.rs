@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::short;
 use crate::entry::message::Message;
 use crate::entry::wire::WireText;
 use crate::fsm::row::{Origin, Source};
@@ -89,12 +88,8 @@ impl ClusterObject {
         ClusterObject { kind, key, name: name.to_owned() }
     }
 
-    pub(crate) fn title(&self) -> String {
-        match self.kind {
-            _ if self.name.is_empty() => self.kind.noun().to_owned(),
-            ObjectKind::RootKey => format!("{} {}", self.kind.noun(), short(&self.name)),
-            kind => format!("{} {}", kind.noun(), self.name),
-        }
+    pub(crate) fn pool(name: &str) -> Self {
+        ClusterObject::new(ObjectKind::NodePool, &RowKey::new("", name), None)
     }
 }
 
@@ -108,7 +103,7 @@ impl fmt::Display for ClusterObject {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct ObjectId {
     pub kind: ObjectKind,
     pub key: RowKey,

@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::act::Phrases;
+use super::act::Changes;
 use super::object::ObjectKind;
 use crate::entry::redact::{RecordSecrets, Redactor, Secrecy};
 use crate::rows::Row;
@@ -18,8 +19,27 @@ const BOOKKEEPING: &[&str] =
 /// The most characters of a value in one line of history. `why` prints all of them.
 const LONGEST: usize = 160;
 
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ObjectChange {
+    /// `field` is a path, such as `Config.OIDCClientID`. A value can be empty.
+    Value {
+        field: String,
+        from: String,
+        to: String,
+    },
+    Secret {
+        field: String,
+    },
+    /// The lines in which the rules of a policy differ; none if only the layout does.
+    Rules {
+        removed: String,
+        added: String,
+    },
+}
+
 /// `None` for a variable, whose content is encrypted.
-pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Phrases {
+pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Changes<ObjectChange> {
     if kind == ObjectKind::Variable {
         return None;
     }
@@ -29,17 +49,17 @@ pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Phrases {
         !is_blank && !BOOKKEEPING.contains(&change.path.split('/').nth(1).unwrap_or_default())
     });
     let secrets = Row::secrets_of([before, after], kind.table().secrecy());
-    Some(changes.iter().map(|change| phrase(change, &secrets)).collect())
+    Some(changes.iter().map(|change| described(change, &secrets)).collect())
 }
 
-fn phrase(change: &FieldChange<'_>, secrets: &RecordSecrets) -> String {
+fn described(change: &FieldChange<'_>, secrets: &RecordSecrets) -> ObjectChange {
     let field = change.path.trim_start_matches('/').replace('/', ".");
     let [before, after] =
         [change.before, change.after].map(|row| text(row.unwrap_or(&Row::Null), change.secrecy, secrets));
     match before.zip(after) {
-        None => field,
-        Some((before, after)) if field == "Rules" => format!("rules {}", changed_lines(&before, &after)),
-        Some((before, after)) => format!("{field} {} → {}", one_line(&before), one_line(&after)),
+        None => ObjectChange::Secret { field },
+        Some((before, after)) if field == "Rules" => changed_lines(&before, &after),
+        Some((before, after)) => ObjectChange::Value { field, from: one_line(&before), to: one_line(&after) },
     }
 }
 
@@ -52,14 +72,14 @@ fn text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets) -> Option<String
         json
     });
     match serde_json::from_slice(&hidden).ok().filter(|_| hidden == shown)? {
-        _ if value.is_empty() => Some("none".to_owned()),
+        _ if value.is_empty() => Some(String::new()),
         Value::String(text) => Some(text),
         other => Some(other.to_string()),
     }
 }
 
 /// The stretch of lines in which two texts differ.
-fn changed_lines(before: &str, after: &str) -> String {
+fn changed_lines(before: &str, after: &str) -> ObjectChange {
     let [mut old, mut new] = [before, after].map(|text| text.lines().map(str::trim).collect::<VecDeque<_>>());
     while !old.is_empty() && old.front() == new.front() {
         old.pop_front();
@@ -69,12 +89,8 @@ fn changed_lines(before: &str, after: &str) -> String {
         old.pop_back();
         new.pop_back();
     }
-    match [old, new].map(|lines| one_line(&Vec::from(lines).join(" "))) {
-        [old, new] if old.is_empty() && new.is_empty() => "reformatted".to_owned(),
-        [old, new] if old.is_empty() => format!("extended by `{new}`"),
-        [old, new] if new.is_empty() => format!("reduced by `{old}`"),
-        [old, new] => format!("`{old}` → `{new}`"),
-    }
+    let [removed, added] = [old, new].map(|lines| one_line(&Vec::from(lines).join(" ")));
+    ObjectChange::Rules { removed, added }
 }
 
 fn one_line(text: &str) -> String {
@@ -87,19 +103,24 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::words::object_change;
 
     #[test]
     fn a_changed_secret_is_named_without_its_value() {
         let method =
             |secret, id| Row::from(json!({"Config": {"OIDCClientSecret": secret}, "Default": id, "Hash": secret}));
         let said = changes(ObjectKind::AuthMethod, &method("old", false), &method("new", true));
-        assert_eq!(said.unwrap(), ["Config.OIDCClientSecret", "Default false → true"]);
+        assert_eq!(
+            said.unwrap().iter().map(object_change).collect::<Vec<_>>(),
+            ["Config.OIDCClientSecret", "Default false → true"]
+        );
     }
 
     #[test]
     fn rules_show_the_lines_that_changed() {
-        assert_eq!(changed_lines("a {\n p = 1\n}", "a {\n p = 2\n}"), "`p = 1` → `p = 2`");
-        assert_eq!(changed_lines("a {\n p = 1\n}\n", "a {\n p = 1\n}\nb {\n p = 1\n}"), "extended by `b { p = 1 }`");
-        assert_eq!(changed_lines("a {}\nb {}", "b {}"), "reduced by `a {}`");
+        let said = |before, after| object_change(&changed_lines(before, after));
+        assert_eq!(said("a {\n p = 1\n}", "a {\n p = 2\n}"), "rules `p = 1` → `p = 2`");
+        assert_eq!(said("a {\n p = 1\n}\n", "a {\n p = 1\n}\nb {\n p = 1\n}"), "rules extended by `b { p = 1 }`");
+        assert_eq!(said("a {}\nb {}", "b {}"), "rules reduced by `a {}`");
     }
 }

@@ -1,7 +1,5 @@
 //! Why the scheduler found no node for a task group.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::entry::body::details::{EvalDetails, PlacementMetric};
@@ -48,24 +46,6 @@ impl UnplacedGroup {
     pub fn lacks_room(&self) -> bool {
         use Obstacle::{Exhausted, PortTaken, Quota};
         self.obstacles.iter().any(|obstacle| matches!(obstacle, Exhausted { .. } | PortTaken { .. } | Quota(_)))
-    }
-}
-
-impl fmt::Display for Obstacle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = |nodes: &i64| format!("{nodes} node{}", if *nodes == 1 { "" } else { "s" });
-        match self {
-            Obstacle::Exhausted { resource, nodes } => write!(f, "{resource} is exhausted on {}", count(nodes)),
-            Obstacle::PortTaken { port, nodes } => write!(f, "port {port} is taken on {}", count(nodes)),
-            Obstacle::Quota(limit) => write!(f, "the quota is reached ({limit})"),
-            Obstacle::Constraint { text, nodes } if text.starts_with("missing ") => {
-                write!(f, "{text} on {}", count(nodes))
-            }
-            Obstacle::Constraint { text, nodes } => write!(f, "the constraint {text} excludes {}", count(nodes)),
-            Obstacle::MissingDriver { nodes } => write!(f, "a driver is missing on {}", count(nodes)),
-            Obstacle::UnnamedConstraint { nodes } => write!(f, "a constraint excludes {}", count(nodes)),
-            Obstacle::NoNodes => f.write_str("no node is available"),
-        }
     }
 }
 

@@ -53,20 +53,6 @@ impl TaskFailure {
             _ => self == other,
         }
     }
-
-    /// What follows "task main". `job` is called only if there is a message to show.
-    pub fn words<R: std::borrow::Borrow<Row>>(&self, job: impl FnOnce() -> Option<R>) -> String {
-        let quoted = |message: &ClientMessage| {
-            job().map(|job| format!(": {}", message.without_secrets_of(job.borrow()))).unwrap_or_default()
-        };
-        match self {
-            TaskFailure::Exit { code, signal: 0 } => format!("ended with exit code {code}"),
-            TaskFailure::Exit { code, signal } => format!("was killed by signal {signal} (exit code {code})"),
-            TaskFailure::OutOfMemory => "ran out of memory (OOM kill)".to_owned(),
-            TaskFailure::Killed(message) => format!("was stopped by its client{}", quoted(message)),
-            TaskFailure::Start { step, message } => format!("did not start: {step}{}", quoted(message)),
-        }
-    }
 }
 
 /// The text of a task event, which can quote the secrets of its job.

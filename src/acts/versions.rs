@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::VersionSource;
-use super::job_changes;
 pub(crate) use super::job_changes::is_same;
+use super::job_changes::{self, JobChange};
 use crate::fsm::row::Job;
 use crate::fsm::state::{State, fold};
 use crate::rows::{Bodies, Row, StateRow};
@@ -40,8 +40,8 @@ impl KeptVersion {
         older.last().filter(|previous| previous.job.version + 1 == self.job.version)
     }
 
-    /// A phrase each; `None` if the previous version is gone.
-    pub fn changes(&self, older: &[KeptVersion]) -> Option<Vec<String>> {
+    /// `None` if the previous version is gone.
+    pub fn changes(&self, older: &[KeptVersion]) -> Option<Vec<JobChange>> {
         self.previous(older).filter(|_| !self.job.stop).map(|previous| job_changes::changes(&previous.row, &self.row))
     }
 

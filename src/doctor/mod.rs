@@ -13,7 +13,6 @@ mod job_exam;
 mod patient;
 mod problem;
 mod report;
-mod schedule;
 mod sighting;
 mod stored;
 

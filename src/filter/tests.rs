@@ -1,5 +1,6 @@
 use super::*;
 use crate::entry::message_type::MessageTypes;
+use crate::evidence::LogType;
 
 fn parsed(arguments: &[&str]) -> Filter {
     Filter::parse(arguments.iter().copied(), &MessageTypes::new()).unwrap_or_else(|e| panic!("{e}"))

@@ -9,6 +9,7 @@ pub mod chain;
 mod collect;
 mod error_text;
 mod event_id;
+mod fold;
 mod live;
 mod rendered;
 mod search;
@@ -30,5 +31,7 @@ pub use crate::words::Event;
 #[doc(hidden)]
 pub use collect::ActHistory;
 pub use event_id::EventId;
+#[doc(hidden)]
+pub use fold::{Folded, fold};
 pub use rendered::{Drained, History, Stretch};
 pub use wanted::{EventTest, Wanted};

@@ -109,6 +109,7 @@ impl<'t> Search<'t> {
             && let Some(node) = &register.node
         {
             self.node(&node.id, &senders::text_at(record.data, node.at, b"Name").unwrap_or_default());
+            self.object(ClusterObject::pool(&node.node_pool));
         }
         for write in object::writes(&message, record.index) {
             self.object(ClusterObject::new(write.id.kind, &write.id.key, write.row(bodies).as_ref()));

@@ -85,7 +85,7 @@ impl Rollout {
 impl Causes {
     pub fn act(&mut self, act: &Act) {
         match &act.action {
-            Action::Node(node, NodeAction::DrainStarted) => {
+            Action::Node(node, NodeAction::DrainStarted { .. }) => {
                 self.drains.entry(node.id.clone()).or_default().push(SentAt { at: act.at, sender: act.sender.clone() });
             }
             Action::Alloc(alloc, AllocAction::Stopped | AllocAction::Restarted) => {

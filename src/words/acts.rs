@@ -1,11 +1,14 @@
 //! Renders an [`Act`] as an [`Event`].
 
 use super::summaries::summary;
-use super::{Event, first_few, kind, time_span};
+use super::tasks::{failed_task, task_event, task_trouble};
+use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
+use crate::acts::job_changes::JobChange;
+use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::{
-    Act, Action, AllocAction, ClusterAction, DeploymentAction, Effect, EvalAction, GroupCount, JobAction, JobEdit,
-    JobPart, JobTarget, NodeAction, ObjectAction, Phrases, RefusedRequest, Rollback, RunEnding, Stamp, Standing,
-    Target, Undone, VersionSource, short,
+    Act, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants, GroupCount,
+    JobAction, JobEdit, JobPart, JobTarget, NodeAction, ObjectAction, RefusedRequest, Rollback, RunEnding,
+    ScalingEvent, Stamp, Standing, Target, Undone, UndoneItem, VersionSource, job_name, short,
 };
 
 impl From<&Act> for Event {
@@ -14,6 +17,9 @@ impl From<&Act> for Event {
             Action::Cluster(action) => cluster(action, act.at),
             Action::Job(target, action @ JobAction::RunEnded { .. }) => {
                 job(action).after(&line("run", "run").with_child(target).text)
+            }
+            Action::Job(target, action @ JobAction::LaunchForced) => {
+                line("launched", "by force").after(&job(action).with_child(target).text)
             }
             Action::Job(target, action) => job(action).with_child(target),
             Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))),
@@ -48,6 +54,13 @@ impl From<&Act> for Event {
     }
 }
 
+/// What follows the sentence of an act that was repeated.
+pub(crate) fn repeats(times: usize, first: Stamp, last: Stamp) -> String {
+    let nanos = first.time.zip(last.time).map(|(first, last)| last.time.duration_since(first.time).as_nanos());
+    let span = nanos.and_then(|nanos| i64::try_from(nanos).ok()).map(|nanos| format!(" in {}", time_span(nanos)));
+    format!(" ({times} times{}, the last at entry {})", span.unwrap_or_default(), last.index)
+}
+
 pub(super) fn line(kind: &'static str, text: impl Into<String>) -> Event {
     Event { kind: kind.into(), text: text.into(), ..Event::default() }
 }
@@ -62,6 +75,16 @@ impl Event {
         let Some(parent) = parent else { return self };
         let child = key.id.strip_prefix(&*parent.id).and_then(|id| id.strip_prefix('/')).unwrap_or(&key.id);
         Event { text: format!("{} {child}", self.text), ..self }
+    }
+}
+
+impl ClusterObject {
+    fn title(&self) -> String {
+        match self.kind {
+            _ if self.name.is_empty() => self.kind.noun().to_owned(),
+            ObjectKind::RootKey => format!("{} {}", self.kind.noun(), short(&self.name)),
+            kind => format!("{} {}", kind.noun(), self.name),
+        }
     }
 }
 
@@ -99,8 +122,12 @@ fn cluster(action: &ClusterAction, at: Stamp) -> Event {
 }
 
 fn rollbacks(undone: &[Undone]) -> String {
+    let name = |item: &Undone| match &item.what {
+        UndoneItem::Job(key) => format!("job {}", job_name(key)),
+        UndoneItem::Object(object) => object.title(),
+    };
     let clause = |how: Rollback| {
-        let names: Vec<String> = undone.iter().filter(|item| item.how == how).map(|item| item.name.clone()).collect();
+        let names: Vec<String> = undone.iter().filter(|item| item.how == how).map(name).collect();
         (!names.is_empty()).then(|| format!("; {} {}", rollback_verb(how), first_few(&names)))
     };
     [Rollback::BroughtBack, Rollback::Removed, Rollback::RolledBack].into_iter().filter_map(clause).collect()
@@ -130,9 +157,10 @@ fn job(action: &JobAction) -> Event {
         }
         JobAction::Changed(edit, changes) => with_changes(job_edit(*edit), changes),
         JobAction::ScaledTo(groups) => line("scaled", format!("scaled: {}", counts(groups))),
+        JobAction::ScalingEvent(event) => scaling_event(event),
         JobAction::Resubmitted => line("submitted", "submitted again without a change"),
         JobAction::Evaluated => line("evaluated", "evaluated by request"),
-        JobAction::Launched => line("launched", "launched"),
+        JobAction::Launched | JobAction::LaunchForced => line("launched", "launched"),
         JobAction::Dispatched => line("dispatched", "dispatched"),
         JobAction::RunEnded { ending, nanos } => run(ending, *nanos),
         JobAction::Stopped => line("stopped", "stopped"),
@@ -149,16 +177,26 @@ fn job(action: &JobAction) -> Event {
         JobAction::Restored { how, version } => {
             rollback(*how, &version.map(|version| format!(": version {version}")).unwrap_or_default())
         }
-        JobAction::Version { number, made_by, changes } => {
+        JobAction::Version { number, made_by, changes, tag } => {
             let verb = match made_by {
                 VersionSource::Submission => "submitted",
                 VersionSource::Stop => "stopped the job",
                 VersionSource::Unknown => "created",
             };
             let changes = changes.as_ref().filter(|changes| !changes.is_empty());
-            let changes = changes.map(|changes| format!(" ({})", changes.join(", "))).unwrap_or_default();
-            line(kind::OLDER, format!("version {number} {verb}{changes}"))
+            let changes = changes.map(|changes| format!(" ({})", job_changes(changes).join(", "))).unwrap_or_default();
+            let tag = tag.as_ref().map(|tag| format!(" (tag {tag})")).unwrap_or_default();
+            line(kind::OLDER, format!("version {number}{tag} {verb}{changes}"))
         }
+    }
+}
+
+fn scaling_event(ScalingEvent { group, count, message, is_error }: &ScalingEvent) -> Event {
+    let message = colon(message.as_deref());
+    match count {
+        _ if *is_error => line("scaling_error", format!("scaling error for {group}{message}")),
+        Some(count) => line("scaling_event", format!("scaling event for {group} ×{count}{message}")),
+        None => line("scaling_event", format!("scaling event for {group}{message}")),
     }
 }
 
@@ -167,7 +205,10 @@ fn run(ending: &RunEnding, nanos: Option<i64>) -> Event {
     match ending {
         RunEnding::Succeeded => line("run_succeeded", format!("succeeded{after}, exit code 0")),
         RunEnding::Completed => line("run_completed", format!("completed{after}")),
-        RunEnding::Failed(reason) => line("run_failed", format!("failed{after}{}", colon(reason.as_deref()))),
+        RunEnding::Failed(reason) => {
+            line("run_failed", format!("failed{after}{}", colon(reason.as_ref().map(task_trouble).as_deref())))
+        }
+        RunEnding::TimedOut => line("run_stopped", format!("was stopped{after}: it exceeded max_run_duration")),
         RunEnding::Stopped => line("run_stopped", format!("was stopped{after}")),
         RunEnding::Lost => line("run_lost", "was lost with its node"),
     }
@@ -186,18 +227,13 @@ fn job_edit(edit: JobEdit) -> Event {
     }
 }
 
-fn with_changes(mut event: Event, changes: &Phrases) -> Event {
+fn with_changes(mut event: Event, changes: &Changes<JobChange>) -> Event {
     match changes {
         Some(changes) if changes.is_empty() => event.text += ", without a change",
-        Some(changes) => event.text += &format!(": {}", changes.join(", ")),
+        Some(changes) => event.text += &format!(": {}", job_changes(changes).join(", ")),
         None => {}
     }
     event
-}
-
-/// `: reason`, or nothing.
-fn colon(reason: Option<&str>) -> String {
-    reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()
 }
 
 fn alloc(action: &AllocAction) -> Event {
@@ -214,22 +250,24 @@ fn alloc(action: &AllocAction) -> Event {
         AllocAction::ToldToStop { reason } => line("stop", format!("told to stop{}", colon(Some(reason)))),
         AllocAction::Replaced { by } => line("replaced", format!("replaced by {}", short(by))),
         AllocAction::Status { status, failure } => {
-            line("status", format!("{}{}", status.as_str(), colon(failure.as_deref())))
+            line("status", format!("{}{}", status.as_str(), colon(failure.as_ref().map(failed_task).as_deref())))
         }
-        AllocAction::Reported { status, failure } => {
-            line("status", format!("reported as {}{}", status.as_str(), colon(failure.as_deref())))
-        }
+        AllocAction::Reported { status, failure } => line(
+            "status",
+            format!("reported as {}{}", status.as_str(), colon(failure.as_ref().map(failed_task).as_deref())),
+        ),
         AllocAction::Health { is_healthy } => line("health", if *is_healthy { "healthy" } else { "unhealthy" }),
-        AllocAction::TaskTrouble { task, what } => line("task", format!("task {task} {what}")),
-        AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {event}")),
+        AllocAction::TaskTrouble(trouble) => line("task", task_trouble(trouble)),
+        AllocAction::TimedOut => line("timed_out", "was stopped: it exceeded max_run_duration"),
+        AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {}", task_event(event))),
         AllocAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
         AllocAction::Purged => line("deleted", "deleted by the purge of its job"),
     }
 }
 
-fn eval(EvalAction { trigger, status, unplaced }: &EvalAction) -> Event {
+fn eval(EvalAction { trigger, status, unplaced, error }: &EvalAction) -> Event {
     let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", cause(trigger.as_str())));
-    let mut text = made.unwrap_or_default() + status.as_str();
+    let mut text = made.unwrap_or_default() + status.as_str() + &colon(error.as_deref());
     for group in unplaced {
         let reasons = group.obstacles.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         text += &format!("; {} not placed: {reasons}", group.name);
@@ -281,14 +319,21 @@ fn deployment(id: &str, action: &DeploymentAction) -> Event {
 fn node(action: &NodeAction) -> Event {
     match action {
         NodeAction::Joined => line("node", "joined"),
-        NodeAction::Rejoined => line("node", "registered again"),
+        NodeAction::Rejoined { changes, is_back } => {
+            let ready = if *is_back { " and is ready" } else { "" };
+            line("node", format!("registered again{ready}{}", colon(Some(&first_few(&node_changes(changes))))))
+        }
         NodeAction::Registered => line("node", "registered"),
         NodeAction::Status(status) => line("node", status.as_str()),
-        NodeAction::DrainStarted => line("drained", "began draining"),
-        NodeAction::DrainDisabled { is_eligible: true } => line("drained", "made eligible again"),
-        NodeAction::DrainDisabled { is_eligible: false } => line("drained", "no longer draining"),
+        NodeAction::Back => line("node", "ready again"),
+        NodeAction::DrainStarted { message } => line("drained", format!("began draining{}", colon(message.as_deref()))),
+        NodeAction::DrainDisabled { is_eligible, message } => {
+            let what = if *is_eligible { "made eligible again" } else { "no longer draining" };
+            line("drained", format!("{what}{}", colon(message.as_deref())))
+        }
         NodeAction::DrainFinished => line("drained", "finished draining"),
         NodeAction::Eligibility(eligibility) => line("eligibility", format!("made {}", eligibility.as_str())),
+        NodeAction::PlansRejected => line("eligibility", "made ineligible: too many plans for it were rejected"),
         NodeAction::Purged => line(kind::PURGED, "purged"),
         NodeAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
     }
@@ -299,12 +344,17 @@ fn object(action: &ObjectAction) -> Event {
         |kind, what: &str, alloc: &JobPart| line(kind, format!("{what} for allocation {}", short(&alloc.id)));
     match action {
         ObjectAction::Created => line("created", "created"),
+        ObjectAction::CreatedWith(granted) => line("created", format!("created with {}", grants(granted))),
+        ObjectAction::CreatedForNode(node) => line("created", format!("created for node {}", node.name)),
         ObjectAction::Changed(None) => line("changed", "changed"),
         ObjectAction::Changed(Some(changes)) if changes.is_empty() => line("changed", "written again without a change"),
-        ObjectAction::Changed(Some(changes)) => line("changed", format!("changed: {}", first_few(changes))),
+        ObjectAction::Changed(Some(changes)) => {
+            line("changed", format!("changed: {}", first_few(&changes.iter().map(object_change).collect::<Vec<_>>())))
+        }
         ObjectAction::Written => line("written", "created or changed"),
         ObjectAction::Deleted => line("deleted", "deleted"),
         ObjectAction::DeletedWithNode => line("deleted", "deleted with its node"),
+        ObjectAction::Expired => line("deleted", "deleted after it expired"),
         ObjectAction::Unchanged(reason) => {
             line("unchanged", format!("left unchanged by a request{}", colon(reason.as_deref())))
         }
@@ -319,6 +369,9 @@ fn object(action: &ObjectAction) -> Event {
         ObjectAction::Rotated { is_prepublished: true, .. } => line("rotated", "prepublished for a key rotation"),
         ObjectAction::Rotated { is_full: true, .. } => line("rotated", "activated by a full key rotation"),
         ObjectAction::Rotated { .. } => line("rotated", "activated by a key rotation"),
+        ObjectAction::Superseded { by, state } => {
+            line("changed", format!("changed to {} by the rotation to key {}", state.as_str(), short(by)))
+        }
         ObjectAction::KeyRemoved { unreadable } if unreadable.is_empty() => line("deleted", "removed"),
         ObjectAction::KeyRemoved { unreadable } => {
             line("deleted", format!("removed; these variables can no longer be read: {}", first_few(unreadable)))
@@ -330,6 +383,14 @@ fn object(action: &ObjectAction) -> Event {
         }
         ObjectAction::Restored(how) => rollback(*how, ""),
     }
+}
+
+fn grants(Grants { policies, roles }: &Grants) -> String {
+    let list = |one: &str, many: &str, names: &[String]| {
+        (!names.is_empty()).then(|| format!("{} {}", if names.len() == 1 { one } else { many }, first_few(names)))
+    };
+    let lists = [list("policy", "policies", policies), list("role", "roles", roles)];
+    lists.into_iter().flatten().collect::<Vec<_>>().join(" and ")
 }
 
 fn refused(request: &RefusedRequest) -> Event {

@@ -1,9 +1,14 @@
 //! Sentences, times, durations and plurals. They are made last, from facts, and no code reads them back.
 
 mod acts;
+mod changes;
 mod event;
+mod placement;
 mod summaries;
+mod tasks;
 
+pub(crate) use acts::repeats;
+pub(crate) use changes::{job_changes, node_changes, object_change};
 pub use event::Event;
 pub(crate) use event::kind;
 
@@ -20,6 +25,11 @@ pub(crate) fn first_few(items: &[String]) -> String {
         Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
         _ => items.join(", "),
     }
+}
+
+/// `: reason`, or nothing.
+fn colon(reason: Option<&str>) -> String {
+    reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()
 }
 
 /// `8 s`, `12 min`, `3 h`, `5 days`.

@@ -57,6 +57,7 @@ mod fuzz_targets;
 mod fuzzed;
 #[cfg(unix)]
 mod help_examples;
+mod history_facts;
 mod house;
 mod investigation;
 mod ledger_docs;

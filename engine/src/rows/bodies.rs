@@ -120,7 +120,9 @@ fn read<T>(
     read(&mut reader).map_err(|error| RowError::Decode { place: place(origin.source), error })
 }
 
-pub(super) fn object(bodies: &dyn Bodies, name: &str, origin: Option<Origin>) -> Result<Row, RowError> {
+/// The struct `name` of `shapes.txt`, as it was written.
+#[doc(hidden)]
+pub fn object(bodies: &dyn Bodies, name: &str, origin: Option<Origin>) -> Result<Row, RowError> {
     read(bodies, origin, |r| shape::object(name, r))
 }
 

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{ActReader, deployments, lives, object_acts};
+use super::{ActReader, deployments, object_acts};
 use crate::acts::Subject;
 use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::acts::placement;
 use crate::acts::senders::Sender;
-use crate::acts::tasks::{ClientMessage, TaskReader};
+use crate::acts::tasks::TaskReader;
+use crate::acts::trouble::TaskEventFacts;
 use crate::acts::versions::KeptVersion;
 use crate::acts::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction, Stamp,
@@ -77,7 +78,8 @@ impl ActReader<'_> {
         while let Some(version) = kept.pop() {
             let sender = version.submitter(&kept).map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
             let (made_by, changes) = (version.source(&kept), version.changes(&kept));
-            let action = JobAction::Version { number: version.job.version, made_by, changes };
+            let tag = Some(version.row["VersionTag"].text("Name").to_owned()).filter(|name| !name.is_empty());
+            let action = JobAction::Version { number: version.job.version, made_by, changes, tag };
             let action = Action::Job(JobTarget { key: job.key.clone(), parent: None }, action);
             self.older(version.job.job_modify_index, version.time(&kept).unwrap_or(0), sender, action);
         }
@@ -92,9 +94,8 @@ impl ActReader<'_> {
             for (task, events) in task_events::read(&body.bytes, body.offset as u64).unwrap_or_default().tasks.0 {
                 let job = alloc.job.as_ref().map(|job| job.origin);
                 let mut news = TaskReader::default().read(&events).into_iter().rev();
-                if let Some((time, what)) = news.find_map(|n| Some((n.time, self.trouble_words(&n.step, job)?))) {
-                    let action = AllocAction::TaskTrouble { task: task.into(), what };
-                    let action = Action::Alloc(JobPart::of(&alloc.id, key), action);
+                if let Some((time, trouble)) = news.find_map(|n| Some((n.time, self.trouble(&task, &n.step, job)?))) {
+                    let action = Action::Alloc(JobPart::of(&alloc.id, key), AllocAction::TaskTrouble(trouble));
                     self.older(alloc.indexes.modify, time, Sender::Client, action);
                 }
             }
@@ -125,14 +126,8 @@ impl ActReader<'_> {
             tasks.iter().flat_map(|(name, task)| task.events.iter().map(move |e| (name, e))).collect();
         events.sort_by_key(|(_, event)| event.time);
         for (task, event) in events {
-            let detail = lives::exit(event).map(|exit| format!(", {exit}")).or_else(|| {
-                let message = ClientMessage::of_trouble(event)?;
-                Some(format!(": {}", message.without_secrets_of(&row["Job"])))
-            });
-            let action = AllocAction::TaskEvent {
-                task: task.to_string(),
-                event: event.kind.to_lowercase() + &detail.unwrap_or_default(),
-            };
+            let facts = TaskEventFacts::of(event, Some(&row["Job"]));
+            let action = AllocAction::TaskEvent { task: task.to_string(), event: facts };
             self.older(last, event.time, Sender::Client, of(action));
         }
         if alloc.is_server_terminal() {

@@ -38,7 +38,7 @@ impl ActReader<'_> {
         match request.message {
             Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
             Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.reported(alloc, request)),
-            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unplaced_evals(&update.evals, request),
+            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
             Message::EvalDelete(delete) => {
                 for id in &delete.allocs {
                     self.add(Sender::Server, Action::Alloc(self.alloc(id, request), AllocAction::Collected));
@@ -57,7 +57,12 @@ impl ActReader<'_> {
         }
         let is_new = before.is_none() && ["pending", "blocked"].contains(&status.as_str());
         let unplaced = placement::of_eval(request.record.data, eval.at);
-        let action = EvalAction { trigger: is_new.then_some(trigger), status, unplaced };
+        let action = EvalAction {
+            trigger: is_new.then_some(trigger),
+            status,
+            unplaced,
+            error: lives::eval_error(eval, request),
+        };
         self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job_key(&eval.namespace, &eval.job_id)), action));
     }
 

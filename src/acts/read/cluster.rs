@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use super::recall::Prior;
 use super::{ActReader, jobs};
-use crate::acts::job_name;
 use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, ClusterAction, Effect, JobAction, JobTarget, ObjectAction, Rollback, Stamp, Undone};
+use crate::acts::{
+    Act, Action, ClusterAction, Effect, JobAction, JobTarget, ObjectAction, Rollback, Stamp, Undone, UndoneItem,
+};
 use crate::evidence::configuration::{self, Server};
 use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::state::State;
@@ -34,7 +35,8 @@ impl ActReader<'_> {
             LogType::Noop
                 if is_new_term || self.evidence.as_ref().is_some_and(|log| !log.ends_restore(record.index)) =>
             {
-                self.add(Sender::Server, Action::Cluster(ClusterAction::Elected))
+                self.leader_since = Some(self.at);
+                self.add(Sender::Server, Action::Cluster(ClusterAction::Elected));
             }
             LogType::Configuration => self.configuration(record),
             _ => {}
@@ -101,6 +103,7 @@ impl ActReader<'_> {
         let next = self.evidence.as_ref().and_then(|evidence| EntryTime::at(&*evidence.log, index.next()).ok()?);
         self.at = Stamp { index, term, time: next.or(self.time) };
         self.effect = Effect::Applied;
+        self.leader_since = Some(self.at);
         let mut changes = match (states.before, states.after) {
             (Some(before), Some(after)) => [jobs_undone(before, after), self.objects_undone(before, after)].concat(),
             (None, Some(after)) => self.recalled_jobs_undone(after),
@@ -180,9 +183,11 @@ fn rollback([before, after]: [Option<Index>; 2]) -> Option<Rollback> {
 fn undone(action: &Action) -> Option<Undone> {
     match action {
         Action::Job(JobTarget { key, parent: None }, JobAction::Restored { how, .. }) => {
-            Some(Undone { name: format!("job {}", job_name(key)), how: *how })
+            Some(Undone { what: UndoneItem::Job(key.clone()), how: *how })
         }
-        Action::Object(object, ObjectAction::Restored(how)) => Some(Undone { name: object.title(), how: *how }),
+        Action::Object(object, ObjectAction::Restored(how)) => {
+            Some(Undone { what: UndoneItem::Object(object.clone()), how: *how })
+        }
         _ => None,
     }
 }

@@ -5,14 +5,16 @@ use std::sync::Arc;
 use super::ActReader;
 use super::recall::{Prior, RecalledJob, VersionPair};
 use super::requests::Request;
+use crate::acts::job_changes::{self, JobChange};
+use crate::acts::job_key;
+use crate::acts::message::message;
 use crate::acts::senders::Sender;
-use crate::acts::{Action, AllocAction, Effect, GroupCount, JobAction, JobEdit, JobTarget, Phrases};
-use crate::acts::{job_changes, job_key};
+use crate::acts::{Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingEvent};
 use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
-use crate::entry::body::job::{JobBody, JobRegister};
-use crate::fsm::row::{Job, Origin, Source};
-use crate::rows::{StateRow, canonical};
+use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
+use crate::fsm::row::{Job, Origin};
+use crate::rows::{Row, StateRow, canonical};
 use crate::types::JobKey;
 
 impl ActReader<'_> {
@@ -23,7 +25,8 @@ impl ActReader<'_> {
             None => parent_by_name(&key),
         };
         // The leader launches children, also when somebody forces it.
-        let sender = if matches!(action, JobAction::Launched) { Sender::Server } else { self.sender(request) };
+        let is_launch = matches!(action, JobAction::Launched | JobAction::LaunchForced);
+        let sender = if is_launch { Sender::Server } else { self.sender(request) };
         self.add(sender, Action::Job(JobTarget { key, parent }, action));
     }
 
@@ -68,7 +71,7 @@ impl ActReader<'_> {
         let action = match stored {
             // A periodic job that was dispatched hands `dispatched` down to its launches.
             _ if is_new_child && key.id.rsplit('/').next().is_some_and(|name| name.starts_with("periodic-")) => {
-                JobAction::Launched
+                self.launch(&key, body, request)
             }
             _ if body.dispatched && !is_scaling(register) => JobAction::Dispatched,
             Some(VersionPair { before: Some(before), after }) => {
@@ -97,7 +100,7 @@ impl ActReader<'_> {
     /// Where the request has the job as it was stored; `None` if the server kept parts of the earlier version.
     fn carried_spec(&self, register: &JobRegister<'_>, body: &JobBody<'_>) -> Option<Origin> {
         let is_whole = !register.preserve_counts && !register.preserve_resources;
-        is_whole.then_some(Origin { source: Source::Entry(self.at.index), offset: body.at })
+        is_whole.then_some(self.here(body.at))
     }
 
     fn recalled_register(&self, key: &JobKey, register: &JobRegister<'_>, body: &JobBody<'_>) -> JobAction {
@@ -117,9 +120,21 @@ impl ActReader<'_> {
         }
     }
 
-    pub(super) fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>) -> Phrases {
+    pub(super) fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>) -> Changes<JobChange> {
         let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
         Some(job_changes::changes(&row(before)?, &row(after)?))
+    }
+
+    pub(super) fn scaling_event(&mut self, register: &ScalingEventRegister<'_>, request: &Request<'_>) {
+        const OF_CLI: &str = "submitted using the Nomad CLI";
+        let Some(row) = register.event.0.and_then(|at| self.struct_row("ScalingEvent", self.here(at))) else { return };
+        let event = ScalingEvent {
+            group: register.task_group.to_string(),
+            count: row["Count"].as_int(),
+            message: message(row.text("Message")).filter(|message| message != OF_CLI),
+            is_error: row["Error"] == Row::Bool(true),
+        };
+        self.job_act(job_key(&register.namespace, &register.job_id), JobAction::ScalingEvent(event), request);
     }
 
     /// A job that is submitted without a change gets an evaluation and no register. Old servers write both for every

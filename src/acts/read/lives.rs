@@ -6,18 +6,21 @@ use memchr::memmem;
 
 use super::ActReader;
 use super::requests::Request;
+use crate::acts::message::message;
 use crate::acts::senders::Sender;
 use crate::acts::tasks;
+use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts};
 use crate::acts::{Action, AllocAction, EvalAction, JobPart, RunEnding};
 use crate::acts::{Scope, job_key, placement};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::eval::EvalBody;
-use crate::entry::body::task_events::{self, TaskEvent};
+use crate::entry::body::task_events;
 use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
+use crate::rows::StateRow;
 
 impl ActReader<'_> {
     pub(super) fn alloc(&self, id: &str, request: &Request<'_>) -> JobPart {
@@ -81,7 +84,7 @@ impl ActReader<'_> {
         match request.message {
             Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|body| self.outcomes(body, request)),
             // A wider scope has all evaluations anyway.
-            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unplaced_evals(&update.evals, request),
+            Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
             Message::ApplyPlanResults(_) => {
                 let was_live =
                     entry.net.allocs.iter().filter(|row| row.before.is_some_and(|a| !a.is_client_terminal()));
@@ -93,17 +96,25 @@ impl ActReader<'_> {
         }
     }
 
-    pub(super) fn unplaced_evals(&mut self, evals: &[EvalBody<'_>], request: &Request<'_>) {
-        for eval in evals.iter().filter(|eval| eval.failed_groups.0 && eval.status == "complete") {
+    pub(super) fn unsuccessful_evals(&mut self, evals: &[EvalBody<'_>], request: &Request<'_>) {
+        let is_unplaced = |eval: &EvalBody<'_>| eval.failed_groups.0 && eval.status == "complete";
+        for eval in evals.iter().filter(|eval| is_unplaced(eval) || eval.status == "failed") {
             let unplaced = placement::of_eval(request.record.data, eval.at);
-            let action = EvalAction { trigger: None, status: Word::new(&eval.status), unplaced };
+            let action = EvalAction {
+                trigger: None,
+                status: Word::new(&eval.status),
+                unplaced,
+                error: eval_error(eval, request),
+            };
             let part = JobPart::of(&Id::new(&eval.id), &job_key(&eval.namespace, &eval.job_id));
             self.add(Sender::Server, Action::Eval(part, action));
         }
     }
 
     pub(super) fn evaluated(&self, eval: &Arc<Eval>, is_new: bool) -> Action {
+        let error = || message(self.build(&StateRow::Eval(eval.clone()))?.text("StatusDescription"));
         let action = EvalAction {
+            error: (eval.status == "failed").then(error).flatten(),
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
             unplaced: placement::of_stored(eval.origin, self.bodies),
@@ -142,8 +153,12 @@ impl ActReader<'_> {
     }
 }
 
+pub(super) fn eval_error(eval: &EvalBody<'_>, request: &Request<'_>) -> Option<String> {
+    (eval.status == "failed").then(|| message(&request.text_at(eval.at, "StatusDescription"))).flatten()
+}
+
 /// Why the tasks of an allocation failed, if its client reports a failure in this request.
-pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<String> {
+pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<FailedTask> {
     let Message::AllocClientUpdate(update) = request.message else { return None };
     let body = update.allocs.iter().find(|body| body.client_status == "failed" && Id::new(&body.id) == *alloc)?;
     let tasks = task_events::read(request.record.data, body.at).ok()?.tasks.0;
@@ -151,20 +166,10 @@ pub(super) fn failure(alloc: &Id, request: &Request<'_>) -> Option<String> {
     let (failed, others): (Vec<_>, Vec<_>) =
         tasks.iter().partition(|(_, task)| task.events.iter().any(|e| e.fails_task));
     failed.into_iter().chain(others).find_map(|(name, task)| {
-        let at = task.events.iter().rposition(|event| exit(event).is_some() || event.fails_task)?;
+        let at = task.events.iter().rposition(|event| BadExit::of(event).is_some() || event.fails_task)?;
         // The event that gives up follows the one with the reason.
         let event = task.events.iter().take(at + 1).rev().take(2).find(|event| event.kind != "Not Restarting");
         let event = event.or(task.events.get(at))?;
-        Some(format!("task {name}, {}", exit(event).unwrap_or_else(|| event.kind.to_lowercase())))
+        Some(FailedTask { task: name.to_string(), event: TaskEventFacts::of(event, None) })
     })
-}
-
-/// How a task ended, unless it ended well.
-pub(super) fn exit(event: &TaskEvent<'_>) -> Option<String> {
-    match (event.details.oom_killed.as_ref(), event.signal, event.exit_code) {
-        ("true", ..) => Some("out of memory".to_owned()),
-        (_, 0, 0) => None,
-        (_, 0, code) => Some(format!("exit code {code}")),
-        (_, signal, _) => Some(format!("signal {signal}")),
-    }
 }

@@ -6,8 +6,11 @@ mod carried_lives;
 mod cluster;
 mod deployments;
 mod jobs;
+mod launches;
+mod links;
 mod lives;
 mod names;
+mod nodes;
 mod object_acts;
 mod outcomes;
 mod recall;
@@ -23,15 +26,17 @@ use crate::entry::message::Message;
 use crate::evidence::configuration::Server;
 use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::id::Id;
+use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::TableRow;
 use crate::replay::base::Hole;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
-use crate::rows::{Bodies, Row, StateRow};
+use crate::rows::{self, Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
 use cluster::RestoreStates;
+use links::Links;
 use recall::Recall;
 use requests::Request;
 
@@ -60,6 +65,11 @@ pub(crate) struct ActReader<'b> {
     /// The last entry that is asked for.
     last_entry: Index,
     nodes: HashMap<Id, String>,
+    /// Nodes that went down or were disconnected, and have not been ready since.
+    lost_nodes: HashSet<Id>,
+    links: Links,
+    /// The last election or restore.
+    leader_since: Option<Stamp>,
     servers: Option<Vec<Server>>,
     /// Jobs that were registered without an evaluation, which then has an entry of its own.
     without_eval: HashSet<JobKey>,
@@ -84,6 +94,9 @@ impl<'b> ActReader<'b> {
             in_gaps: Vec::new(),
             last_entry: Index(u64::MAX),
             nodes: HashMap::new(),
+            lost_nodes: HashSet::new(),
+            links: Links::default(),
+            leader_since: None,
             servers: None,
             without_eval: HashSet::new(),
             recall: Recall::default(),
@@ -108,6 +121,7 @@ impl<'b> ActReader<'b> {
             reader.senders.up_to_base(replay);
         }
         reader.learn_names(replay.state());
+        reader.learn_links(replay.state());
         reader.first_servers(&replay.evidence);
         reader
     }
@@ -126,6 +140,13 @@ impl<'b> ActReader<'b> {
         }
     }
 
+    /// The next entries are applied to `state`.
+    fn resume(&mut self, state: &State) {
+        self.learn_names(state);
+        self.learn_links(state);
+        self.learn_lost_nodes(state);
+    }
+
     /// Adds an act of the current entry.
     fn add(&mut self, sender: Sender, action: Action) {
         self.add_with(self.effect, sender, action);
@@ -135,13 +156,26 @@ impl<'b> ActReader<'b> {
         self.push(Act { effect, ..Act::new(self.at, sender, action) });
     }
 
-    fn push(&mut self, act: Act) {
+    fn push(&mut self, mut act: Act) {
+        if let Action::Object(object, _) = &act.action {
+            act.related = self.links.leading_to(object, act.at.index);
+        }
         self.acts.push(act);
     }
 
     /// `None` if the evidence cannot be read again; the act then has less detail.
     fn build(&self, row: &StateRow) -> Option<Row> {
         row.build(self.bodies).ok()
+    }
+
+    /// The struct `name` of Nomad, as an entry or a snapshot has it.
+    fn struct_row(&self, name: &str, origin: Origin) -> Option<Row> {
+        rows::bodies::object(self.bodies, name, Some(origin)).ok()
+    }
+
+    /// The value at `offset` of the current entry.
+    fn here(&self, offset: u64) -> Origin {
+        Origin { source: Source::Entry(self.at.index), offset }
     }
 
     fn object_row(&self, id: &ObjectId, row: &Arc<TableRow>) -> Option<Row> {
@@ -179,7 +213,7 @@ impl Subscriber for ActReader<'_> {
         if !self.reaches(index) {
             return;
         }
-        self.learn_names(state);
+        self.resume(state);
         if self.evidence.is_none() && self.at.index < index {
             self.first_entry = index.next();
             self.before_log(state, None);
@@ -189,12 +223,12 @@ impl Subscriber for ActReader<'_> {
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
-        self.learn_names(rebased.state);
+        self.resume(rebased.state);
         self.skip_to(rebased.index, rebased.term, Some(rebased.state));
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
-        self.learn_names(restored.state);
+        self.resume(restored.state);
         let states = RestoreStates { before: Some(restored.before), after: Some(restored.state) };
         self.restored(restored.index, restored.term, states);
     }

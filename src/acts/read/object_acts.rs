@@ -9,7 +9,7 @@ use crate::acts::{Action, Effect, JobPart, ObjectAction};
 use crate::acts::{Scope, job_key, object_changes};
 use crate::entry::body::volume::CsiVolumeClaim;
 use crate::entry::message::Message;
-use crate::fsm::id::Id;
+use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::{Outcome, RowChange};
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
@@ -34,7 +34,13 @@ impl ActReader<'_> {
                 Some(entry) => self.applied(&write, entry),
                 None => self.requested(&write, request),
             };
+            if revision.effect == Effect::Applied {
+                self.links.set(&revision.id, revision.after.as_ref(), self.at.index);
+            }
             self.revised(revision, request);
+            if let Some(entry) = request.replayed.filter(|_| write.id.kind == ObjectKind::RootKey) {
+                self.superseded_keys(&write.id.key, request, entry);
+            }
         }
     }
 
@@ -108,6 +114,14 @@ impl ActReader<'_> {
             return match (id.kind, before.value()) {
                 (ObjectKind::RootKey, _) => ObjectAction::KeyRemoved { unreadable: self.encrypted_with(id, request) },
                 (ObjectKind::Service, Some(row)) => ObjectAction::NotServing { alloc: served_by(row) },
+                // The leader deletes no other tokens, unless it replicates a deletion.
+                (ObjectKind::Token, row)
+                    if *sender == Sender::Server
+                        && !request.is_internal()
+                        && row.is_none_or(|row| !row["ExpirationTime"].is_null()) =>
+                {
+                    ObjectAction::Expired
+                }
                 _ => ObjectAction::Deleted,
             };
         };
@@ -140,9 +154,26 @@ impl ActReader<'_> {
             }
             // Settings always exist, though snapshots leave out those of autopilot.
             _ if is_setting && *sender != Sender::Server => ObjectAction::Changed(None),
-            Prior::Absent => ObjectAction::Created,
+            Prior::Absent => self.links.grants(after).map_or(ObjectAction::Created, ObjectAction::CreatedWith),
             Prior::Unknown => ObjectAction::Written,
         })
+    }
+
+    /// The state machine changes the state of the other keys when one becomes active.
+    fn superseded_keys(&mut self, written: &RowKey, request: &Request<'_>, entry: &Replayed<'_>) {
+        for change in &entry.step.changes {
+            let RowChange::Row { table: TableName::RootKeys, key, before: Some(before) } = change else { continue };
+            let id = ObjectId { kind: ObjectKind::RootKey, key: key.clone() };
+            let rows = [Some(before), entry.state.row(TableName::RootKeys, key)];
+            if let [Some(old), Some(new)] = rows.map(|row| self.object_row(&id, row?))
+                && key != written
+                && old["State"] != new["State"]
+            {
+                let action =
+                    ObjectAction::Superseded { by: written.id.to_string(), state: Word::new(new.text("State")) };
+                self.sent(request, Action::Object(ClusterObject::new(id.kind, key, None), action));
+            }
+        }
     }
 
     /// The paths of the variables that need a root key.

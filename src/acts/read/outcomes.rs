@@ -5,7 +5,8 @@ use super::{ActReader, jobs};
 use crate::acts::Scope;
 use crate::acts::senders::Sender;
 use crate::acts::tasks::{TaskNews, TaskReader, TaskStep};
-use crate::acts::{Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding};
+use crate::acts::trouble::Trouble;
+use crate::acts::{Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, TaskTrouble};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::task_events::{self, AllocTasks, TaskState};
 use crate::fsm::row::{Origin, Source};
@@ -43,14 +44,22 @@ impl ActReader<'_> {
         let Ok(mut tasks) = task_events::read(request.record.data, body.at) else { return };
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         for (name, task) in &tasks.tasks.0 {
-            for what in self.new_trouble(name, task, earlier) {
-                let action = AllocAction::TaskTrouble { task: name.to_string(), what };
-                self.add(Sender::Client, Action::Alloc(alloc.clone(), action));
+            for trouble in self.new_trouble(name, task, earlier) {
+                self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskTrouble(trouble)));
             }
         }
-        if has_ended && !earlier.has_ended && run_of(&alloc).is_some() {
-            let ending = self.ending(&tasks, body.client_status == "failed", earlier);
+        if !has_ended || earlier.has_ended {
+            return;
+        }
+        let has_timed_out = request.text_at(body.at, "ClientDescription").contains("exceeded max_run_duration");
+        if run_of(&alloc).is_some() {
+            let ending = match has_timed_out {
+                true => RunEnding::TimedOut,
+                false => self.ending(&tasks, body.client_status == "failed", earlier),
+            };
             self.run_ended(&alloc, Sender::Client, ending, duration(&tasks));
+        } else if has_timed_out {
+            self.add(Sender::Client, Action::Alloc(alloc, AllocAction::TimedOut));
         }
     }
 
@@ -65,7 +74,7 @@ impl ActReader<'_> {
     }
 
     /// A task that fails the same way again and again gets one line.
-    fn new_trouble(&self, name: &str, task: &TaskState<'_>, earlier: EarlierReport) -> Vec<String> {
+    fn new_trouble(&self, name: &str, task: &TaskState<'_>, earlier: EarlierReport) -> Vec<TaskTrouble> {
         let is_trouble = |news: &TaskNews| matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_));
         if !TaskReader::default().read(task).iter().any(is_trouble) {
             return Vec::new();
@@ -85,23 +94,15 @@ impl ActReader<'_> {
                 _ if began.is_some_and(|began| i128::from(news.time) < began) => {}
                 (TaskStep::Failed(failure), Some(TaskStep::Failed(last))) if failure.is_like(&last) => {}
                 (step, Some(last)) if *step == last => {}
-                (step, _) => lines.extend(self.trouble_words(step, earlier.job)),
+                (step, _) => lines.extend(self.trouble(name, step, earlier.job)),
             }
             last = Some(news);
         }
         lines
     }
 
-    /// Without the job, nothing shows what is secret in a client's message, so the message is left out.
-    pub(super) fn trouble_words(&self, step: &TaskStep, job: Option<Origin>) -> Option<String> {
-        match step {
-            TaskStep::Failed(failure) => Some(failure.words(|| self.job_row(job))),
-            TaskStep::Waiting(message) => {
-                let message = self.job_row(job).map(|job| format!(": {}", message.without_secrets_of(&job)));
-                Some(format!("waits for a template{}", message.unwrap_or_default()))
-            }
-            _ => None,
-        }
+    pub(super) fn trouble(&self, task: &str, step: &TaskStep, job: Option<Origin>) -> Option<TaskTrouble> {
+        Some(TaskTrouble { task: task.to_owned(), what: Trouble::of_step(step, || self.job_row(job))? })
     }
 
     fn ending(&self, tasks: &AllocTasks<'_>, has_failed: bool, earlier: EarlierReport) -> RunEnding {
@@ -115,8 +116,7 @@ impl ActReader<'_> {
             (name, TaskReader::default().read(task).into_iter().rfind(is_end).map(|news| news.step))
         });
         if has_failed {
-            let words = |step| self.trouble_words(&step, earlier.job);
-            RunEnding::Failed(ends.find_map(|(name, step)| Some(format!("task {name} {}", words(step?)?))))
+            RunEnding::Failed(ends.find_map(|(name, step)| self.trouble(name, &step?, earlier.job)))
         } else if ends.clone().any(|(_, step)| step == Some(TaskStep::Interrupted)) {
             RunEnding::Stopped
         } else if ends.any(|(_, step)| step == Some(TaskStep::Finished)) {

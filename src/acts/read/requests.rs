@@ -2,14 +2,13 @@
 
 use super::{ActReader, jobs, object_acts};
 use crate::acts::carried;
+use crate::acts::job_key;
 use crate::acts::object::{self, ClusterObject};
 use crate::acts::senders::{self, Sender};
 use crate::acts::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest};
-use crate::acts::{Scope, job_key};
-use crate::entry::body::node::NodeBody;
 use crate::entry::message::Message;
 use crate::evidence::Record;
-use crate::fsm::id::{Id, Word};
+use crate::fsm::id::Word;
 use crate::fsm::outcome::{Outcome, Refusal};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
@@ -121,6 +120,7 @@ impl ActReader<'_> {
                 };
                 self.job_act(job_key(&apply.namespace, &apply.job_id), action, request);
             }
+            Message::ScalingEventRegister(register) => self.scaling_event(register, request),
             Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.resubmitted(eval, request)),
             Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions, request),
             Message::DeploymentStatusUpdate(update) => self.deployment_status(update, request),
@@ -131,25 +131,18 @@ impl ActReader<'_> {
                 self.sent(request, Action::Cluster(ClusterAction::EvalsDeleted));
             }
             Message::NodeRegister(register) => register.node.iter().for_each(|node| self.node_register(node, request)),
-            Message::NodeUpdateStatus(update) => {
-                self.node_act(&update.node_id, NodeAction::Status(Word::new(&update.status)), request);
-            }
-            Message::NodeUpdateDrain(update) => {
-                let action = match update.drain {
-                    Some(_) => NodeAction::DrainStarted,
-                    None => NodeAction::DrainDisabled { is_eligible: update.mark_eligible },
-                };
-                self.node_act(&update.node_id, action, request);
-            }
+            Message::NodeUpdateStatus(update) => self.node_status(update, request),
+            Message::NodeUpdateDrain(update) => self.node_drain(update, request),
+            Message::ApplyPlanResults(plan) => plan.ineligible_nodes.iter().for_each(|node| self.plans_rejected(node)),
             Message::BatchNodeUpdateDrain(batch) => {
                 batch.updates.0.iter().for_each(|(node, _)| self.node_act(node, NodeAction::DrainFinished, request));
             }
             Message::NodeUpdateEligibility(update) => {
                 self.node_act(&update.node_id, NodeAction::Eligibility(Word::new(&update.eligibility)), request);
             }
-            Message::NodeDeregister(purge) => self.node_act(&purge.node_id, NodeAction::Purged, request),
+            Message::NodeDeregister(purge) => self.node_removed(&purge.node_id, NodeAction::Purged, request),
             Message::NodeBatchDeregister(batch) => {
-                batch.node_ids.iter().for_each(|node| self.node_act(node, NodeAction::Collected, request));
+                batch.node_ids.iter().for_each(|node| self.node_removed(node, NodeAction::Collected, request));
             }
             Message::CsiVolumeClaim(claim) => {
                 self.depends_on_state(request);
@@ -165,22 +158,5 @@ impl ActReader<'_> {
         if request.replayed.is_none() {
             self.effect = Effect::Unknown;
         }
-    }
-
-    fn node_register(&mut self, node: &NodeBody<'_>, request: &Request<'_>) {
-        let id = Id::new(&node.id);
-        let action = match request.state().and_then(|state| state.node(&id)) {
-            Some(stored) if stored.indexes.create == self.at.index => NodeAction::Joined,
-            Some(_) => NodeAction::Rejoined,
-            None => NodeAction::Registered,
-        };
-        self.nodes.insert(id, request.text_at(node.at, "Name"));
-        if self.scope == Scope::Object {
-            self.node_act(&node.id, action, request);
-        }
-    }
-
-    fn node_act(&mut self, id: &str, action: NodeAction, request: &Request<'_>) {
-        self.sent(request, Action::Node(self.node(&Id::new(id)), action));
     }
 }

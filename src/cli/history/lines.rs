@@ -7,7 +7,7 @@ use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::Subject;
-use raftscope::history::{Act, ActHistory, Event, Scope, Standing, Wanted};
+use raftscope::history::{Act, ActHistory, Event, Scope, Standing, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -87,11 +87,10 @@ impl<'p> EventLines<'p> {
     }
 
     pub fn print(&mut self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<(), Error> {
-        for act in acts {
-            if !self.takes(&act) {
-                continue;
-            }
-            let (event, standing) = (Event::from(&act), Some(act.standing()).filter(|s| *s != Standing::Current));
+        let acts = acts.into_iter().filter(|act| self.takes(act));
+        let is_table = self.output.style.format == Format::Table;
+        for line in if is_table { fold(acts.collect()) } else { acts.map(Into::into).collect() } {
+            let (event, standing) = (line.event(), Some(line.act.standing()).filter(|s| *s != Standing::Current));
             let day = event.time.map(|at| at.time.strftime("%F").to_string()).unwrap_or_default();
             let is_new_day = day != self.day && !day.is_empty();
             if is_new_day {

@@ -10,7 +10,7 @@ use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Deployment;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
-use crate::words::first_few;
+use crate::words::{first_few, job_changes};
 
 /// The fields of a job, of a group and of its tasks that bear on a kind of problem.
 pub struct Aspect {
@@ -100,7 +100,7 @@ fn cause(exam: &Exam<'_>, version: &KeptVersion, older: &[KeptVersion]) -> Probl
         }
     };
     let changes = version.changes(older).filter(|changes| !changes.is_empty());
-    let changes = changes.map(|changes| format!(": {}", first_few(&changes))).unwrap_or_default();
+    let changes = changes.map(|changes| format!(": {}", first_few(&job_changes(&changes)))).unwrap_or_default();
     let object = &job_name(&job.key);
     let deed = match job.version {
         0 => Deed { verb: "registered", object, rest: "" },

@@ -5,9 +5,9 @@
 use jiff::Timestamp;
 
 use super::*;
+use crate::acts::schedule::launches_after;
 use crate::doctor::causes::tasks::untried_parent;
 use crate::doctor::causes::versions::SCHEDULE;
-use crate::doctor::schedule::launches_after;
 use crate::rows::Row;
 
 /// Up to so many skipped launches may be what `prohibit_overlap` is there for.

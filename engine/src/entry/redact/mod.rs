@@ -27,6 +27,8 @@ use secrecy::{SearchMode, TextClass};
 pub(crate) use copies::SHORTEST_COPY;
 #[doc(hidden)]
 pub use copies::{RecordSecrets, SecretCollector};
+#[doc(hidden)]
+pub use name_hints::suggests_credential;
 pub use secrecy::{Form, Owner, Secrecy};
 #[doc(hidden)]
 pub use task_errors::secret_part_of_command;

@@ -39,7 +39,7 @@ const CREDENTIAL_PARTS: &[&str] =
     &["accesskey", "apikey", "credential", "passphrase", "passwd", "password", "privatekey", "secret", "token"];
 
 /// Whether a value with this name is probably a credential.
-pub(super) fn suggests_credential(name: &[u8]) -> bool {
+pub fn suggests_credential(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential])
 }
 

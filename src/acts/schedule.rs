@@ -11,7 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 use crate::rows::Row;
 
 /// None if the schedule or its time zone cannot be read.
-pub(super) fn launches_after(periodic: &Row, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
+pub(crate) fn launches_after(periodic: &Row, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
     let texts = periodic.list("Specs").iter().chain([&periodic["Spec"]]).filter_map(Row::as_text);
     let schedules: Vec<Cron> = texts.filter_map(schedule).collect();
     let zone = match periodic.text("TimeZone") {

@@ -1,0 +1,193 @@
+//! What changed on a node between two registrations.
+
+use serde::{Deserialize, Serialize};
+
+use super::message::message;
+use crate::entry::redact::{Redactor, suggests_credential};
+use crate::rows::Row;
+
+/// A longer meta value can be a secret that the search for credentials misses.
+const LONGEST_META: usize = 24;
+
+/// Attributes that a client measures anew, or lists in another order, whenever it fingerprints.
+const UNSTEADY: &[&str] =
+    &["cpu.frequency", "cpu.totalcompute", "cpu.usablecompute", "os.signals", "unique.storage.bytesfree"];
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeChange {
+    Value { field: NodeField, from: NodeValue, to: NodeValue },
+    Driver { name: String, state: DriverState },
+    HostVolume { name: String, is_added: bool },
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeField {
+    Name,
+    Pool,
+    Class,
+    Datacenter,
+    Meta(String),
+    Attribute(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeValue {
+    Unset,
+    Hidden,
+    Text(String),
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum DriverState {
+    Healthy,
+    /// With the client's description.
+    Unhealthy(Option<String>),
+    Undetected,
+}
+
+impl NodeChange {
+    /// Whether somebody configured it; a client finds the rest by itself.
+    pub fn is_configured(&self) -> bool {
+        match self {
+            // Each release of Nomad has its own defaults for these.
+            NodeChange::Value { field: NodeField::Meta(key), .. } => !key.starts_with("connect."),
+            NodeChange::Value { field, .. } => !matches!(field, NodeField::Attribute(_)),
+            NodeChange::Driver { .. } | NodeChange::HostVolume { .. } => false,
+        }
+    }
+}
+
+/// Clients before Nomad 1.6 name no pool.
+pub(super) fn pool(node: &Row) -> &str {
+    Some(node.text("NodePool")).filter(|pool| !pool.is_empty()).unwrap_or("default")
+}
+
+pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
+    let mut changes = Vec::new();
+    let texts = |key| [before, after].map(|node| node.text(key));
+    for (field, [from, to]) in [
+        (NodeField::Name, texts("Name")),
+        (NodeField::Pool, [before, after].map(pool)),
+        (NodeField::Class, texts("NodeClass")),
+        (NodeField::Datacenter, texts("Datacenter")),
+    ] {
+        if from != to {
+            let [from, to] = [from, to].map(|text| message(text).map_or(NodeValue::Unset, NodeValue::Text));
+            changes.push(NodeChange::Value { field, from, to });
+        }
+    }
+    for (key, values) in differing(before, after, "Meta") {
+        let [from, to] = values.map(|value| meta_value(key, value));
+        changes.push(NodeChange::Value { field: NodeField::Meta(key.to_owned()), from, to });
+    }
+    for (name, drivers) in differing(before, after, "Drivers") {
+        let [old, state] = drivers.map(driver_state);
+        if std::mem::discriminant(&old) != std::mem::discriminant(&state) {
+            changes.push(NodeChange::Driver { name: name.to_owned(), state });
+        }
+    }
+    for (name, [old, new]) in differing(before, after, "HostVolumes") {
+        if old.is_some() != new.is_some() {
+            changes.push(NodeChange::HostVolume { name: name.to_owned(), is_added: new.is_some() });
+        }
+    }
+    let is_told_by_driver = |key: &str| {
+        let is_of = |driver: &str| key.strip_prefix("driver.").is_some_and(|key| key.split('.').next() == Some(driver));
+        changes.iter().any(|change| matches!(change, NodeChange::Driver { name, .. } if is_of(name)))
+    };
+    let mut attributes = differing(before, after, "Attributes");
+    attributes.retain(|(key, _)| !is_told_by_driver(key) && !UNSTEADY.iter().any(|start| key.starts_with(start)));
+    for (key, values) in attributes {
+        let [from, to] = values.map(|value| attribute_value(key, value));
+        changes.push(NodeChange::Value { field: NodeField::Attribute(key.to_owned()), from, to });
+    }
+    changes
+}
+
+/// The keys of a map whose values differ, in order, each with the old and the new value.
+fn differing<'r>(before: &'r Row, after: &'r Row, map: &str) -> Vec<(&'r str, [Option<&'r Row>; 2])> {
+    let pairs = before[map].beside(&after[map]).into_iter().filter(|(_, old, new)| old != new);
+    let mut pairs: Vec<_> = pairs.map(|(key, old, new)| (key, [old, new])).collect();
+    pairs.sort_by_key(|(key, _)| *key);
+    pairs
+}
+
+fn meta_value(key: &str, value: Option<&Row>) -> NodeValue {
+    match value.and_then(Row::as_text) {
+        Some(text) if text.chars().count() > LONGEST_META => NodeValue::Hidden,
+        _ => attribute_value(key, value),
+    }
+}
+
+fn attribute_value(key: &str, value: Option<&Row>) -> NodeValue {
+    match value.and_then(Row::as_text) {
+        None => NodeValue::Unset,
+        Some(text) if suggests_credential(key.as_bytes()) || Redactor::hiding().without_credentials(text) != text => {
+            NodeValue::Hidden
+        }
+        Some(text) => NodeValue::Text(message(text).unwrap_or_default()),
+    }
+}
+
+fn driver_state(driver: Option<&Row>) -> DriverState {
+    match driver.filter(|driver| driver["Detected"] == Row::Bool(true)) {
+        None => DriverState::Undetected,
+        Some(driver) if driver["Healthy"] == Row::Bool(true) => DriverState::Healthy,
+        Some(driver) => DriverState::Unhealthy(message(driver.text("HealthDescription"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::words::node_changes;
+
+    fn said(before: Value, after: Value) -> Vec<String> {
+        node_changes(&changes(&before.into(), &after.into()))
+    }
+
+    #[test]
+    fn a_meta_value_is_shown_only_if_it_is_short_and_no_credential() {
+        let meta = json!({"a": "x".repeat(24), "b": "x".repeat(25), "db_password": "hunter2", "env": "prod", "url": "http://me:pw@host"});
+        assert_eq!(
+            said(json!({"Meta": {"env": "test", "pci": "true"}}), json!({"Meta": meta})),
+            [
+                "meta a set to xxxxxxxxxxxxxxxxxxxxxxxx",
+                "meta b added",
+                "meta db_password added",
+                "meta env test → prod",
+                "meta pci removed (was true)",
+                "meta url added",
+            ]
+        );
+    }
+
+    #[test]
+    fn a_new_fingerprint_is_no_change() {
+        let node = |free, time| {
+            let drivers = json!({"exec": {"Detected": true, "Healthy": true, "UpdateTime": time}});
+            json!({"Attributes": {"unique.storage.bytesfree": free}, "Drivers": drivers})
+        };
+        assert!(said(node("1", 1), node("2", 2)).is_empty());
+        assert!(said(json!({"NodePool": ""}), json!({"NodePool": "default"})).is_empty());
+    }
+
+    #[test]
+    fn a_driver_stands_for_its_attributes() {
+        let docker =
+            |healthy| json!({"docker": {"Detected": true, "Healthy": healthy, "HealthDescription": "no daemon"}});
+        let before =
+            json!({"Drivers": docker(true), "Attributes": {"driver.docker.version": "27", "os.version": "12"}});
+        let after = json!({"Drivers": docker(false), "Attributes": {"os.version": "13"}, "NodeClass": "gpu"});
+        assert_eq!(
+            said(before, after),
+            ["class set to gpu", "driver docker unhealthy (no daemon)", "attribute os.version 12 → 13"]
+        );
+    }
+}

@@ -1,0 +1,100 @@
+//! What acts keep of task events. The secrets of the job are hidden in every message.
+
+use std::borrow::Borrow;
+
+use serde::{Deserialize, Serialize};
+
+use super::tasks::{ClientMessage, TaskFailure, TaskStep};
+use crate::entry::body::task_events::TaskEvent;
+use crate::rows::Row;
+
+/// Without the job, nothing shows what is secret in a client's message, so the message is `None`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Trouble {
+    Exit {
+        code: i64,
+        signal: i64,
+    },
+    OutOfMemory,
+    Killed {
+        message: Option<String>,
+    },
+    /// `step` is the type of the event, in lower case.
+    NotStarted {
+        step: String,
+        message: Option<String>,
+    },
+    WaitsForTemplate {
+        message: Option<String>,
+    },
+}
+
+impl Trouble {
+    /// `job` is called only if there is a message to keep.
+    pub fn of_failure<R: Borrow<Row>>(failure: &TaskFailure, job: impl FnOnce() -> Option<R>) -> Self {
+        match failure {
+            &TaskFailure::Exit { code, signal } => Trouble::Exit { code, signal },
+            TaskFailure::OutOfMemory => Trouble::OutOfMemory,
+            TaskFailure::Killed(message) => Trouble::Killed { message: quoted(message, job()) },
+            TaskFailure::Start { step, message } => {
+                Trouble::NotStarted { step: step.clone(), message: quoted(message, job()) }
+            }
+        }
+    }
+
+    pub fn of_step(step: &TaskStep, job: impl FnOnce() -> Option<Row>) -> Option<Self> {
+        match step {
+            TaskStep::Failed(failure) => Some(Trouble::of_failure(failure, job)),
+            TaskStep::Waiting(message) => Some(Trouble::WaitsForTemplate { message: quoted(message, job()) }),
+            _ => None,
+        }
+    }
+}
+
+fn quoted(message: &ClientMessage, job: Option<impl Borrow<Row>>) -> Option<String> {
+    job.map(|job| message.without_secrets_of(job.borrow()))
+}
+
+/// How a task ended, other than well.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum BadExit {
+    OutOfMemory,
+    Code(i64),
+    Signal(i64),
+}
+
+impl BadExit {
+    pub fn of(event: &TaskEvent<'_>) -> Option<Self> {
+        match (event.details.oom_killed.as_ref(), event.signal, event.exit_code) {
+            ("true", ..) => Some(BadExit::OutOfMemory),
+            (_, 0, 0) => None,
+            (_, 0, code) => Some(BadExit::Code(code)),
+            (_, signal, _) => Some(BadExit::Signal(signal)),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskEventFacts {
+    /// The type of the event, such as `Driver Failure`.
+    pub kind: String,
+    pub exit: Option<BadExit>,
+    /// Why the task does not start.
+    pub message: Option<String>,
+}
+
+impl TaskEventFacts {
+    pub fn of(event: &TaskEvent<'_>, job: Option<&Row>) -> Self {
+        let message = ClientMessage::of_trouble(event).and_then(|message| quoted(&message, job));
+        TaskEventFacts { kind: event.kind.to_string(), exit: BadExit::of(event), message }
+    }
+}
+
+/// The task that made its allocation fail, and the event with the reason.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FailedTask {
+    pub task: String,
+    pub event: TaskEventFacts,
+}

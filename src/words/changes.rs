@@ -1,0 +1,133 @@
+//! The words for what changed in a job, on a node, or in a policy or the like.
+
+use super::counted;
+use crate::acts::job_changes::{JobBlock, JobChange, JobField, JobMap, KeyChange};
+use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
+use crate::acts::object_changes::ObjectChange;
+
+/// A phrase each.
+pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
+    let at = |within: &Option<String>| within.as_ref().map(|name| format!("{name} ")).unwrap_or_default();
+    let phrase = |change: &JobChange| match change {
+        JobChange::Count { group, from, to } => format!("{group} {from} → {to}"),
+        JobChange::Group { name, is_added } => format!("group {name} {}", added(*is_added)),
+        JobChange::Task { name, is_added } => format!("task {name} {}", added(*is_added)),
+        JobChange::Value { within, field, from, to } => {
+            let [from, to] = [from, to].map(|value| value.as_deref().unwrap_or("none"));
+            format!("{}{} {from} → {}", at(within), job_field(*field), short_image(from, to))
+        }
+        JobChange::Block { within, block } => at(within) + job_block(*block),
+        JobChange::Key { within, map, key, how } => {
+            let map = match map {
+                JobMap::Env => "env",
+                JobMap::Meta => "meta",
+            };
+            let how = match how {
+                KeyChange::Added => "added",
+                KeyChange::Removed => "removed",
+                KeyChange::Changed => "changed",
+            };
+            format!("{}{map} {key} {how}", at(within))
+        }
+        JobChange::Others(count) if changes.len() == 1 => counted(count, "field"),
+        JobChange::Others(count) => format!("and {}", counted(count, "more field")),
+    };
+    changes.iter().map(phrase).collect()
+}
+
+fn added(is_added: bool) -> &'static str {
+    if is_added { "added" } else { "removed" }
+}
+
+fn job_field(field: JobField) -> &'static str {
+    match field {
+        JobField::Image => "image",
+        JobField::Cpu => "CPU",
+        JobField::Cores => "cores",
+        JobField::Memory => "memory",
+        JobField::MemoryLimit => "memory limit",
+        JobField::Disk => "disk",
+        JobField::Priority => "priority",
+        JobField::Schedule => "schedule",
+        JobField::NodePool => "node pool",
+        JobField::Driver => "driver",
+    }
+}
+
+fn job_block(block: JobBlock) -> &'static str {
+    match block {
+        JobBlock::Constraints => "constraints",
+        JobBlock::Affinities => "affinities",
+        JobBlock::Spreads => "spreads",
+        JobBlock::Datacenters => "datacenters",
+        JobBlock::Networks => "network",
+        JobBlock::Services => "services",
+        JobBlock::Templates => "templates",
+        JobBlock::Volumes => "volumes",
+        JobBlock::Update => "update strategy",
+        JobBlock::Config => "driver configuration",
+    }
+}
+
+/// `redis:7.2 → 7.4`: the part that is the same is said once.
+fn short_image<'n>(old: &str, new: &'n str) -> &'n str {
+    match (old.rsplit_once(':'), new.rsplit_once(':')) {
+        (Some((a, _)), Some((b, tag))) if a == b && !tag.contains('/') => tag,
+        _ => new,
+    }
+}
+
+/// A phrase each.
+pub(crate) fn node_changes(changes: &[NodeChange]) -> Vec<String> {
+    let phrase = |change: &NodeChange| match change {
+        NodeChange::Value { field, from, to } => format!("{} {}", node_field(field), node_value(from, to)),
+        NodeChange::Driver { name, state } => match state {
+            DriverState::Healthy => format!("driver {name} healthy"),
+            DriverState::Unhealthy(None) => format!("driver {name} unhealthy"),
+            DriverState::Unhealthy(Some(why)) => format!("driver {name} unhealthy ({why})"),
+            DriverState::Undetected => format!("driver {name} no longer detected"),
+        },
+        NodeChange::HostVolume { name, is_added } => format!("host volume {name} {}", added(*is_added)),
+    };
+    changes.iter().map(phrase).collect()
+}
+
+fn node_field(field: &NodeField) -> String {
+    match field {
+        NodeField::Name => "name".to_owned(),
+        NodeField::Pool => "pool".to_owned(),
+        NodeField::Class => "class".to_owned(),
+        NodeField::Datacenter => "datacenter".to_owned(),
+        NodeField::Meta(key) => format!("meta {key}"),
+        NodeField::Attribute(key) => format!("attribute {key}"),
+    }
+}
+
+fn node_value(from: &NodeValue, to: &NodeValue) -> String {
+    use NodeValue::{Hidden, Text, Unset};
+    let shown = |text: &str| if text.is_empty() { "\"\"" } else { text }.to_owned();
+    match (from, to) {
+        (Text(from), Text(to)) => format!("{} → {}", shown(from), shown(to)),
+        (Unset | Hidden, Text(to)) => format!("set to {}", shown(to)),
+        (Text(from), Unset) => format!("removed (was {})", shown(from)),
+        (Unset | Hidden, Unset) => "removed".to_owned(),
+        (Unset, Hidden) => "added".to_owned(),
+        (Text(_) | Hidden, Hidden) => "changed".to_owned(),
+    }
+}
+
+pub(crate) fn object_change(change: &ObjectChange) -> String {
+    match change {
+        ObjectChange::Value { field, from, to } => {
+            let [from, to] = [from, to].map(|value| if value.is_empty() { "none" } else { value });
+            format!("{field} {from} → {to}")
+        }
+        ObjectChange::Secret { field } => field.clone(),
+        ObjectChange::Rules { removed, added } => match (&**removed, &**added) {
+            ("", "") => "rules reformatted".to_owned(),
+            ("", added) => format!("rules extended by `{added}`"),
+            (removed, "") => format!("rules reduced by `{removed}`"),
+            (removed, added) => format!("rules `{removed}` → `{added}`"),
+        },
+    }
+}
