@@ -8,7 +8,7 @@ use crate::types::Index;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Summary {
+pub(crate) enum ActSummary {
     Restarted(RestartSummary),
     Shortfall(ShortfallSummary),
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::object::{ClusterObject, ObjectKind};
-use super::{Act, Action, JobPart, ObjectAction, ShortfallCause, Summary};
+use super::{Act, ActSummary, Action, JobPart, ObjectAction, ShortfallCause};
 use crate::types::JobKey;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -95,8 +95,10 @@ impl Act {
                 (None, Some(job)) => of_job(job),
                 (None, None) => Target::default(),
             },
-            Action::Summary(job, Summary::Restarted(restart)) => Target { object: restart.id.clone(), ..of_job(job) },
-            Action::Summary(job, Summary::Shortfall(shortfall)) => match &shortfall.cause {
+            Action::Summary(job, ActSummary::Restarted(restart)) => {
+                Target { object: restart.id.clone(), ..of_job(job) }
+            }
+            Action::Summary(job, ActSummary::Shortfall(shortfall)) => match &shortfall.cause {
                 Some(ShortfallCause::Drain(node)) => Target { object: node.id.to_string(), ..of_job(job) },
                 _ => of_job(job),
             },

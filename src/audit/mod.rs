@@ -145,9 +145,13 @@ impl<'b> Audit<'b> {
     }
 
     fn show_faults(&mut self, state: &State) {
-        let Some(observer) = self.fault_observer.as_mut().filter(|_| self.observed != self.findings.revision) else { return };
+        let Some(observer) = self.fault_observer.as_mut().filter(|_| self.observed != self.findings.revision) else {
+            return;
+        };
         self.observed = self.findings.revision;
-        let is_count = |finding: &&Finding| matches!(finding.kind, FindingKind::Negative | FindingKind::Drift | FindingKind::GroupDrift);
+        let is_count = |finding: &&Finding| {
+            matches!(finding.kind, FindingKind::Negative | FindingKind::Drift | FindingKind::GroupDrift)
+        };
         let mut findings: Vec<Finding> = self.findings.list.values().filter(is_count).cloned().collect();
         findings.sort_by(|a, b| a.order().cmp(&b.order()));
         observer(self.last, &fault::join(findings, state).0);

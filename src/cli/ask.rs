@@ -42,8 +42,11 @@ pub struct AskedName {
 
 impl AskedName {
     pub fn find(&self, haystack: Haystack<'_>) -> Result<Subject, Error> {
+        self.confirm(subject::find(&self.text, self.namespace.as_deref(), haystack))
+    }
+
+    fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, Error> {
         const SHORT_ID: usize = 8;
-        let found = subject::find(&self.text, self.namespace.as_deref(), haystack);
         // `70` is more likely an index than the beginning of an ID.
         let is_meant = match &found {
             Ok(Subject::Job(key)) => *key.id == *self.text || key.to_string() == self.text,
@@ -103,11 +106,10 @@ impl AskFlags {
         };
         learn_nodes(filter, &ledger)?;
         if let Some(token) = self.by_token() {
-            subject::find_token(token, Haystack::Ledger(&ledger.haystack(token, None)?))?;
+            ledger.find_token(token)?;
         }
         if let Some(name) = name {
-            let events = ledger.haystack(&name.text, name.namespace.as_deref())?;
-            filter.require_subject(name.find(Haystack::Ledger(&events))?)?;
+            filter.require_subject(name.confirm(ledger.find(&name.text, name.namespace.as_deref()))?)?;
         }
         Ok(path)
     }
@@ -144,8 +146,8 @@ impl ActFilterFlag {
 
 /// Lets `node=NAME` match the nodes that have that name in a ledger.
 pub fn learn_nodes(filter: &Filter, ledger: &LedgerFile) -> Result<(), Error> {
-    for name in filter.node_names() {
-        filter.learn_nodes(&ledger.haystack(&name, None)?);
+    if !filter.node_names().is_empty() {
+        ledger.nodes()?.iter().for_each(|node| filter.learn_subject(node));
     }
     Ok(())
 }

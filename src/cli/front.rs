@@ -3,11 +3,11 @@
 mod ledger;
 
 use clap::Parser;
-use raftscope::ledger::LedgerFile;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::doctor::{Doctor, Problem};
 use raftscope::error::Error;
 use raftscope::history::{ActHistory, Wanted};
+use raftscope::ledger::LedgerFile;
 use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::clock::EntryTime;

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use raftscope::doctor::DoctorReport;
-use raftscope::replay::range::{LogMoment, Range};
 use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo, LedgerSpan};
 use raftscope::render::Format;
+use raftscope::replay::range::{LogMoment, Range};
 
 use super::exit::Exit;
 use super::flags::{Output, Query, ReplayFlags};

@@ -125,7 +125,9 @@ impl ReportCommand {
             }
             None => (ReportPage::new(audit::of_nothing(path)?, LogView::default()), None),
         };
-        let html = fitted(|parts| mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts)));
+        let html = fitted(|parts| {
+            mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts))
+        });
         let complete = mortem.is_some_and(|mortem| mortem.diagnosis().complete);
         Ok(MadePage { html, complete, is_empty: full.report.nothing_checked.is_some() })
     }

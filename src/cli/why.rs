@@ -3,7 +3,6 @@
 mod ledger;
 
 use clap::Args;
-use raftscope::ledger::LedgerFile;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
@@ -12,6 +11,7 @@ use raftscope::history::chain::ChainTracer;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
 use raftscope::history::{ActHistory, Wanted};
+use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::replay::Replay;
 use raftscope::replay::range::{LogMoment, Range};

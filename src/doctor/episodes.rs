@@ -67,19 +67,19 @@ fn updated(old: &Problem, new: Problem) -> Problem {
 impl Episode {
     /// The problem as it is now.
     fn describe(&self, key: &EpisodeKey, exam: &Exam<'_>) -> Problem {
-            let mut problem = self.problem.clone();
-            if let Some(example) = self.example.as_ref().or_else(|| self.patients.iter().min()) {
-                run_checks(example, exam, &mut |sighting| {
-                    if sighting.check == key.check {
-                        problem = updated(&problem, sighting.describe(false).problem);
-                    }
-                });
-                if let others @ 1.. = self.patients.len().saturating_sub(1) {
-                    let noun = if matches!(example, Patient::Job(_)) { "other run" } else { "other" };
-                    problem.text += &format!("; the same goes for {}", counted(others, noun));
+        let mut problem = self.problem.clone();
+        if let Some(example) = self.example.as_ref().or_else(|| self.patients.iter().min()) {
+            run_checks(example, exam, &mut |sighting| {
+                if sighting.check == key.check {
+                    problem = updated(&problem, sighting.describe(false).problem);
                 }
+            });
+            if let others @ 1.. = self.patients.len().saturating_sub(1) {
+                let noun = if matches!(example, Patient::Job(_)) { "other run" } else { "other" };
+                problem.text += &format!("; the same goes for {}", counted(others, noun));
             }
-            problem
+        }
+        problem
     }
 }
 

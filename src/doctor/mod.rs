@@ -13,7 +13,6 @@ mod job_exam;
 mod patient;
 mod problem;
 mod report;
-mod schedule;
 mod sighting;
 mod stored;
 
@@ -29,9 +28,9 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, Term};
 use charts::{ChartedRequest, Charts};
+pub(crate) use checks::wrong_count;
 use episodes::Episodes;
 pub(crate) use episodes::ProblemRevision;
-pub(crate) use checks::wrong_count;
 use exam::{Exam, Occasion};
 use patient::Patient;
 pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};

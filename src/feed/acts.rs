@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::ids::{LineId, UsedIds};
 use super::printed::PrintedLines;
 use super::resume::ActFate;
-use crate::acts::{Act, Standing};
+use crate::acts::{Act, ActStanding};
 use crate::follow::StartCause;
 use crate::history::{EventId, Wanted};
 use crate::replay::Replay;
@@ -21,7 +21,7 @@ pub struct FeedLine {
     #[serde(flatten)]
     pub event: Event,
     #[serde(skip_serializing_if = "Option::is_none")]
-    standing: Option<Standing>,
+    standing: Option<ActStanding>,
     #[serde(flatten)]
     retraction: Option<Retraction>,
 }
@@ -56,7 +56,7 @@ pub struct ActNews {
 struct Candidate {
     id: EventId,
     event: Event,
-    standing: Standing,
+    standing: ActStanding,
     is_wanted: bool,
 }
 
@@ -124,7 +124,7 @@ impl ActFeed {
             if place < resumed || id.index < self.since || !is_wanted || self.printed.contains(&id) {
                 continue;
             }
-            let standing = Some(standing).filter(|standing| *standing != Standing::Current);
+            let standing = Some(standing).filter(|standing| *standing != ActStanding::Current);
             let line = FeedLine { standing, ..FeedLine::new(line_id, event) };
             self.printed.insert(id, id.index, line.clone());
             self.printed.keep_last(RETRACTABLE);

@@ -5,8 +5,8 @@ use std::collections::HashSet;
 use super::printed::PrintedLines;
 use crate::follow::StartCause;
 use crate::restarts::Restart;
-use crate::restarts::story::RestartStep;
 use crate::restarts::listing::ListedRestart;
+use crate::restarts::story::RestartStep;
 use crate::types::{Index, Term};
 
 /// A step without its batch and time, which later entries can correct.

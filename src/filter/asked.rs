@@ -5,7 +5,6 @@ use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Subject, TargetKind};
 use crate::error::Error;
 use crate::types::Index;
-use crate::words::Event;
 
 impl Filter {
     #[doc(hidden)]
@@ -72,13 +71,12 @@ impl Filter {
         values.filter_map(Value::typed).filter(|text| !is_id(text)).collect()
     }
 
-    /// Learns the names of the nodes that these events are about.
+    /// Learns the name of a node.
     #[doc(hidden)]
-    pub fn learn_nodes(&self, events: &[Event]) {
-        let targets = events.iter().map(|event| Act::of_event(event.clone()).target());
-        targets
-            .filter(|target| target.kind == TargetKind::Node)
-            .for_each(|node| self.learn_node(&node.object, &node.name));
+    pub fn learn_subject(&self, subject: &Subject) {
+        if let Subject::Node(id, name) = subject {
+            self.learn_node(&id.to_string(), name);
+        }
     }
 
     pub(super) fn learn_node(&self, id: &str, name: &str) {

@@ -1,5 +1,4 @@
 use super::*;
-use crate::evidence::LogType;
 use crate::entry::message_type::MessageTypes;
 use crate::evidence::LogType;
 

@@ -7,9 +7,9 @@ use super::error_text::ErrorText;
 use super::live::Announced;
 use super::revisions::SummaryRevisions;
 use super::stretches::{Causes, Folding, Summaries};
+use crate::acts::object::ObjectKind;
 use crate::acts::senders::Namesakes;
 use crate::acts::{Act, ActReader, Action, Horizon, ObjectAction, Scope, Subject};
-use crate::acts::object::ObjectKind;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
@@ -38,7 +38,17 @@ impl<'b> ActHistory<'b> {
     pub(super) fn around(reader: ActReader<'b>) -> Self {
         let (acts, restarts, causes, announced) = Default::default();
         let horizon = Horizon::Log;
-        ActHistory { acts, reader, error: None, folding: Folding::Restarts, horizon, restarts, causes, announced, revisions: None }
+        ActHistory {
+            acts,
+            reader,
+            error: None,
+            folding: Folding::Restarts,
+            horizon,
+            restarts,
+            causes,
+            announced,
+            revisions: None,
+        }
     }
 
     /// For every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left out.
@@ -65,12 +75,7 @@ impl<'b> ActHistory<'b> {
     }
 
     /// Begins with what the base shows of `subject`, or of the versions of all jobs, if the log lacks the entries.
-    fn with_older_acts(
-        subject: Option<&Subject>,
-        replay: &Replay,
-        bodies: &'b dyn Bodies,
-        scope: Scope,
-    ) -> Self {
+    fn with_older_acts(subject: Option<&Subject>, replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
         let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope));
         history.reader.before_log(replay.state(), subject);
         history.collect();
@@ -116,8 +121,8 @@ impl<'b> ActHistory<'b> {
             let is_wanted = match &self.error {
                 Some(text) => matches!(&act.action, Action::Refused(request) if text.matches(&request.error)),
                 None => {
- act.listed_in() <= self.reader.scope || (self.revisions.is_some() && is_of_node_or_setting(&act))
-}
+                    act.listed_in() <= self.reader.scope || (self.revisions.is_some() && is_of_node_or_setting(&act))
+                }
             };
             if is_wanted {
                 self.acts.push(act);

@@ -1,9 +1,11 @@
 //! Why a job runs nothing although it has no problem: somebody stopped it, purged it or scaled it to 0.
 
+use std::collections::HashMap;
 use std::fmt;
 
+use crate::acts::job_changes::JobChange;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, Effect, JobAction, JobEdit, Standing, job_name};
+use crate::acts::{Act, ActStanding, Action, Effect, JobAction, JobEdit, job_name};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::replay::{Rebased, Replayed, Subscriber};
@@ -93,16 +95,27 @@ pub struct IdleJob {
 }
 
 impl IdleJob {
-    /// From acts alone, in order. They show stops and purges, but not that every count is 0.
+    /// From acts alone, in order. They show that every count is 0 only if they include the registration.
     pub fn of_acts(job: &JobKey, acts: &[Act]) -> Option<Self> {
-        let mut idle = None;
-        for act in acts.iter().filter(|act| act.effect != Effect::Nothing && act.standing != Standing::Undone) {
+        let (mut idle, mut counts) = (None, None);
+        for act in acts.iter().filter(|act| act.effect != Effect::Nothing && act.standing <= ActStanding::Unproven) {
+            let was_zero = is_zero(counts.as_ref());
+            action_on(act, job).into_iter().for_each(|action| follow_counts(&mut counts, action));
             let reason = match action_on(act, job) {
                 Some(JobAction::Stopped { .. } | JobAction::Changed(JobEdit::Stopped, ..)) => IdleReason::Stopped,
                 Some(JobAction::Purged { .. }) => IdleReason::Purged,
                 Some(JobAction::Collected) => IdleReason::Collected,
+                Some(JobAction::Changed(..))
+                    if was_zero && is_zero(counts.as_ref()) && matches!(idle, Some((IdleReason::ScaledToZero, _))) =>
+                {
+                    continue;
+                }
+                Some(JobAction::Changed(..) | JobAction::ScaledTo(_)) if is_zero(counts.as_ref()) => {
+                    IdleReason::ScaledToZero
+                }
                 Some(
                     JobAction::Registered(..)
+                    | JobAction::ScaledTo(_)
                     | JobAction::RegisteredOrUpdated(..)
                     | JobAction::Changed(..)
                     | JobAction::Version { .. }
@@ -119,6 +132,33 @@ impl IdleJob {
             }
         }
         idle.map(|(reason, act)| IdleJob { job: job.clone(), reason, act: Some(act.clone()) })
+    }
+}
+
+/// The count of each group.
+type GroupCounts = HashMap<String, i64>;
+
+fn is_zero(counts: Option<&GroupCounts>) -> bool {
+    counts.is_some_and(|counts| !counts.is_empty() && counts.values().all(|count| *count == 0))
+}
+
+/// `counts` is `None` while it is unknown.
+fn follow_counts(counts: &mut Option<GroupCounts>, action: &JobAction) {
+    match action {
+        JobAction::Registered(groups) | JobAction::RegisteredOrUpdated(groups) | JobAction::ScaledTo(groups) => {
+            *counts = Some(groups.iter().map(|group| (group.name.clone(), group.count)).collect());
+        }
+        JobAction::Changed(_, Some(changes)) => {
+            for change in changes {
+                match (change, counts.as_mut()) {
+                    (JobChange::Count { group, to, .. }, Some(counts)) => _ = counts.insert(group.clone(), *to),
+                    (JobChange::Group { .. }, _) => *counts = None,
+                    _ => {}
+                }
+            }
+        }
+        JobAction::Changed(_, None) | JobAction::Restored { .. } => *counts = None,
+        _ => {}
     }
 }
 

@@ -8,6 +8,7 @@ pub mod chain;
 mod collect;
 mod error_text;
 mod event_id;
+mod fold;
 mod idle;
 mod live;
 mod rendered;
@@ -26,14 +27,16 @@ pub mod senders {
 pub use crate::acts::Scope;
 pub use crate::acts::object::ClusterObject;
 #[doc(hidden)]
-pub use crate::acts::{Act, Standing};
+pub use crate::acts::{Act, ActStanding};
 pub use crate::words::Event;
 #[doc(hidden)]
 pub use collect::ActHistory;
 pub(crate) use error_text::ErrorText;
 pub use event_id::EventId;
 #[doc(hidden)]
+pub use fold::{Folded, fold};
+#[doc(hidden)]
 pub use idle::{IdleJob, IdleWatch};
 pub use rendered::{Drained, History, Stretch};
-pub(crate) use stretches::{Folding, SummedUp, Summaries};
+pub(crate) use stretches::{Folding, Summaries, SummedUp};
 pub use wanted::{EventTest, Wanted};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::ActHistory;
-use crate::acts::{Act, Action, Summary};
+use crate::acts::{Act, ActSummary, Action};
 use crate::entry::message::Message;
 use crate::replay::Replayed;
 use crate::restarts::counts::STARTING;
@@ -77,7 +77,7 @@ impl SummaryRevisions {
         let mut before = self.current.remove(&job).unwrap_or_default();
         let mut now = Vec::new();
         for act in history.stretches(Some(&job)).into_iter().map(|stretch| stretch.act) {
-            if let Action::Summary(_, Summary::Restarted(restart)) = &act.action
+            if let Action::Summary(_, ActSummary::Restarted(restart)) = &act.action
                 && restart.status.as_deref().is_none_or(|status| ["running", "paused"].contains(&status))
             {
                 self.restarting.insert(job.clone());

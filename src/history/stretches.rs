@@ -6,8 +6,8 @@ use super::{ActHistory, Wanted};
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Sender;
 use crate::acts::{
-    Act, Action, AllocAction, NodeAction, RecordWrites, RestartSummary, RestartedStep, RunningCount, Scope,
-    ShortfallCause, ShortfallCourse, ShortfallSummary, Stamp, Subject, Summary,
+    Act, ActSummary, Action, AllocAction, NodeAction, RecordWrites, RestartSummary, RestartedStep, RunningCount, Scope,
+    ShortfallCause, ShortfallCourse, ShortfallSummary, Stamp, Subject,
 };
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
@@ -54,7 +54,7 @@ impl Folding {
     }
 
     fn steps(&self, act: &Act) -> Vec<RestartedStep> {
-        let Action::Summary(_, Summary::Restarted(restart)) = &act.action else { return Vec::new() };
+        let Action::Summary(_, ActSummary::Restarted(restart)) = &act.action else { return Vec::new() };
         match (self, &restart.record) {
             (Folding::Restarts, _) => restart.steps.clone(),
             (Folding::Runs { by, since }, Some(RecordWrites { path, entries }))
@@ -78,7 +78,7 @@ pub(crate) struct Summaries {
 impl Summaries {
     pub fn new(mut acts: Vec<Act>, folding: Folding) -> Self {
         if folding != Folding::Restarts {
-            acts.retain(|act| !matches!(&act.action, Action::Summary(_, Summary::Restarted(run)) if !run.is_driven));
+            acts.retain(|act| !matches!(&act.action, Action::Summary(_, ActSummary::Restarted(run)) if !run.is_driven));
         }
         Summaries { steps: acts.iter().flat_map(|act| folding.steps(act)).collect(), acts }
     }
@@ -126,7 +126,7 @@ impl Rollout {
 impl Causes {
     pub fn act(&mut self, act: &Act) {
         match &act.action {
-            Action::Node(node, NodeAction::DrainStarted) => {
+            Action::Node(node, NodeAction::DrainStarted { .. }) => {
                 self.drains.entry(node.id.clone()).or_default().push(SentAt { at: act.at, sender: act.sender.clone() });
             }
             Action::Alloc(alloc, AllocAction::Stopped | AllocAction::Restarted) => {
@@ -317,7 +317,7 @@ impl ActHistory<'_> {
             let asked = members(restart).map(|member| member.asked).min_by_key(|at| at.index).unwrap_or_default();
             stamp(Moment { index: restart.first, time: restart.started, ..asked })
         });
-        let action = Action::Summary(restart.job.clone(), Summary::Restarted(summary));
+        let action = Action::Summary(restart.job.clone(), ActSummary::Restarted(summary));
         Act::new(at, self.causes.variable_writers.of_run(restart).clone(), action)
     }
 }
@@ -326,7 +326,7 @@ fn summary(job: &JobKey, shortfall: &Shortfall, course: ShortfallCourse, cause: 
     let group = shortfall.group.as_deref().map(str::to_owned);
     let least = RunningCount { running: shortfall.least, wanted: shortfall.wanted };
     let summary = ShortfallSummary { group, least, times: shortfall.times, course, cause };
-    Action::Summary(job.clone(), Summary::Shortfall(summary))
+    Action::Summary(job.clone(), ActSummary::Shortfall(summary))
 }
 
 fn members(restart: &Restart) -> impl Iterator<Item = &Member> {

@@ -115,8 +115,22 @@ pub(super) fn insert(conn: &Connection, table: ActTable, act: &Act) -> Result<i6
     let (idx, time) = (int(index.0), time.map(|at| time_text(at.time)));
     let (object_kind, sender_kind) = (kind_name(target.kind), sender_kind(&act.sender));
     let values = params![
-        idx, time, by, kind, namespace, job, object, text, scope, accessor, int(term.0),
-        verb, object_kind, target.name, sender_kind, facts
+        idx,
+        time,
+        by,
+        kind,
+        namespace,
+        job,
+        object,
+        text,
+        scope,
+        accessor,
+        int(term.0),
+        verb,
+        object_kind,
+        target.name,
+        sender_kind,
+        facts
     ];
     conn.run(&sql, values)?;
     let id = conn.last_insert_rowid();
@@ -212,7 +226,9 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
     let act = match facts.and_then(|mut facts| Some((action(&target, verb, facts.details.take())?, facts))) {
         Some((action, StoredFacts { effect, related, workload, .. })) => {
             let sender = match (&*text(15)?, workload) {
-                (_, Some(StoredWorkload { job, task, allocation })) => Sender::Workload { job, task, alloc: allocation },
+                (_, Some(StoredWorkload { job, task, allocation })) => {
+                    Sender::Workload { job, task, alloc: allocation }
+                }
                 ("token", _) => Sender::Token(TokenOwner { accessor, name: by }),
                 ("unknown_token", _) => Sender::UnknownToken,
                 ("server", _) => Sender::Server,

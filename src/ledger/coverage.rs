@@ -8,11 +8,11 @@ use serde::Serialize;
 
 use super::migrate;
 use super::sql::{CachedQueries, index, time_at};
-use crate::types::Index;
 use crate::acts::released::ReleasedEvent;
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Scope, Stamp, Target};
-use crate::words::kind;
+use crate::types::Index;
+use crate::words::{kind, times};
 
 /// Entries that no copy of the log has contributed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -45,8 +45,7 @@ impl fmt::Display for LedgerGap {
         let (first, last) = (self.first_index, self.last_index);
         if first == last { write!(f, "entry {first}") } else { write!(f, "entries {first} to {last}") }?;
         let Some((after, before)) = self.after.zip(self.before) else { return Ok(()) };
-        let is_one_day = after.strftime("%F").to_string() == before.strftime("%F").to_string();
-        write!(f, " ({} to {})", after.strftime("%F %T"), before.strftime(if is_one_day { "%T" } else { "%F %T" }))
+        write!(f, " ({})", times::span(after, before))
     }
 }
 

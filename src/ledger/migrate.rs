@@ -71,7 +71,8 @@ fn to_9(conn: &Connection, version: i64) -> Result<()> {
 fn from_9(conn: &Connection) -> Result<()> {
     conn.execute_batch(FACT_TABLES)?;
     let page = format!("SELECT {} FROM event WHERE id > ? ORDER BY id LIMIT 4096", act_row::columns(WITH_SOURCES));
-    let fill = "UPDATE event SET verb = kind, object_kind = ?, object_name = nullif(?, ''), sender_kind = ? WHERE id = ?";
+    let fill =
+        "UPDATE event SET verb = kind, object_kind = ?, object_name = nullif(?, ''), sender_kind = ? WHERE id = ?";
     let mut last = Some(i64::MIN);
     while let Some(after) = last.take() {
         for ActRow { id, act, .. } in conn.rows(&page, [after], act_row::read)? {

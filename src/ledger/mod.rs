@@ -38,9 +38,9 @@ pub use coverage::{LedgerGap, LedgerInfo};
 pub use error::{LedgerError, LedgerProblem};
 pub use export::ExportTable;
 pub use output::OutputFile;
-pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
 #[doc(hidden)]
 pub use reader::StoredEntry;
+pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
 pub use retention::Retention;
 pub use writer::LedgerWriter;
 

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::{Namesakes, Sender};
-use crate::acts::{Act, Standing, Target, TargetKind};
+use crate::acts::{Act, ActStanding, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
 use crate::types::{Index, JobKey};
 use crate::words::Event;
@@ -55,7 +55,9 @@ impl LaneKey {
     fn of_target(Target { kind, namespace, job, object, .. }: Target) -> Self {
         match kind {
             TargetKind::Object(ObjectKind::SchedulerConfig) => LaneKey::Scheduler,
-            _ if job.is_empty() || kind == TargetKind::Object(ObjectKind::Service) => LaneKey::Other { namespace, id: object },
+            _ if job.is_empty() || kind == TargetKind::Object(ObjectKind::Service) => {
+                LaneKey::Other { namespace, id: object }
+            }
             _ => LaneKey::Job(JobKey::new(namespace, job)),
         }
     }
@@ -82,7 +84,7 @@ impl PostMortem {
         let is_listed = |act: &&Act| {
             !matches!(act.sender, Sender::Server | Sender::Client)
                 && !act.is_gap()
-                && act.standing <= Standing::Unproven
+                && act.standing <= ActStanding::Unproven
                 && act.at.index <= doctor.at.index
         };
         let mut acts: Vec<PersonAct> = history.iter().filter(is_listed).map(person_act).collect();

@@ -3,14 +3,14 @@
 use super::acts::line;
 use super::{Event, counted, time_span};
 use crate::acts::{
-    Horizon, RestartSummary, RunChange, RunVerb, RunningCount, ShortfallCause, ShortfallCourse, ShortfallSummary,
-    Summary, short,
+    ActSummary, Horizon, RestartSummary, RunChange, RunVerb, RunningCount, ShortfallCause, ShortfallCourse,
+    ShortfallSummary, short,
 };
 
-pub(super) fn summary(summary: &Summary) -> Event {
+pub(super) fn summary(summary: &ActSummary) -> Event {
     match summary {
-        Summary::Restarted(restart) => line("restarted", restarted(restart)),
-        Summary::Shortfall(summary) => shortfall(summary),
+        ActSummary::Restarted(restart) => line("restarted", restarted(restart)),
+        ActSummary::Shortfall(summary) => shortfall(summary),
     }
 }
 

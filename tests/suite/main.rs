@@ -58,6 +58,7 @@ mod fuzz_targets;
 mod fuzzed;
 #[cfg(unix)]
 mod help_examples;
+mod history_facts;
 mod house;
 mod investigation;
 mod ledger_damage;

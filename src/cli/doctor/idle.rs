@@ -15,12 +15,12 @@ use crate::cli::terminal::Reporter;
 
 impl DoctorCommand {
     /// The job that the name or the filter asks about.
-    fn job(&self, haystack: Haystack<'_>) -> Option<JobKey> {
+    fn job(&self, find: impl FnOnce(&str, Option<&str>) -> Result<JobKey, Error>) -> Option<JobKey> {
         let filter = &self.query.rows.filter;
         match filter.subject() {
             Some(Subject::Job(key)) => Some(key.clone()),
             Some(_) => None,
-            None => subject::find_job(filter.one_job()?, filter.one_namespace(), haystack).ok(),
+            None => find(filter.one_job()?, filter.one_namespace()).ok(),
         }
     }
 
@@ -30,19 +30,17 @@ impl DoctorCommand {
         replay: &Replay,
         bodies: &'b LogBodies<'_>,
     ) -> Option<(IdleWatch, ActHistory<'b>)> {
-        let job = self.job(Haystack::Log(replay))?;
+        let job = self.job(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)))?;
         let wanted = Wanted { subject: Some(Subject::Job(job.clone())), ..Wanted::default() };
         Some((IdleWatch::new(job), ActHistory::answering(&wanted, replay, bodies)))
     }
 
     pub(super) fn idle_in_ledger(&self, ledger: &LedgerFile) -> Result<Option<IdleJob>, Error> {
-        let filter = &self.query.rows.filter;
-        let events = filter.one_job().map(|job| ledger.haystack(job, filter.one_namespace())).transpose()?;
-        let Some(job) = self.job(Haystack::Ledger(&events.unwrap_or_default())) else { return Ok(None) };
+        let Some(job) = self.job(|name, namespace| ledger.find_job(name, namespace)) else { return Ok(None) };
         let range = Range { since: None, ..self.query.range.get() };
         let wanted = Wanted { subject: Some(Subject::Job(job.clone())), ..Wanted::default() };
         let mut acts = Vec::new();
-        ledger.acts(wanted.subject.as_ref(), &ledger.event_span(&range, ())?, |page| {
+        ledger.acts(&wanted, &ledger.event_span(&range, ())?, |page| {
             acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
             Ok(())
         })?;

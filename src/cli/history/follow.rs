@@ -13,6 +13,7 @@ use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::render::text::visible;
 use raftscope::replay::range::{LogMoment, Range};
+use raftscope::words::times::TimeStyle;
 
 use super::HistoryCommand;
 use crate::cli::exit::Exit;
@@ -122,8 +123,8 @@ impl HistoryCommand {
             return self.output.document(line);
         }
         let event = &line.event;
-        let time = event.time.map(|at| at.time.strftime("%F %T").to_string()).unwrap_or_default();
-        let text = format!("{time:<19}  {:>7}  {sender:<16}  {}", event.index.0, event.sentence());
+        let time = event.time.map(|at| TimeStyle::Full.of(at.time)).unwrap_or_default();
+        let text = format!("{time:<23}  {:>7}  {sender:<16}  {}", event.index.0, event.sentence());
         self.output.ready_text(&format!("{}\n", visible(&text)))
     }
 }

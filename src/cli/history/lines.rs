@@ -9,7 +9,7 @@ use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::Subject;
-use raftscope::history::{Act, ActHistory, Event, Scope, Standing, Wanted};
+use raftscope::history::{Act, ActHistory, ActStanding, Event, Scope, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -27,7 +27,7 @@ struct Line {
     #[serde(flatten)]
     event: Event,
     #[serde(skip_serializing_if = "Option::is_none")]
-    standing: Option<Standing>,
+    standing: Option<ActStanding>,
     /// With the date and the zone where they change.
     #[serde(skip)]
     time: String,
@@ -101,11 +101,10 @@ impl<'p> EventLines<'p> {
     }
 
     pub fn print(&mut self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<(), Error> {
-        for act in acts {
-            if !self.takes(&act) {
-                continue;
-            }
-            let (event, standing) = (Event::from(&act), Some(act.standing()).filter(|s| *s != Standing::Current));
+        let acts = acts.into_iter().filter(|act| self.takes(act));
+        let is_table = self.output.style.format == Format::Table;
+        for line in if is_table { fold(acts.collect()) } else { acts.map(Into::into).collect() } {
+            let (event, standing) = (line.event(), Some(line.act.standing()).filter(|s| *s != ActStanding::Current));
             let time =
                 event.time.map(|at| times::beside(at.time, self.shown_time.replace(at.time))).unwrap_or_default();
             self.lacks_sender |= event.by.is_empty();

@@ -7,7 +7,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
-use raftscope::history::{ActHistory, Standing, Wanted};
+use raftscope::history::{ActHistory, ActStanding, Wanted};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
@@ -119,13 +119,16 @@ impl HistoryCommand {
         })();
         let wanted = wanted.map_err(|error| unless_in_gap(error, &span.gaps, &self.replay, reporter))?;
         ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.note(what));
-        let (subject, namesakes) = (wanted.subject.clone(), ledger.namesakes(&span)?);
+        let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
+        let namesakes = ledger.namesakes(&span)?;
         let mut lines = self.lines(wanted);
         if span.entries.is_some() {
             lines.begin(ledger.began()?, "ledger")?;
         }
-        ledger.acts(subject.as_ref(), &span, |mut acts| {
-            acts.retain(|act| !self.replay.committed_only || matches!(act.standing(), Standing::Current | Standing::Undone));
+        ledger.acts(&asked, &span, |mut acts| {
+            acts.retain(|act| {
+                !self.replay.committed_only || matches!(act.standing(), ActStanding::Current | ActStanding::Undone)
+            });
             lines.print(acts, &namesakes)
         })?;
         lines.finish()?;

@@ -18,7 +18,8 @@ impl ReportCommand {
         if self.prove {
             return Err(Error::Usage("--prove needs a log to replay, not a ledger".into()));
         }
-        let StoredDiagnosis { mut report, span, doubts } = ledger::diagnosis(ledger, path, &self.query, true, reporter)?;
+        let StoredDiagnosis { mut report, span, doubts } =
+            ledger::diagnosis(ledger, path, &self.query, true, reporter)?;
         let (rows, first) = (&self.query.rows, span.entries.unwrap_or_default().0);
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let all_open = open(&report);

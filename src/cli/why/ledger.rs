@@ -3,7 +3,7 @@
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::history::senders::Namesakes;
-use raftscope::history::{Act, Standing, Wanted};
+use raftscope::history::{Act, ActStanding, Wanted};
 use raftscope::ledger::{LedgerFile, LedgerSpan, StoredEntry};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
@@ -60,7 +60,9 @@ impl WhyCommand {
         reporter: &Reporter,
     ) -> Result<Exit, Error> {
         let span: LedgerSpan = ledger.event_span(&Range { since: None, until: Some(moment) }, reporter)?;
-        let Some((_, at)) = span.entries else { return Err(Error::OutOfEvidence("there is no entry to explain".into())) };
+        let Some((_, at)) = span.entries else {
+            return Err(Error::OutOfEvidence("there is no entry to explain".into()));
+        };
         let mut acts = ledger.acts_at(at)?;
         let Some(entry) = ledger.entry(at, &acts)? else {
             acts.retain(|act| !act.is_gap());
@@ -73,7 +75,7 @@ impl WhyCommand {
             Format::Json => self.output.document(&entry)?,
             Format::Table => {
                 self.output.text(&text(&entry, namesakes))?;
-                acts.retain(|act| act.standing() > Standing::Unproven);
+                acts.retain(|act| act.standing() > ActStanding::Unproven);
                 if !acts.is_empty() {
                     self.output.text("\nAn earlier history had this index too:\n")?;
                     self.print_acts(acts, namesakes)?;

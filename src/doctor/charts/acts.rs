@@ -92,7 +92,7 @@ fn change(action: Action) -> Option<(ActTarget, bool)> {
         Action::Deployment(part, D::Ended { status, .. }) if status == "failed" => {
             (ActTarget::Deployment(part.id), false)
         }
-        Action::Node(node, N::DrainStarted | N::DrainDisabled { .. } | N::Eligibility(_)) => {
+        Action::Node(node, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_)) => {
             (ActTarget::Node(node.id), false)
         }
         Action::Node(node, N::Purged) => (ActTarget::Node(node.id), true),

@@ -7,7 +7,7 @@ use rusqlite::{Connection, Params, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
 use crate::acts::released::ReleasedEvent;
-use crate::acts::{Act, Action, Scope, Stamp, Standing, Subject, Target, TargetKind, senders::Sender};
+use crate::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
 use crate::error::Error;
 use crate::history::{Folding, Wanted};
 use crate::ledger::act_row::{self, ActRow};
@@ -90,10 +90,10 @@ impl LedgerFile {
         let others = others.map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
         self.each_page(subject, from..=to, more, |mut page| {
-            page.retain(|act| act.standing != Standing::Current || !summaries.stand_for(act));
-            for act in page.iter_mut().filter(|act| act.standing == Standing::Current && !act.is_gap()) {
-                if unproven.before_gaps.iter().any(|entries| entries.contains(&act.at.index)) {
-                    act.standing = Standing::Unproven;
+            page.retain(|act| act.standing != ActStanding::Current || !summaries.stand_for(act));
+            for act in page.iter_mut().filter(|act| act.standing == ActStanding::Current && !act.is_gap()) {
+                if unproven.iter().any(|entries| entries.contains(&act.at.index)) {
+                    act.standing = ActStanding::Unproven;
                 }
             }
             take(page)
@@ -102,7 +102,9 @@ impl LedgerFile {
 
     pub(super) fn acts_where(&self, mut keep: impl FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
         let (all, mut kept) = (Index(0)..=Index(u64::MAX), Vec::new());
-        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(None, Folding::Restarts, Index(0), self.last))?;
+        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| {
+            self.summaries(None, Folding::Restarts, Index(0), self.last)
+        })?;
         let acts = summaries.listed.acts;
         let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
         self.each_page(None, all, more, |page| {
@@ -122,7 +124,9 @@ impl LedgerFile {
         mut take: impl FnMut(Vec<Act>) -> Result<(), E>,
     ) -> Result<(), E> {
         let specs = self.read_from_schema(migrate::WITH_EVENTS, bare_specs)?.into_iter();
-        more.extend(specs.filter(|act| entries.contains(&act.at.index)).map(|act| PlacedAct { place: act.at.index, act }));
+        more.extend(
+            specs.filter(|act| entries.contains(&act.at.index)).map(|act| PlacedAct { place: act.at.index, act }),
+        );
         more.sort_by_key(|other| other.place);
         let mut more = VecDeque::from(more);
         let mut pass = |rows: Vec<ActRow>, last: Index| {
@@ -137,7 +141,8 @@ impl LedgerFile {
             let wanted = Vec::from_iter(self.read(|conn| Ok(entries_about(conn, subject, first, end)?))?);
             for page in wanted.chunks(PAGE) {
                 let list = serde_json::Value::from(page).to_string();
-                let rows = self.read(|_| Ok(self.act_rows("event", "idx IN (SELECT value FROM json_each(?))", [list])?))?;
+                let rows =
+                    self.read(|_| Ok(self.act_rows("event", "idx IN (SELECT value FROM json_each(?))", [list])?))?;
                 pass(rows, page.last().copied().map_or(end, index))?;
             }
             return pass(Vec::new(), Index(u64::MAX));
@@ -148,7 +153,10 @@ impl LedgerFile {
             let page_end = |conn: &Connection| conn.value(sql, [int(first.0), int(end.0), int(PAGE as u64)]);
             let last = self.read_from_schema(migrate::WITH_ACCESSORS, page_end)?.map_or(end, index);
             let stored = |_: &Connection| self.act_rows("event", "idx BETWEEN ? AND ?", [int(first.0), int(last.0)]);
-            pass(self.read_from_schema(migrate::WITH_EVENTS, stored)?, if last == end { Index(u64::MAX) } else { last })?;
+            pass(
+                self.read_from_schema(migrate::WITH_EVENTS, stored)?,
+                if last == end { Index(u64::MAX) } else { last },
+            )?;
             if last == end {
                 return Ok(());
             }
@@ -158,7 +166,11 @@ impl LedgerFile {
 
     pub(super) fn act_rows(&self, table: &str, condition: &str, values: impl Params) -> Sqlite<Vec<ActRow>> {
         let columns = act_row::columns(self.schema);
-        self.conn.rows(&format!("SELECT {columns} FROM {table} WHERE {condition} ORDER BY idx, rowid"), values, act_row::read)
+        self.conn.rows(
+            &format!("SELECT {columns} FROM {table} WHERE {condition} ORDER BY idx, rowid"),
+            values,
+            act_row::read,
+        )
     }
 }
 
@@ -167,7 +179,8 @@ fn entries_about(conn: &Connection, subject: &Subject, first: Index, last: Index
     let mut found = BTreeSet::new();
     let mut add = |rows: &str, value: &str| {
         let sql = format!("SELECT idx FROM {rows} AND idx BETWEEN ?2 AND ?3");
-        conn.rows(&sql, params![value, int(first.0), int(last.0)], |row| row.get::<_, i64>(0)).map(|all| found.extend(all))
+        conn.rows(&sql, params![value, int(first.0), int(last.0)], |row| row.get::<_, i64>(0))
+            .map(|all| found.extend(all))
     };
     let id = match subject {
         Subject::Job(key) => {

@@ -114,7 +114,8 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
     let job = "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event WHERE job = ?";
     let mut found = conn.rows(job, [name], target)?;
     for table in ["event", "undone_event"] {
-        let sql = format!("SELECT DISTINCT {columns} FROM {table} WHERE object >= ?1 AND object < ?1 || char(0x10ffff)");
+        let sql =
+            format!("SELECT DISTINCT {columns} FROM {table} WHERE object >= ?1 AND object < ?1 || char(0x10ffff)");
         for beginning in &beginnings {
             found.extend(conn.rows(&format!("{sql} LIMIT {MOST_IDS}"), [beginning], target)?);
         }

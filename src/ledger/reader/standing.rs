@@ -6,16 +6,11 @@ use rusqlite::Result as Sqlite;
 
 use super::events::PlacedAct;
 use super::{LedgerFile, LedgerSpan};
-use crate::acts::Standing;
+use crate::acts::ActStanding;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::{LedgerError, migrate};
 use crate::replay::range::{LogMoment, LogTimes, Range};
 use crate::types::Index;
-
-pub(super) struct UnprovenEntries {
-    /// The last entries before each gap with an election in it.
-    pub before_gaps: Vec<RangeInclusive<Index>>,
-}
 
 impl LedgerFile {
     /// The last entry of the current history that is proven to be committed.
@@ -35,7 +30,8 @@ impl LedgerFile {
         Ok(index(proven.unwrap_or_default()))
     }
 
-    pub(super) fn unproven(&self) -> Sqlite<UnprovenEntries> {
+    /// The last entries before each gap with an election in it.
+    pub(super) fn unproven(&self) -> Sqlite<Vec<RangeInclusive<Index>>> {
         let mut before_gaps = Vec::new();
         // An older schema kept no proofs, and would put nearly everything in doubt.
         for gap in self.gaps.iter().filter(|_| self.schema >= migrate::WITH_FACTS) {
@@ -48,7 +44,7 @@ impl LedgerFile {
                 before_gaps.push(self.proven_up_to(last)?.next()..=last);
             }
         }
-        Ok(UnprovenEntries { before_gaps })
+        Ok(before_gaps)
     }
 
     /// The undone acts of a range, in order of time.
@@ -59,11 +55,12 @@ impl LedgerFile {
         let mut acts = Vec::new();
         for run in self.conn.rows(sql, [], |row| Ok((row.get::<_, i64>(0)?, index(row.get(1)?), row.get(2)?)))? {
             let (id, place, is_restore) = run;
-            let is_time = |moment: &LogMoment| !matches!(moment, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_));
+            let is_time =
+                |moment: &LogMoment| !matches!(moment, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_));
             // An index means one of the current history, but a time can fall among the undone acts.
             let by_time = Range { since: span.range.since.filter(is_time), until: span.range.until.filter(is_time) };
-            let is_in_range =
-                (by_time.since.is_some() || from <= place.next()) && (by_time.until.is_some() || place < to || to == self.last);
+            let is_in_range = (by_time.since.is_some() || from <= place.next())
+                && (by_time.until.is_some() || place < to || to == self.last);
             let mut rows = if is_in_range { self.act_rows("undone_event", "undone = ?", [id])? } else { Vec::new() };
             let times = rows.iter().filter_map(|row| Some((row.act.at.index, row.act.at.time?.time)));
             let after = rows.last().map_or(place, |row| row.act.at.index).next();
@@ -73,7 +70,7 @@ impl LedgerFile {
             let wanted = by_time.among(times, Index(1), after, ()).ok().flatten();
             rows.retain(|row| wanted.is_some_and(|(first, last)| (first..=last).contains(&row.act.at.index)));
             for mut row in rows {
-                row.act.standing = if is_restore { Standing::Undone } else { Standing::Replaced };
+                row.act.standing = if is_restore { ActStanding::Undone } else { ActStanding::Replaced };
                 acts.push(PlacedAct { place, act: row.act });
             }
         }

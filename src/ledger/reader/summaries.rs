@@ -5,7 +5,7 @@ use std::ops::Range;
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerFile;
-use crate::acts::{Act, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject, Summary};
+use crate::acts::{Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject};
 use crate::history::{Folding, Summaries};
 use crate::ledger::act_row::ActRow;
 use crate::ledger::migrate;
@@ -35,7 +35,13 @@ impl StoredSummaries {
 
 impl LedgerFile {
     /// Those that reach the entries from `first` to `last`, as they stood after `last`.
-    pub(super) fn summaries(&self, subject: Option<&Subject>, folding: Folding, first: Index, last: Index) -> Sqlite<StoredSummaries> {
+    pub(super) fn summaries(
+        &self,
+        subject: Option<&Subject>,
+        folding: Folding,
+        first: Index,
+        last: Index,
+    ) -> Sqlite<StoredSummaries> {
         let job = if let Some(Subject::Job(key)) = subject { Some(key) } else { None };
         let values = params![int(first.0), int(last.0), job.map(|key| &*key.namespace), job.map(|key| &*key.id)];
         let of_job = "+idx <= ?2 AND (?3 IS NULL OR (+namespace = ?3 AND +job = ?4))";
@@ -55,14 +61,19 @@ impl LedgerFile {
                     older_restarts.extend(until.map(|until| act.at.index..until));
                 }
                 Action::Released(event) => cut_off.into_iter().for_each(|entry| event.cut_off(entry.0)),
-                Action::Summary(_, Summary::Shortfall(ShortfallSummary { course: ShortfallCourse::Open(end), .. })) => {
+                Action::Summary(
+                    _,
+                    ActSummary::Shortfall(ShortfallSummary { course: ShortfallCourse::Open(end), .. }),
+                ) => {
                     *end = cut_off.map_or(if last < self.last { Horizon::Range } else { Horizon::Log }, Horizon::Entry);
                 }
                 _ => {}
             }
         }
         let mut acts: Vec<Act> = rows.into_iter().map(|row| row.act).collect();
-        acts.sort_by_cached_key(|act| (!matches!(act.action, Action::Summary(_, Summary::Restarted(_))), act.at.index));
+        acts.sort_by_cached_key(|act| {
+            (!matches!(act.action, Action::Summary(_, ActSummary::Restarted(_))), act.at.index)
+        });
         Ok(StoredSummaries { listed: Summaries::new(acts, folding), older_restarts })
     }
 }

@@ -35,7 +35,16 @@ impl EntryRow {
         let Record { index, term, kind, data, appended_at } = *record;
         let command = split(data).filter(|_| kind == LogType::Command).map(|command| command.kind);
         let hash = format!("{:016x}", record.hash());
-        EntryRow { idx: int(index.0), term: int(term.0), kind, command, bytes: data.len(), appended_at, hash, proves: 0 }
+        EntryRow {
+            idx: int(index.0),
+            term: int(term.0),
+            kind,
+            command,
+            bytes: data.len(),
+            appended_at,
+            hash,
+            proves: 0,
+        }
     }
 
     /// The first entries of all clusters are alike: a leader begins with an empty one.
@@ -143,7 +152,13 @@ impl LedgerWriter<'_> {
     }
 
     /// `into` is the SQL between `INTO` and the first column of `entry`.
-    pub(super) fn insert_entry_into(&self, into: &str, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<usize> {
+    pub(super) fn insert_entry_into(
+        &self,
+        into: &str,
+        row: &EntryRow,
+        outcome: &str,
+        detail: Option<String>,
+    ) -> Sqlite<usize> {
         let name: Option<Cow<'_, str>> = row.command.map(|number| self.types.name(number));
         let (time, bytes) = (row.appended_at.map(time_text), int(row.bytes as u64));
         self.ledger.conn.run(

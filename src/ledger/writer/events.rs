@@ -4,7 +4,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::{LedgerWriter, sources};
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, ClusterAction, Effect, Standing};
+use crate::acts::{Act, ActStanding, Action, ClusterAction, Effect};
 use crate::ledger::SCHEMA_VERSION;
 use crate::ledger::act_row::{self, ActTable, VerbFacts};
 use crate::ledger::sql::{CachedQueries, index, int};
@@ -19,7 +19,7 @@ impl LedgerWriter<'_> {
 
     pub(crate) fn write_acts(&mut self, mut acts: Vec<Act>) {
         // Readers work out the standing, which a later copy can change.
-        acts.iter_mut().for_each(|act| act.standing = Standing::Current);
+        acts.iter_mut().for_each(|act| act.standing = ActStanding::Current);
         self.attempt(|writer| {
             writer.write_waiting(None)?;
             acts.chunk_by(|a, b| a.at.index == b.at.index).try_for_each(|acts| writer.write_acts_at(acts))?;

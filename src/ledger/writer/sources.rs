@@ -50,9 +50,10 @@ impl RunSources {
     pub fn reach_state(&mut self, conn: &Connection, idx: i64) -> Result<()> {
         match self.runs.last() {
             Some(run) if run.last == idx => Ok(()),
-            _ => {
-                self.begin(conn, Run { id: None, first: idx.saturating_add(1), last: idx, base: idx, proven: 0, is_dirty: false })
-            }
+            _ => self.begin(
+                conn,
+                Run { id: None, first: idx.saturating_add(1), last: idx, base: idx, proven: 0, is_dirty: false },
+            ),
         }
     }
 

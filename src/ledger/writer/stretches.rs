@@ -9,8 +9,8 @@ use crate::acts::Act;
 use crate::history::SummedUp;
 use crate::history::revisions::SummaryRevisions;
 use crate::ledger::act_row::{self, ActTable};
-use crate::words::Event;
 use crate::ledger::sql::{CachedQueries, int};
+use crate::words::Event;
 
 #[derive(Default)]
 pub(super) struct SavedStretches {
@@ -37,7 +37,8 @@ struct StretchRow {
 
 impl StretchRow {
     fn overlaps(&self, act: &Act, last: i64) -> bool {
-        let is_of_job = || Some(act.target()).is_some_and(|target| self.job == target.job && self.namespace == target.namespace);
+        let is_of_job =
+            || Some(act.target()).is_some_and(|target| self.job == target.job && self.namespace == target.namespace);
         self.first <= last && int(act.at.index.0) <= self.last && is_of_job()
     }
 }
@@ -68,11 +69,13 @@ impl LedgerWriter<'_> {
         }
         for (stretch, lasts) in all {
             let (act, first) = (&stretch.act, int(stretch.act.at.index.0));
-            if earlier.iter().any(|row| row.overlaps(&stretch.act, int(stretch.last.0)) && row.kind == Event::from(act).kind) {
+            if earlier
+                .iter()
+                .any(|row| row.overlaps(&stretch.act, int(stretch.last.0)) && row.kind == Event::from(act).kind)
+            {
                 continue;
             }
-            let saved =
-                before.get_mut(&first).and_then(|saved| saved.extract_if(.., |s| s.stretch.act == *act).next());
+            let saved = before.get_mut(&first).and_then(|saved| saved.extract_if(.., |s| s.stretch.act == *act).next());
             let id = saved.as_ref().map_or_else(|| self.insert_act(act), |saved| Ok(saved.id))?;
             if !lasts || saved.is_none_or(|saved| saved.stretch.last != stretch.last) {
                 let sql = "UPDATE event SET until_idx = ? + 1, lasts = ?, known_idx = ? WHERE id = ? AND idx = ?";

@@ -6,8 +6,6 @@ use sha2::{Digest, Sha256};
 use super::LedgerWriter;
 use crate::acts::senders::{self, Sender, TokenOwner};
 use crate::acts::{Act, Action, TargetKind};
-use crate::ledger::SCHEMA_VERSION;
-use crate::ledger::act_row::{self, ActRow};
 use crate::entry::body::acl::TokenNames;
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
@@ -17,6 +15,8 @@ use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
+use crate::ledger::SCHEMA_VERSION;
+use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, int};
 use crate::replay::Replayed;
 use crate::rows::{self, StateRow};
@@ -87,11 +87,13 @@ impl LedgerWriter<'_> {
 
     /// Completes a saved event that lacks the name of a token: now, or when a later run brings the token.
     pub(super) fn name_tokens_of(&self, act: &Act) -> Sqlite<()> {
-        let secret =
-            || senders::token(&self.bodies?.body(Origin { source: Source::Entry(act.at.index), offset: 0 }).ok()?.bytes);
+        let secret = || {
+            senders::token(&self.bodies?.body(Origin { source: Source::Entry(act.at.index), offset: 0 }).ok()?.bytes)
+        };
         let sender = (act.sender == Sender::UnknownToken).then(secret).flatten();
         let target = act.target();
-        let is_unnamed = target.kind == TargetKind::TOKEN && target.name.is_empty() && !matches!(act.action, Action::Refused(_));
+        let is_unnamed =
+            target.kind == TargetKind::TOKEN && target.name.is_empty() && !matches!(act.action, Action::Refused(_));
         for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&target.object)) {
             self.ledger
                 .conn
@@ -125,7 +127,8 @@ impl LedgerWriter<'_> {
                     _ => continue,
                 }
                 let (Event { by, accessor, text, .. }, sender) = (Event::from(&act), act_row::sender_kind(&act.sender));
-                let sql = "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
+                let sql =
+                    "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
                                             object_name = nullif(?, '') WHERE id = ?";
                 conn.run(sql, params![by, accessor, text, sender, act.target().name, id])?;
                 act_row::save_names(conn, &act)?;

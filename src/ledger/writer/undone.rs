@@ -111,7 +111,8 @@ impl Divergence {
         let sql = "SELECT min(first_idx) FROM source WHERE kind = 'restore' AND first_idx <= ?1
                       AND (SELECT appended_at FROM entry WHERE idx > last_idx ORDER BY idx LIMIT 1) > ?2";
         let restored = conn.value::<i64>(sql, params![last, time_text(end.time)])?;
-        let undone = "SELECT after_idx + 1 FROM undone JOIN undone_entry ON undone = id WHERE idx = ? AND appended_at = ?";
+        let undone =
+            "SELECT after_idx + 1 FROM undone JOIN undone_entry ON undone = id WHERE idx = ? AND appended_at = ?";
         let start = dated(log, first..=first).pop().unwrap_or(end);
         let mut from = restored.or(conn.value(undone, params![end.idx, time_text(end.time)])?);
         // By raft's rules this log would win, or be refused.
@@ -154,7 +155,8 @@ impl LedgerWriter<'_> {
         {
             after = written;
         }
-        let restored = self.evidence.as_ref().and_then(|evidence| dated(&*evidence.log, restore + 1..=restore + 1).pop());
+        let restored =
+            self.evidence.as_ref().and_then(|evidence| dated(&*evidence.log, restore + 1..=restore + 1).pop());
         let sql = "SELECT 1 FROM source WHERE kind = 'restore' AND last_idx = ?1
                       AND coalesce((SELECT appended_at FROM entry WHERE idx = ?1 + 1) = ?2, 1)";
         if conn.has(sql, params![restore, restored.map(|entry| time_text(entry.time))])? {
@@ -181,7 +183,9 @@ impl LedgerWriter<'_> {
         let oldest = conn.value::<i64>("SELECT min(idx) FROM entry", [])?.unwrap_or_default();
         for job in state.jobs() {
             let at = int(job.job_modify_index.0);
-            if (oldest..=reused.unwrap_or(newest.idx)).contains(&at) && !conn.has(made, params![at, job.key.namespace, job.key.id])? {
+            if (oldest..=reused.unwrap_or(newest.idx)).contains(&at)
+                && !conn.has(made, params![at, job.key.namespace, job.key.id])?
+            {
                 let submitted = StateRow::Job(job.clone()).build(bodies).map_or(0, |row| row.int("SubmitTime"));
                 reused = if i128::from(submitted) > newest.time.as_nanosecond() { Some(at) } else { reused };
             }

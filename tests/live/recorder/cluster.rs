@@ -35,8 +35,7 @@ impl Cluster {
 
     fn bootstrap(&mut self) {
         (0..3).for_each(|n| self.spawn(n));
-        self.root =
-            eventually(|| self.request("", "POST", "acl/bootstrap", &Value::Null)).expect("no leader").body;
+        self.root = eventually(|| self.request("", "POST", "acl/bootstrap", &Value::Null)).expect("no leader").body;
         let keys = || self.request(text(&self.root, "SecretID"), "GET", "operator/keyring/keys", &Value::Null);
         eventually(|| keys().filter(|keys| has_active_key(&keys.body))).expect("no keyring");
     }

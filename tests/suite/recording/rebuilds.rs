@@ -42,7 +42,8 @@ fn both_histories_stay_whether_the_new_term_is_higher_or_lower() {
         }
         // The released tables have one history.
         assert_eq!(ledger.ask("SELECT max(idx) FROM entry"), format!("{last}\n"));
-        let backwards = "SELECT count(*) FROM entry a JOIN entry b ON b.idx = a.idx + 1 WHERE b.appended_at < a.appended_at";
+        let backwards =
+            "SELECT count(*) FROM entry a JOIN entry b ON b.idx = a.idx + 1 WHERE b.appended_at < a.appended_at";
         assert_eq!(ledger.ask(backwards), "0\n");
         ledger.add(&[&raft]);
         assert_eq!(ledger.run(0, &["history", "--json"]).json(), history);

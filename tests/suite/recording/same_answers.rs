@@ -22,14 +22,19 @@ fn assert_same_answers(name: &str) {
     let mut dice = Dice(seed(0x5eed_0043));
     for round in 0..MOMENTS {
         let (at, job) = busy[dice.below(busy.len())];
-        let at = if round % 2 == 0 { at.parse::<usize>().unwrap() + dice.below(3) } else { base + 1 + dice.below(last - base) };
+        let at = if round % 2 == 0 {
+            at.parse::<usize>().unwrap() + dice.below(3)
+        } else {
+            base + 1 + dice.below(last - base)
+        };
         let (at, since) = (at.min(last).to_string(), (base + 1).to_string());
         let answer = |command: &[&str], path: &str| run(&[command, &["--json", "--until", &at, path]].concat());
         let [of_log, of_ledger] = [&log, &ledger.path].map(|path| {
             let doctor = answer(&["doctor", "--all"], path);
             let problems = serde_json::from_str::<Value>(&doctor.stdout.replace(path.as_str(), "PATH")).unwrap();
             let history = |what: &[&str]| answer(&[&["history", "--since", &since], what].concat(), path).stdout;
-            let histories = [history(&[]), history(&[job])].map(|text| serde_json::from_str(&text).unwrap_or(Value::Null));
+            let histories =
+                [history(&[]), history(&[job])].map(|text| serde_json::from_str(&text).unwrap_or(Value::Null));
             (problems["problems"].clone(), histories)
         });
         let lists = [(of_log.0, of_ledger.0)].into_iter().chain(of_log.1.into_iter().zip(of_ledger.1));
