@@ -92,7 +92,7 @@ impl<'e> Exam<'e> {
     pub fn status_change(&self, deployment: &Deployment) -> RecentAct {
         let logged = self.charts.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
         let at = self.onset(deployment.indexes.modify, deployment.modify_time);
-        logged.unwrap_or(RecentAct { at, by: None, is_deletion: false, is_certain: true })
+        logged.unwrap_or(RecentAct { at, by: None, is_deletion: false, is_certain: true, reason: None })
     }
 
     pub fn node(&'e self, id: &Id) -> Option<NodeExam<'e>> {

@@ -2,7 +2,7 @@
 
 use super::Deed;
 use crate::acts::senders::Sender;
-use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::charts::acts::{ActReason, ActTarget, RecentAct};
 use crate::doctor::charts::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible};
 use crate::doctor::exam::{Exam, NodeExam};
 use crate::doctor::{Mark, ProblemCause};
@@ -26,8 +26,21 @@ pub fn loss<'e>(exam: &'e Exam<'e>, alloc: &Alloc, by: Index) -> Option<ProblemC
     }
 }
 
+fn act_at<'e>(node: NodeExam<'e>, at: Mark) -> Option<&'e RecentAct> {
+    node.exam.charts.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)
+}
+
 fn sender(node: NodeExam<'_>, at: Mark) -> Option<Sender> {
-    node.exam.charts.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)?.by.clone()
+    act_at(node, at)?.by.clone()
+}
+
+/// The reason that an entry gives, to follow the act.
+fn reason(node: NodeExam<'_>, at: Mark) -> String {
+    match act_at(node, at).and_then(|act| act.reason.as_ref()) {
+        Some(ActReason::Message(message)) => format!(" with the message \"{message}\""),
+        Some(ActReason::PlansRejected) => ", because the leader rejected too many plans for it".to_owned(),
+        None => String::new(),
+    }
 }
 
 /// The start of the node's last drain.
@@ -39,7 +52,7 @@ pub fn drain(node: NodeExam<'_>) -> Option<ProblemCause> {
     let accessor = stored.map(|by| by.strip_prefix("token:").unwrap_or(by)).filter(|by| is_uuid(by));
     let by = sender(node, at).or_else(|| Some(node.exam.senders.of_accessor(accessor?)));
     let object = &format!("a drain of node {}", node.chart.name);
-    Some(node.exam.act(at, by.as_ref(), Deed { verb: "started", object, rest: "" }))
+    Some(node.exam.act(at, by.as_ref(), Deed { verb: "started", object, rest: &reason(node, at) }))
 }
 
 /// Without ACLs, the field has a placeholder.
@@ -50,11 +63,14 @@ fn is_uuid(text: &str) -> bool {
 /// What made the node ineligible, which a drain does too.
 pub fn ineligibility(node: NodeExam<'_>) -> Option<ProblemCause> {
     let turn = node.chart.last(&[DrainStarted, MadeIneligible, MadeEligible])?;
-    let deed = Deed { verb: "marked", object: &format!("node {}", node.chart.name), rest: " as ineligible" };
+    let rest = &format!(" as ineligible{}", reason(node, turn.at));
+    let deed = Deed { verb: "marked", object: &format!("node {}", node.chart.name), rest };
+    // The event that a plan adds to a node has no time.
+    let at = act_at(node, turn.at).filter(|_| turn.at.time.is_none()).map_or(turn.at, |act| act.at);
     match turn.kind {
         _ if node.row.eligibility != "ineligible" => None,
         DrainStarted => drain(node),
-        MadeIneligible => Some(node.exam.act(turn.at, sender(node, turn.at).as_ref(), deed)),
+        MadeIneligible => Some(node.exam.act(at, sender(node, at).as_ref(), deed)),
         _ => None,
     }
 }

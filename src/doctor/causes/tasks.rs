@@ -115,7 +115,13 @@ pub fn last_write(exam: &Exam<'_>, variables: Vec<RowKey>, is_suspect: impl Fn(M
         let row = exam.state.row(TableName::Variables, &key);
         let stored = row.map(|row| {
             let time = exam.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
-            RecentAct { at: Mark::at(row.indexes.modify, time), by: None, is_deletion: false, is_certain: true }
+            RecentAct {
+                at: Mark::at(row.indexes.modify, time),
+                by: None,
+                is_deletion: false,
+                is_certain: true,
+                reason: None,
+            }
         });
         let took_effect =
             |act: &&RecentAct| act.is_certain || row.is_some_and(|row| row.indexes.modify == act.at.index);

@@ -32,6 +32,14 @@ pub struct RecentAct {
     pub is_deletion: bool,
     /// False for a check-and-set without a state to check it against.
     pub is_certain: bool,
+    pub reason: Option<ActReason>,
+}
+
+/// Why it was done, by the entry itself.
+#[derive(Clone, Debug)]
+pub enum ActReason {
+    Message(String),
+    PlansRejected,
 }
 
 #[derive(Default)]
@@ -58,9 +66,14 @@ impl RecentActs {
         if act.effect == Effect::Nothing || act.at.index != at.index {
             return;
         }
+        let reason = match &act.action {
+            Action::Node(_, NodeAction::DrainStarted { message }) => message.clone().map(ActReason::Message),
+            Action::Node(_, NodeAction::PlansRejected) => Some(ActReason::PlansRejected),
+            _ => None,
+        };
         let Some((target, is_deletion)) = change(act.action) else { return };
         let by = Some(act.sender).filter(Sender::is_user);
-        self.add(target, RecentAct { at, by, is_deletion, is_certain: act.effect != Effect::Unknown });
+        self.add(target, RecentAct { at, by, is_deletion, is_certain: act.effect != Effect::Unknown, reason });
     }
 
     fn add(&mut self, target: ActTarget, act: RecentAct) {
@@ -92,7 +105,7 @@ fn change(action: Action) -> Option<(ActTarget, bool)> {
         Action::Deployment(part, D::Ended { status, .. }) if status == "failed" => {
             (ActTarget::Deployment(part.id), false)
         }
-        Action::Node(node, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_)) => {
+        Action::Node(node, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_) | N::PlansRejected) => {
             (ActTarget::Node(node.id), false)
         }
         Action::Node(node, N::Purged) => (ActTarget::Node(node.id), true),

@@ -17,6 +17,7 @@ impl Check for NodeIneligible {
         symptom(move || {
             let turn = node.chart.last(&[MadeIneligible, DrainFinished, DrainChanged]);
             let since = turn.map_or_else(|| node.exam.onset(node.row.indexes.modify, 0), |turn| turn.at);
+            let since = if since.time.is_none() && since.index == node.exam.now.index { node.exam.now } else { since };
             let after = if turn.is_some_and(|turn| turn.kind != MadeIneligible) { " after its drain" } else { "" };
             Diagnosis::warning(since, format!("is ineligible{after}, and gets no new allocations"))
                 .because(move || causes::nodes::ineligibility(node))
