@@ -193,7 +193,7 @@ pub(crate) enum JobAction {
     /// The earlier counts are unknown.
     ScaledTo(Vec<GroupCount>),
     /// What the sender of a scaling says about it, in an entry of its own.
-    ScalingEvent(ScalingEvent),
+    ScalingEvent(ScalingReport),
     Resubmitted,
     Evaluated,
     Launched,
@@ -231,7 +231,7 @@ pub(crate) enum JobAction {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ScalingEvent {
+pub(crate) struct ScalingReport {
     pub group: String,
     /// `None` if the sender only reports something.
     pub count: Option<i64>,
@@ -462,7 +462,7 @@ impl Act {
             Action::Released(event) => event.scope,
             Action::Summary(_, ActSummary::Restarted(_)) => Scope::Cluster,
             // Such an event adds nothing to the scaling before it.
-            Action::Job(_, J::ScalingEvent(ScalingEvent { message: None, is_error: false, .. })) => Scope::Object,
+            Action::Job(_, J::ScalingEvent(ScalingReport { message: None, is_error: false, .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
             | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
             | Action::Job(_, J::Collected | J::Restored { .. })

@@ -32,14 +32,14 @@ pub(crate) enum JobChange {
     },
     Block {
         within: Option<String>,
-        block: JobBlock,
+        block: ChangedBlock,
     },
     /// The values are secret.
     Key {
         within: Option<String>,
         map: JobMap,
         key: String,
-        how: KeyChange,
+        how: MapKeyChange,
     },
     /// So many other fields.
     Others(usize),
@@ -82,7 +82,7 @@ impl JobField {
 /// Parts of a job that are named when they change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum JobBlock {
+pub(crate) enum ChangedBlock {
     Constraints,
     Affinities,
     Spreads,
@@ -95,19 +95,19 @@ pub(crate) enum JobBlock {
     Config,
 }
 
-impl JobBlock {
+impl ChangedBlock {
     fn of(key: &str) -> Option<Self> {
         Some(match key {
-            "Constraints" => JobBlock::Constraints,
-            "Affinities" => JobBlock::Affinities,
-            "Spreads" => JobBlock::Spreads,
-            "Datacenters" => JobBlock::Datacenters,
-            "Networks" => JobBlock::Networks,
-            "Services" => JobBlock::Services,
-            "Templates" => JobBlock::Templates,
-            "Volumes" => JobBlock::Volumes,
-            "Update" => JobBlock::Update,
-            "Config" => JobBlock::Config,
+            "Constraints" => ChangedBlock::Constraints,
+            "Affinities" => ChangedBlock::Affinities,
+            "Spreads" => ChangedBlock::Spreads,
+            "Datacenters" => ChangedBlock::Datacenters,
+            "Networks" => ChangedBlock::Networks,
+            "Services" => ChangedBlock::Services,
+            "Templates" => ChangedBlock::Templates,
+            "Volumes" => ChangedBlock::Volumes,
+            "Update" => ChangedBlock::Update,
+            "Config" => ChangedBlock::Config,
             _ => return None,
         })
     }
@@ -122,7 +122,7 @@ pub(crate) enum JobMap {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum KeyChange {
+pub(crate) enum MapKeyChange {
     Added,
     Removed,
     Changed,
@@ -183,7 +183,7 @@ impl JobDiff {
             (Row::Object(_), Row::Object(_)) if key == "Config" && old["image"] != new["image"] => {
                 self.object(old, new, secrecy, at);
             }
-            _ if let Some(block) = JobBlock::of(key) => self.changes.push(JobChange::Block { within, block }),
+            _ if let Some(block) = ChangedBlock::of(key) => self.changes.push(JobChange::Block { within, block }),
             (Row::Object(_), Row::Object(_)) => self.object(old, new, secrecy, at),
             _ => match JobField::of(key)
                 .and_then(|field| Some((field, self.text(old, secrecy)?, self.text(new, secrecy)?)))
@@ -214,9 +214,9 @@ impl JobDiff {
         keys.sort_by_key(|(key, ..)| *key);
         for (key, old, new) in keys {
             let how = match (old, new) {
-                (None, _) => KeyChange::Added,
-                (_, None) => KeyChange::Removed,
-                (old, new) if old != new => KeyChange::Changed,
+                (None, _) => MapKeyChange::Added,
+                (_, None) => MapKeyChange::Removed,
+                (old, new) if old != new => MapKeyChange::Changed,
                 _ => continue,
             };
             self.changes.push(JobChange::Key { within: at.map(str::to_owned), map, key: key.to_owned(), how });

@@ -125,6 +125,7 @@ pub struct RestartsCommand {
 
 impl RestartsCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.planning.namespace.clone_from(&self.ask.namespace);
         let path = self.ask.narrow(&mut self.query, "restarts")?;
         match &self.id {
             _ if self.follow => self.query.look_up_name(&path, reporter).and_then(|()| self.follow(&path, reporter)),

@@ -229,9 +229,19 @@ impl Episodes {
         self.revisions = Some(Revisions::default());
     }
 
-    /// Notes each description that has changed. The problems of jobs quote nodes, so a change of one can reword all.
-    pub fn revise(&mut self, exam: &Exam<'_>, has_node_changed: bool) {
+    /// Notes each description that has changed with the `patients` of an entry.
+    pub fn revise(&mut self, exam: &Exam<'_>, patients: &[Patient]) {
         let Some(Revisions { list, latest, examined }) = &mut self.revisions else { return };
+        // The problem of a node quotes its allocations.
+        let has_node_problem =
+            !self.open.is_empty() && self.of_patient.keys().any(|other| matches!(other, Patient::Node(_)));
+        for patient in patients.iter().filter(|_| has_node_problem) {
+            let Patient::Job(job) = patient else { continue };
+            let nodes = exam.state.allocs_of(job).map(|alloc| Patient::Node(alloc.node_id.clone()));
+            examined.extend(nodes.filter_map(|node| self.of_patient.get(&node)).flatten().cloned());
+        }
+        // The problems of jobs quote nodes, so a change of one can reword all.
+        let has_node_changed = patients.iter().any(|patient| matches!(patient, Patient::Node(_)));
         examined.extend(self.open.keys().take(if has_node_changed { usize::MAX } else { 0 }).cloned());
         for key in std::mem::take(examined) {
             let Some(problem) = self.open.get(&key).map(|episode| episode.describe(&key, exam)) else { continue };

@@ -109,13 +109,12 @@ impl<'b> Doctor<'b> {
 
     fn examine(&mut self, patients: Vec<Patient>, state: &State, occasion: Occasion) {
         let exam = Exam::new(state, &self.charts, &self.stored, &self.reader.senders, self.now, occasion);
-        let has_node_changed = patients.iter().any(|patient| matches!(patient, Patient::Node(_)));
-        for patient in patients {
-            self.episodes.examine(&patient, &exam);
-            self.appointments.extend(exam.take_appointment().map(|time| (time, patient)));
+        for patient in &patients {
+            self.episodes.examine(patient, &exam);
+            self.appointments.extend(exam.take_appointment().map(|time| (time, patient.clone())));
         }
         self.episodes.release_nodes(self.now);
-        self.episodes.revise(&Exam { occasion: Occasion::Entry, ..exam }, has_node_changed);
+        self.episodes.revise(&Exam { occasion: Occasion::Entry, ..exam }, &patients);
     }
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {

@@ -23,6 +23,12 @@ CREATE INDEX event_by_object ON event (object, idx) WHERE object IS NOT NULL;
 CREATE INDEX event_by_sender ON event (done_by, idx) WHERE done_by IS NOT NULL;
 CREATE INDEX event_by_verb ON event (verb, idx);
 
+-- The time in the body of an entry that has none of its own, as before Nomad 1.3.
+CREATE TABLE entry_time (
+    idx INTEGER PRIMARY KEY,
+    time TIMESTAMP NOT NULL
+);
+
 -- An entry with an event that belongs to the history of another object too, as a policy's does to that of its roles.
 CREATE TABLE event_link (
     object TEXT NOT NULL,

@@ -88,6 +88,7 @@ const REMOVE: &[&str] = &[
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
     "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1",
     "DELETE FROM problem WHERE until_idx <= ?1",
+    "DELETE FROM entry_time WHERE idx <= ?1",
     "DELETE FROM event_link WHERE idx <= ?1",
     "DELETE FROM event_revision WHERE until_idx <= ?1",
     // A problem that lasts keeps the wording that it had at the start.

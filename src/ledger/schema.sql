@@ -12,7 +12,7 @@ CREATE TABLE meta (
     key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx, base_kind, base_idx, base_term;
                                -- export if `raftscope export` wrote the file and may replace it;
                                -- no_events_through, no_specs_through, no_accessors_through, no_problems_through,
-                               -- no_facts_through: the last entry for which an older schema did not record them;
+                               -- no_nodes_through, no_revisions_through: the last entry for which an older schema did not record them;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number

@@ -12,12 +12,14 @@ pub(super) enum Unrecorded {
     Specs,
     Accessors,
     Problems,
-    /// With them, the events of nodes and the revisions of problems.
-    Facts,
+    /// Their status changes and registrations. No later run adds them, since migrated events stay as they are.
+    Nodes,
+    Revisions,
 }
 
 impl Unrecorded {
-    pub(super) const ALL: [Self; 5] = [Self::Events, Self::Specs, Self::Accessors, Self::Problems, Self::Facts];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Events, Self::Specs, Self::Accessors, Self::Problems, Self::Nodes, Self::Revisions];
 
     fn key(self) -> &'static str {
         match self {
@@ -25,7 +27,8 @@ impl Unrecorded {
             Unrecorded::Specs => "no_specs_through",
             Unrecorded::Accessors => "no_accessors_through",
             Unrecorded::Problems => "no_problems_through",
-            Unrecorded::Facts => "no_facts_through",
+            Unrecorded::Nodes => "no_nodes_through",
+            Unrecorded::Revisions => "no_revisions_through",
         }
     }
 
@@ -36,7 +39,7 @@ impl Unrecorded {
             Unrecorded::Events | Unrecorded::Specs => version < migrate::WITH_EVENTS,
             Unrecorded::Accessors => (migrate::WITH_EVENTS..migrate::WITH_ACCESSORS).contains(&version),
             Unrecorded::Problems => version < migrate::WITH_SOURCES,
-            Unrecorded::Facts => version < migrate::WITH_FACTS,
+            Unrecorded::Nodes | Unrecorded::Revisions => version < migrate::WITH_FACTS,
         };
         let sql = "SELECT iif(?, (SELECT max(idx) FROM entry), (SELECT value FROM meta WHERE key = ?))";
         let last = conn.query_row(sql, params![schema_lacks_it, self.key()], |row| row.get::<_, Option<i64>>(0))?;
@@ -62,17 +65,19 @@ impl Unrecorded {
 
     pub(super) fn warning(self, conn: &Connection) -> Result<Option<String>> {
         let (what, options) = match self {
-            Unrecorded::Events => ("events", "--db"),
-            Unrecorded::Specs => ("specifications", "--keep-specs --db"),
-            Unrecorded::Accessors => ("token accessors", "--db"),
-            Unrecorded::Problems => ("problems", "--db"),
-            Unrecorded::Facts => ("the events of nodes and the earlier wordings of problems", "--db"),
+            Unrecorded::Events => ("events", Some("--db")),
+            Unrecorded::Specs => ("specifications", Some("--keep-specs --db")),
+            Unrecorded::Accessors => ("token accessors", Some("--db")),
+            Unrecorded::Problems => ("problems", Some("--db")),
+            Unrecorded::Nodes => ("the status changes and registrations of nodes", None),
+            Unrecorded::Revisions => ("the earlier wordings of problems", Some("--db")),
         };
-        Ok(self.through(conn)?.map(|last| {
-            format!(
-                "{what} up to entry {last} were not recorded by the raftscope that wrote this ledger; \
-                 `raftscope audit {options} FILE` adds those that the log still has"
-            )
-        }))
+        let advice =
+            options.map(|options| format!("; `raftscope audit {options} FILE` adds those that the log still has"));
+        let advice = advice.unwrap_or_default();
+        let warning = |last| {
+            format!("{what} up to entry {last} were not recorded by the raftscope that wrote this ledger{advice}")
+        };
+        Ok(self.through(conn)?.map(warning))
     }
 }

@@ -8,7 +8,7 @@ use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::{
     Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
     GroupCount, JobAction, JobEdit, JobPart, JobTarget, NodeAction, ObjectAction, RefusedRequest, Rollback, RunEnding,
-    ScalingEvent, Stamp, Target, Undone, UndoneItem, VersionSource, job_name, short,
+    ScalingReport, Stamp, Target, Undone, UndoneItem, VersionSource, job_name, short,
 };
 
 impl From<&Act> for Event {
@@ -192,7 +192,7 @@ fn job(action: &JobAction) -> Event {
     }
 }
 
-fn scaling_event(ScalingEvent { group, count, message, is_error }: &ScalingEvent) -> Event {
+fn scaling_event(ScalingReport { group, count, message, is_error }: &ScalingReport) -> Event {
     let message = colon(message.as_deref());
     match count {
         _ if *is_error => line("scaling_error", format!("scaling error for {group}{message}")),

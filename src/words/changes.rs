@@ -1,7 +1,7 @@
 //! The words for what changed in a job, on a node, or in a policy or the like.
 
 use super::counted;
-use crate::acts::job_changes::{JobBlock, JobChange, JobField, JobMap, KeyChange};
+use crate::acts::job_changes::{ChangedBlock, JobChange, JobField, JobMap, MapKeyChange};
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::acts::object_changes::ObjectChange;
 
@@ -23,9 +23,9 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
                 JobMap::Meta => "meta",
             };
             let how = match how {
-                KeyChange::Added => "added",
-                KeyChange::Removed => "removed",
-                KeyChange::Changed => "changed",
+                MapKeyChange::Added => "added",
+                MapKeyChange::Removed => "removed",
+                MapKeyChange::Changed => "changed",
             };
             format!("{}{map} {key} {how}", at(within))
         }
@@ -54,18 +54,18 @@ fn job_field(field: JobField) -> &'static str {
     }
 }
 
-fn job_block(block: JobBlock) -> &'static str {
+fn job_block(block: ChangedBlock) -> &'static str {
     match block {
-        JobBlock::Constraints => "constraints",
-        JobBlock::Affinities => "affinities",
-        JobBlock::Spreads => "spreads",
-        JobBlock::Datacenters => "datacenters",
-        JobBlock::Networks => "network",
-        JobBlock::Services => "services",
-        JobBlock::Templates => "templates",
-        JobBlock::Volumes => "volumes",
-        JobBlock::Update => "update strategy",
-        JobBlock::Config => "driver configuration",
+        ChangedBlock::Constraints => "constraints",
+        ChangedBlock::Affinities => "affinities",
+        ChangedBlock::Spreads => "spreads",
+        ChangedBlock::Datacenters => "datacenters",
+        ChangedBlock::Networks => "network",
+        ChangedBlock::Services => "services",
+        ChangedBlock::Templates => "templates",
+        ChangedBlock::Volumes => "volumes",
+        ChangedBlock::Update => "update strategy",
+        ChangedBlock::Config => "driver configuration",
     }
 }
 

@@ -166,6 +166,7 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
         "job" | "id" => &["invoice_mailer", "default", "x"],
         "by" => &["server", "Bootstrap Token", "nobody"],
         "namespace" | "group" => &["default", "x"],
+        "tz" => &["Europe/Berlin", "local", "x"],
         "cluster" | "server" => &["c1", "a/b"],
         "output" => &["OUT/other", "PATH/log.ndjson"],
         other => panic!("say what --{other} is tried with, so that it is looked at too"),

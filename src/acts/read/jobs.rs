@@ -9,7 +9,7 @@ use crate::acts::job_changes::{self, JobChange};
 use crate::acts::job_key;
 use crate::acts::message::message;
 use crate::acts::senders::Sender;
-use crate::acts::{Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingEvent};
+use crate::acts::{Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport};
 use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
@@ -127,8 +127,8 @@ impl ActReader<'_> {
 
     pub(super) fn scaling_event(&mut self, register: &ScalingEventRegister<'_>, request: &Request<'_>) {
         const OF_CLI: &str = "submitted using the Nomad CLI";
-        let Some(row) = register.event.0.and_then(|at| self.struct_row("ScalingEvent", self.here(at))) else { return };
-        let event = ScalingEvent {
+        let Some(row) = register.event.0.and_then(|at| self.struct_row("ScalingReport", self.here(at))) else { return };
+        let event = ScalingReport {
             group: register.task_group.to_string(),
             count: row["Count"].as_int(),
             message: message(row.text("Message")).filter(|message| message != OF_CLI),

@@ -31,9 +31,9 @@ pub struct PlanFlags {
     /// The job to restart.
     #[arg(long, hide_short_help = true, requires = "plan")]
     job: Option<String>,
-    /// The job's namespace, if several have a job of that name.
-    #[arg(long, hide_short_help = true, requires = "plan")]
-    namespace: Option<String>,
+    /// That of `--namespace`, if several have a job of that name.
+    #[arg(skip)]
+    pub namespace: Option<String>,
     /// Restart only this task group.
     #[arg(long, hide_short_help = true, requires = "plan")]
     group: Option<String>,

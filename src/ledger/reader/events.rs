@@ -37,7 +37,7 @@ impl LedgerFile {
     #[doc(hidden)]
     pub fn unrecorded_acts(&self, wanted: &Wanted) -> Result<Option<String>, LedgerError> {
         Ok(match wanted.subject {
-            Some(Subject::Node(..)) => self.read(|conn| Ok(Unrecorded::Facts.warning(conn)?))?,
+            Some(Subject::Node(..)) => self.read(|conn| Ok(Unrecorded::Nodes.warning(conn)?))?,
             Some(Subject::Object(_)) => None,
             _ => (wanted.scope() == Scope::Object).then(|| {
                 "a ledger keeps what people did, failures and the ends of runs; only the log has every step of \
@@ -81,11 +81,11 @@ impl LedgerFile {
         span: &LedgerSpan,
         mut take: impl FnMut(Vec<Act>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let Some((from, to)) = span.entries else { return Ok(()) };
+        let mut more = self.read_from_schema(migrate::WITH_FACTS, |_| self.undone_acts(span))?;
+        let Some((from, to)) = span.entries else { return take(more.into_iter().map(|undone| undone.act).collect()) };
         let (subject, folding) = (wanted.subject.as_ref(), Folding::of(wanted, from));
         let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(subject, folding, from, to))?;
         let unproven = self.read(|_| Ok(self.unproven()?))?;
-        let mut more = self.read_from_schema(migrate::WITH_FACTS, |_| self.undone_acts(span))?;
         let others = summaries.listed.acts.iter().cloned().chain(span.gaps.iter().map(|gap| gap.act(to)));
         let others = others.map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));

@@ -73,8 +73,8 @@ impl LedgerFile {
     /// A warning for each thing that an older schema left out.
     pub fn unrecorded(&self) -> Result<Vec<String>, LedgerError> {
         self.read(|conn| {
-            // Only the answers that need facts warn of their lack.
-            let all = Unrecorded::ALL.iter().filter(|what| !matches!(what, Unrecorded::Facts));
+            // Only the answers that need these warn of their lack.
+            let all = Unrecorded::ALL.iter().filter(|what| !matches!(what, Unrecorded::Nodes | Unrecorded::Revisions));
             Ok(all.filter_map(|what| what.warning(conn).transpose()).collect::<Result<_, _>>()?)
         })
     }

@@ -72,7 +72,8 @@ impl LedgerFile {
         }
         self.read(|conn| {
             let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''),
-                              iif(object_kind = 'job', '', object), name FROM name";
+                              iif(object_kind = 'job', '', object), name FROM name
+                       UNION SELECT 'job', namespace, job, '', '' FROM spec";
             conn.rows(sql, [], target)?.iter().for_each(|target| search.target(target));
             if !search.has_whole_match() {
                 unnamed(conn, text)?.iter().for_each(|target| search.target(target));
@@ -110,9 +111,10 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
     let columns = "object_kind, coalesce(namespace, ''), coalesce(job, ''), object, coalesce(object_name, '')";
     let name = text.strip_prefix("job:").unwrap_or(text);
     let beginnings = [name, &name.to_lowercase(), name.split_once('/').map_or(name, |(_, id)| id)].map(str::to_owned);
-    // Somebody else's program can have added events without filling `name`.
-    let job = "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event WHERE job = ?";
-    let mut found = conn.rows(job, [name], target)?;
+    // Another program can have added events without filling `name`.
+    let jobs =
+        "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event WHERE verb IS NULL AND job NOT NULL";
+    let mut found = conn.rows(jobs, [], target)?;
     for table in ["event", "undone_event"] {
         let sql =
             format!("SELECT DISTINCT {columns} FROM {table} WHERE object >= ?1 AND object < ?1 || char(0x10ffff)");

@@ -19,7 +19,7 @@ impl LedgerFile {
         }
         let (sql, now) = ("SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id", self.mark(until)?);
         self.read(|conn| {
-            let has_revisions = Unrecorded::Facts.through(conn)? < Some(until) && until < self.last;
+            let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
             let mut problems = Vec::new();
             for mut problem in conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))? {
                 if problem.until.is_none_or(|end| end.index > until) {
@@ -39,8 +39,8 @@ impl LedgerFile {
     /// A warning if the problems at this entry have a later wording.
     #[doc(hidden)]
     pub fn unrecorded_revisions(&self, until: Index) -> Result<Option<String>, LedgerError> {
-        self.read(|conn| match until < self.last && Unrecorded::Facts.through(conn)? >= Some(until) {
-            true => Ok(Unrecorded::Facts.warning(conn)?),
+        self.read(|conn| match until < self.last && Unrecorded::Revisions.through(conn)? >= Some(until) {
+            true => Ok(Unrecorded::Revisions.warning(conn)?),
             false => Ok(None),
         })
     }
@@ -86,7 +86,12 @@ fn revision(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Pr
 }
 
 pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {
-    let time = conn.value::<String>("SELECT appended_at FROM entry WHERE idx = ?", [int(index.0)])?;
+    let mut time = conn.value::<String>("SELECT appended_at FROM entry WHERE idx = ?", [int(index.0)])?;
+    if time.is_none() && migrate::version(conn)? >= migrate::WITH_FACTS {
+        let sql = "SELECT time FROM entry_time WHERE idx <= ?1 AND EXISTS (SELECT 1 FROM entry WHERE idx = ?1)
+                    ORDER BY idx DESC LIMIT 1";
+        time = conn.value(sql, [int(index.0)])?;
+    }
     Ok(Mark { index, time: time.and_then(|time| time.parse().ok()), or_earlier: false })
 }
 

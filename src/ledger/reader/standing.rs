@@ -49,16 +49,18 @@ impl LedgerFile {
 
     /// The undone acts of a range, in order of time.
     pub(super) fn undone_acts(&self, span: &LedgerSpan) -> Sqlite<Vec<PlacedAct>> {
-        let Some((from, to)) = span.entries else { return Ok(Vec::new()) };
+        // Without entries of the current history, only a range of times can have any.
+        let (from, to) = span.entries.unwrap_or((Index(u64::MAX), Index(0)));
         let sql = "SELECT id, after_idx, reason = 'restore' FROM undone
                     ORDER BY (SELECT min(appended_at) FROM undone_entry WHERE undone = undone.id), id";
         let mut acts = Vec::new();
         for run in self.conn.rows(sql, [], |row| Ok((row.get::<_, i64>(0)?, index(row.get(1)?), row.get(2)?)))? {
             let (id, place, is_restore) = run;
-            let is_time =
-                |moment: &LogMoment| !matches!(moment, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_));
             // An index means one of the current history, but a time can fall among the undone acts.
-            let by_time = Range { since: span.range.since.filter(is_time), until: span.range.until.filter(is_time) };
+            let by_time = Range {
+                since: span.range.since.filter(|end| is_time(*end)),
+                until: span.range.until.filter(|end| is_time(*end)),
+            };
             let is_in_range = (by_time.since.is_some() || from <= place.next())
                 && (by_time.until.is_some() || place < to || to == self.last);
             let mut rows = if is_in_range { self.act_rows("undone_event", "undone = ?", [id])? } else { Vec::new() };
@@ -76,4 +78,8 @@ impl LedgerFile {
         }
         Ok(acts)
     }
+}
+
+fn is_time(moment: LogMoment) -> bool {
+    !matches!(moment, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))
 }

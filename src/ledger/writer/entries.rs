@@ -15,6 +15,7 @@ use crate::fsm::outcome::Outcome;
 use crate::history::why::UNKNOWN_OUTCOME;
 use crate::ledger::LedgerProblem;
 use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::replay::clock::EntryTime;
 use crate::replay::{Replayed, committed};
 
 /// An entry without its payload.
@@ -114,6 +115,11 @@ impl LedgerWriter<'_> {
         if is_news {
             self.insert_entry(&row, entry.step.outcome.word(), entry.detail())?;
             self.write_changes(idx, entry)?;
+            if let Some(at) = EntryTime::of(entry).filter(|_| row.appended_at.is_none()) {
+                self.ledger
+                    .conn
+                    .run("INSERT OR REPLACE INTO entry_time VALUES (?, ?)", params![idx, time_text(at.time)])?;
+            }
         }
         self.write_changed_tokens(entry)?;
         self.write_entry_specs(entry, is_news)
@@ -270,6 +276,7 @@ impl LedgerWriter<'_> {
             "problem",
             "problem_revision",
             "event_link",
+            "entry_time",
         ] {
             conn.execute(&format!("DELETE FROM {table} WHERE idx BETWEEN ? AND ?"), [first, last])?;
         }

@@ -102,6 +102,8 @@ fn is_restore(act: &Act) -> bool {
 fn detail(acts: &[&Act]) -> impl Ord + use<> {
     let is_complete = acts.iter().all(|act| !act.is_gap());
     let has_sender = acts.iter().any(|act| act.sender != Sender::Unnamed);
-    let facts: usize = acts.iter().filter_map(|act| VerbFacts::of(act).facts).map(|facts| facts.len()).sum();
+    // An older schema's account stays unless this one is clearly better.
+    let size = |act: &&Act| VerbFacts::of(act).facts.map_or(usize::MAX, |facts| facts.len());
+    let facts = acts.iter().map(size).fold(0, usize::saturating_add);
     (!acts.is_empty(), is_complete, has_sender, acts.len(), facts)
 }

@@ -168,6 +168,9 @@ impl<'b> LedgerWriter<'b> {
     fn reach_snapshot(&mut self, state: &State, index: Index) -> Written {
         self.end = int(index.0);
         self.write_waiting(Some(self.end))?;
+        if let Some(evidence) = self.evidence.as_ref().filter(|_| self.sources.has_gap_before(self.end)) {
+            self.sources.prove_earlier_runs(self.end, &committed::unproven_before_gaps(evidence));
+        }
         self.sources.reach_state(&self.ledger.conn, self.end)?;
         self.sources.prove(self.end);
         self.write_snapshot_tokens(state)?;

@@ -107,14 +107,19 @@ impl LedgerWriter<'_> {
             return;
         }
         let first = self.sources.first_won_after(self.base).map(|first| first - 1);
-        let from_state = (self.first_written == Some(self.base) || self.ledger.is_migrating).then_some(self.base);
-        let saved = self.problems.take();
-        let Some(from) =
-            saved.as_ref().map(|saved| saved.end).or(from_state).or(first.filter(|first| *first < self.end))
-        else {
-            return;
+        let lacks = |what: Unrecorded| {
+            what.through(&self.ledger.conn).is_ok_and(|last| last.is_some_and(|last| int(last.0) > self.base))
         };
-        self.attempt(|writer| Ok(writer.write_problem_revisions(revisions, from, saved.is_none())?));
+        let lacks_problems = self.ledger.is_migrating && lacks(Unrecorded::Problems);
+        let from_state = (self.first_written == Some(self.base) || lacks_problems).then_some(self.base);
+        let is_whole =
+            self.problems.is_none() && (from_state.is_some() || (lacks(Unrecorded::Revisions) && self.has_changes()));
+        let saved = self.problems.take();
+        let from = saved.as_ref().map(|saved| saved.end).or(from_state).or(first.filter(|first| *first < self.end));
+        if let Some(first) = if is_whole { Some(self.base) } else { from.map(|from| from + 1) } {
+            self.attempt(|writer| Ok(writer.write_problem_revisions(revisions, first)?));
+        }
+        let Some(from) = from else { return };
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
@@ -125,12 +130,9 @@ impl LedgerWriter<'_> {
         self.problems = Some(SavedProblems { end: self.end, problems });
     }
 
-    /// This run's revisions replace the ledger's after `from`. At a run's first commit, earlier ones fill in for what
-    /// an older schema or an earlier gap left out.
-    fn write_problem_revisions(&self, revisions: Vec<ProblemRevision>, from: i64, is_first: bool) -> Sqlite<()> {
+    /// This run's revisions replace the ledger's from the entry `replaced` to this run's last.
+    fn write_problem_revisions(&self, revisions: Vec<ProblemRevision>, replaced: i64) -> Sqlite<()> {
         let conn = &self.ledger.conn;
-        let has_earlier = Unrecorded::Facts.through(conn)? < Some(index(self.base)) && from > self.base;
-        let replaced = if is_first && !has_earlier { self.base } else { from + 1 };
         conn.run("DELETE FROM problem_revision WHERE idx BETWEEN ? AND ?", [replaced, self.end])?;
         for ProblemRevision { at, problem } in revisions {
             if (replaced..=self.end).contains(&int(at.0)) {
@@ -139,7 +141,11 @@ impl LedgerWriter<'_> {
                 conn.run("INSERT INTO problem_revision VALUES (?, ?, ?, ?, ?, ?)", values)?;
             }
         }
-        if is_first { Unrecorded::Facts.filled(conn, index(self.base), index(self.end)) } else { Ok(()) }
+        if replaced == self.base {
+            Unrecorded::Revisions.filled(conn, index(self.base), index(self.end))
+        } else {
+            Ok(())
+        }
     }
 
     fn merge_problems(&self, problems: &[Problem], from: i64) -> Sqlite<()> {

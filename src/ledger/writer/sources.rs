@@ -7,7 +7,8 @@ use std::ops::RangeInclusive;
 
 use rusqlite::{Connection, Result, params};
 
-use crate::ledger::sql::CachedQueries;
+use crate::ledger::sql::{CachedQueries, index, int};
+use crate::types::Index;
 
 #[derive(Default)]
 pub(super) struct RunSources {
@@ -87,6 +88,19 @@ impl RunSources {
     /// A proof holds for the current run only: a new leader may have overwritten the end of an earlier one.
     pub fn prove(&mut self, idx: i64) {
         self.runs.last_mut().into_iter().for_each(|run| run.proven = run.proven.max(idx.min(run.last)));
+    }
+
+    pub fn has_gap_before(&self, idx: i64) -> bool {
+        self.runs.iter().any(|run| run.last < idx)
+    }
+
+    /// The runs that end before the snapshot at `idx` are proven, except for their `unproven` entries.
+    pub fn prove_earlier_runs(&mut self, idx: i64, unproven: &[RangeInclusive<Index>]) {
+        // The log may have lost a run that is already saved, and then says nothing about it.
+        for run in self.runs.iter_mut().filter(|run| run.last < idx && run.id.is_none()) {
+            let doubtful = unproven.iter().find(|entries| entries.contains(&index(run.last)));
+            run.proven = run.proven.max(doubtful.map_or(run.last, |entries| int(entries.start().0) - 1));
+        }
     }
 
     pub fn contribute(&mut self) {

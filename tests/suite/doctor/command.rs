@@ -104,9 +104,7 @@ fn a_ledger_has_the_problems_of_its_log() {
     let (log, ledger) = (fixture(NIGHT_1), dir.path().join("ledger.db").to_str().unwrap().to_owned());
     run_to(0, &["audit", "--db", &ledger, &log]);
     let [from_log, from_ledger] = [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", path]).stdout);
-    let without_commands = |text: &str| Vec::from_iter(text.lines().filter(|l| !l.contains("Next:"))).join("\n");
-    assert_eq!(without_commands(&from_ledger), without_commands(&from_log));
-    assert!(!from_ledger.contains("raftscope why"), "`why` cannot read a ledger");
+    assert_eq!(from_ledger.replace(&ledger, &log), from_log);
 }
 
 #[cfg(unix)]

@@ -25,8 +25,9 @@ fn ledger_of(copies: &[&str]) -> (TempDir, String) {
 #[test]
 fn overlapping_copies_lose_no_act_and_keep_the_better_detail() {
     let (_dir, db) = ledger_of(&["run-3", "run-4", "run-4"]);
-    let expected = [history(&["--since", "840", &copy("run-3")]), history(&["--since", "1021", &copy("run-4")])];
-    assert_eq!(history(&[&db]), expected.concat());
+    let mut older = history(&[&copy("run-3")]);
+    older.retain(|event| event["index"].as_u64() < Some(1021));
+    assert_eq!(history(&[&db]), [older, history(&["--since", "1021", &copy("run-4")])].concat());
     assert!(lines(&["job1", &db]).contains(&"1021 | job1 | purged | bob".to_owned()));
     assert!(run_to(0, &["spec", "ancient", &db]).stdout.contains("job \"ancient\""));
 }
