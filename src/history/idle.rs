@@ -102,8 +102,8 @@ impl IdleJob {
             let was_zero = is_zero(counts.as_ref());
             action_on(act, job).into_iter().for_each(|action| follow_counts(&mut counts, action));
             let reason = match action_on(act, job) {
-                Some(JobAction::Stopped { .. } | JobAction::Changed(JobEdit::Stopped, ..)) => IdleReason::Stopped,
-                Some(JobAction::Purged { .. }) => IdleReason::Purged,
+                Some(JobAction::Stopped | JobAction::Changed(JobEdit::Stopped, ..)) => IdleReason::Stopped,
+                Some(JobAction::Purged) => IdleReason::Purged,
                 Some(JobAction::Collected) => IdleReason::Collected,
                 Some(JobAction::Changed(..))
                     if was_zero && is_zero(counts.as_ref()) && matches!(idle, Some((IdleReason::ScaledToZero, _))) =>

@@ -80,6 +80,14 @@ impl Summaries {
         if folding != Folding::Restarts {
             acts.retain(|act| !matches!(&act.action, Action::Summary(_, ActSummary::Restarted(run)) if !run.is_driven));
         }
+        // The order must not depend on when each was found.
+        acts.sort_by_cached_key(|act| match &act.action {
+            Action::Summary(job, summary) => {
+                let is_shortfall = matches!(summary, ActSummary::Shortfall(_));
+                Some((is_shortfall, job.clone(), serde_json::json!(summary).to_string()))
+            }
+            _ => None,
+        });
         Summaries { steps: acts.iter().flat_map(|act| folding.steps(act)).collect(), acts }
     }
 

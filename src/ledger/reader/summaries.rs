@@ -70,10 +70,7 @@ impl LedgerFile {
                 _ => {}
             }
         }
-        let mut acts: Vec<Act> = rows.into_iter().map(|row| row.act).collect();
-        acts.sort_by_cached_key(|act| {
-            (!matches!(act.action, Action::Summary(_, ActSummary::Restarted(_))), act.at.index)
-        });
+        let acts: Vec<Act> = rows.into_iter().map(|row| row.act).collect();
         Ok(StoredSummaries { listed: Summaries::new(acts, folding), older_restarts })
     }
 }
