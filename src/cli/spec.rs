@@ -132,15 +132,25 @@ impl SpecCommand {
         if let Some(warning) = ledger.unrecorded_specs()? {
             reporter.warn(warning);
         }
-        let span = ledger.event_span(range, reporter)?;
+        let span = ledger.event_span(&super::ledger::committed(ledger, *range, &self.replay, reporter)?, reporter)?;
         let missing = |error| super::ledger::unless_in_gap(error, &span.gaps, &self.replay, reporter);
         let key = ledger.find_job(name, self.namespace.as_deref()).map_err(missing)?;
-        let (_, until) = span.entries.unwrap_or_default();
-        let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
+        let (_, mut until) = span.entries.unwrap_or_default();
+        let (spec, unproven) = loop {
+            let spec = ledger.spec(&key, self.version, until)?.ok_or_else(|| missing(self.not_found(&key)))?;
+            match ledger.unproven_spec(&key, &spec, until)? {
+                Some(at) if self.replay.committed_only => until = at.prev(),
+                unproven => break (spec, unproven),
+            }
+        };
         // A ledger marks an unknown number with the highest one.
         self.print(&key, &spec, Some(spec.version).filter(|version| *version != u64::MAX), reporter)?;
         let doubts = ledger.spec_doubts(&key, &span)?;
         let exit = super::ledger::judge(&doubts.gaps, &self.replay, reporter);
+        if let Some(at) = unproven {
+            reporter.warn(format!("entry {at} is unproven: the cluster may not have committed it"));
+            return Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete });
+        }
         let Some(at) = doubts.unkept.filter(|_| self.version.is_none()) else { return Ok(exit) };
         reporter.warn(format!("entry {at} changed {key} again, and no run with --keep-specs saved that version"));
         Ok(if self.replay.allow_incomplete { exit } else { Exit::Incomplete })

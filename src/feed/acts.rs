@@ -6,6 +6,7 @@ use super::ids::{LineId, UsedIds};
 use super::printed::PrintedLines;
 use super::resume::ActFate;
 use crate::acts::{Act, ActStanding};
+use crate::filter::{EntryType, Filter};
 use crate::follow::StartCause;
 use crate::history::{EventId, Wanted};
 use crate::replay::Replay;
@@ -61,6 +62,7 @@ struct Candidate {
 }
 
 pub struct ActFeed {
+    pub filter: Filter,
     wanted: Wanted,
     namespace: Option<String>,
     since: Index,
@@ -76,7 +78,16 @@ impl ActFeed {
     /// Begins at the entry `since`, and there after the line `after`.
     pub fn new(wanted: Wanted, namespace: Option<String>, since: Index, after: Option<LineId>) -> Self {
         let withheld = after.map(|_| Vec::new());
-        ActFeed { wanted, namespace, since, after, withheld, printed: PrintedLines::default(), ids: UsedIds::default() }
+        ActFeed {
+            filter: Filter::default(),
+            wanted,
+            namespace,
+            since,
+            after,
+            withheld,
+            printed: PrintedLines::default(),
+            ids: UsedIds::default(),
+        }
     }
 
     /// A gap, if the server has compacted entries that the feed should begin with.
@@ -114,7 +125,7 @@ impl ActFeed {
         // The last repeated entry can gain acts, such as a recovery.
         acts.retain(|act| !self.printed.is_repeated(act.index().next()));
         let mut news = ActNews::default();
-        let candidates = self.candidates(acts);
+        let candidates = self.candidates(acts, replay.last());
         let candidates = self.resume(candidates, replay, &mut news);
         let after = self.after.map(|after| after.event);
         let resumed = candidates.iter().position(|act| Some(act.id) == after).map_or(0, |place| place + 1);
@@ -134,13 +145,16 @@ impl ActFeed {
         news
     }
 
-    fn candidates(&self, acts: Vec<Act>) -> Vec<Candidate> {
+    fn candidates(&self, acts: Vec<Act>, last: Index) -> Vec<Candidate> {
         let events: Vec<Event> = acts.iter().map(Event::from).collect();
         let ids = EventId::of_all(&events);
         let candidate = |((act, event), id): ((Act, Event), EventId)| {
             let is_in_namespace = self.namespace.as_ref().is_none_or(|namespace| *namespace == event.namespace);
             // A gap can hide acts of any sender and namespace.
-            let is_wanted = act.is_gap() || is_in_namespace && self.wanted.takes_act(&act);
+            let is_wanted = act.is_gap()
+                || is_in_namespace
+                    && self.wanted.takes_act(&act)
+                    && self.filter.matches_act(&act, EntryType::Snapshot, last);
             Candidate { id, event, standing: act.standing(), is_wanted }
         };
         acts.into_iter().zip(events).zip(ids).map(candidate).collect()

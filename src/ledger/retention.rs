@@ -100,7 +100,7 @@ const REMOVE: &[&str] = &[
     "DELETE FROM undone_spec WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
     "DELETE FROM undone_problem WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
     "DELETE FROM undone WHERE after_idx < ?1",
-    "DELETE FROM name WHERE ?1 > 0 AND NOT EXISTS (SELECT 1 FROM event WHERE job = name.object)
+    "DELETE FROM name WHERE ?1 > 0 AND object_kind != 'node' AND NOT EXISTS (SELECT 1 FROM event WHERE job = name.object)
         AND NOT EXISTS (SELECT 1 FROM event WHERE object = name.object)
         AND NOT EXISTS (SELECT 1 FROM event WHERE done_by = name.name AND coalesce(accessor, '') = name.object)
         AND NOT EXISTS (SELECT 1 FROM event_link WHERE object = name.object)

@@ -18,6 +18,17 @@ fn history_marks_them_and_spec_warns() {
 }
 
 #[test]
+fn a_ledger_knows_them_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(0, &["audit", "--keep-specs", "--db", &ledger, &thawed()]);
+    assert!(run_to(3, &["history", "web", &ledger]).stdout.contains("purged (unproven"));
+    assert!(!run_to(3, &["history", "--committed-only", "web", &ledger]).stdout.contains("purged"));
+    assert!(run_to(3, &["spec", "j773", &ledger]).stderr.contains("entry 1578 is unproven"));
+    assert_eq!(run_to(3, &["spec", "--committed-only", "j773", &ledger]).stdout, "");
+}
+
+#[test]
 fn committed_only_leaves_them_out() {
     let (dir, log) = (tempfile::tempdir().unwrap(), thawed());
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();

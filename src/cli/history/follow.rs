@@ -90,11 +90,18 @@ impl HistoryCommand {
         }
         let bodies = following.bodies();
         let Some(mut replay) = following.start()? else { return Ok(following.exit()) };
+        if self.filter.needs_type() {
+            return Err(Error::Usage(
+                "--filter type= does not work with --follow; try `raftscope logs --follow`".into(),
+            ));
+        }
+        self.filter.check(&replay.evidence)?;
         let wanted = self.wanted(what, Haystack::Log(&replay))?;
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
         let namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(str::to_owned);
         let (scope, reporter) = (wanted.scope(), reporter.immediate());
         let mut feed = ActFeed::new(wanted, namespace, replay.since().unwrap_or_default(), self.follow.after);
+        feed.filter = self.filter.clone();
         if let Some(gap) = feed.missed(&replay) {
             reporter.warn(format!("{}; the server has compacted them", gap.event.text));
             self.write_line(&gap, "")?;

@@ -25,7 +25,6 @@ pub use lines::EventLines;
 #[command(
     override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
     mut_arg("since", |since| since.value_parser(follow::since)),
-    mut_arg("filter", |filter| filter.conflicts_with("follow")),
     before_help = "Examples:
   raftscope history server/raft                  what people and tools did to the cluster
   raftscope history web server/raft              the life of the job `web`

@@ -5,10 +5,12 @@ use std::ops::RangeInclusive;
 
 use rusqlite::{Connection, Params, Result as Sqlite, Row, params};
 
+use super::problems::problem_at;
 use super::{LedgerFile, LedgerSpan};
 use crate::acts::released::ReleasedEvent;
 use crate::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
 use crate::error::Error;
+use crate::fsm::id::Id;
 use crate::history::{Folding, Wanted};
 use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
@@ -87,7 +89,13 @@ impl LedgerFile {
         let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(subject, folding, from, to))?;
         let unproven = self.read(|_| Ok(self.unproven()?))?;
         let others = summaries.listed.acts.iter().cloned().chain(span.gaps.iter().map(|gap| gap.act(to)));
-        let others = others.map(|act| PlacedAct { place: act.at.index, act });
+        let silences = match subject {
+            Some(Subject::Node(id, _)) => {
+                self.read_from_schema(migrate::WITH_SOURCES, |conn| older_silences(conn, id))?
+            }
+            _ => Vec::new(),
+        };
+        let others = others.chain(silences).map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
         self.each_page(subject, from..=to, more, |mut page| {
             page.retain(|act| act.standing != ActStanding::Current || !summaries.stand_for(act));
@@ -202,6 +210,29 @@ fn entries_about(conn: &Connection, subject: &Subject, first: Index, last: Index
     // A gap is about everything. An older schema recorded only its kind.
     add("event WHERE verb IN (?1, 'restore_unexplained')", kind::GAP)?;
     Ok(found)
+}
+
+/// Schema 9 kept no status changes of a node, but its problems show when the node went silent and came back.
+fn older_silences(conn: &Connection, node: &Id) -> Sqlite<Vec<Act>> {
+    let through = Unrecorded::Nodes.through(conn)?.unwrap_or_default();
+    let sql = "SELECT json FROM problem WHERE check_name = 'node_down' AND json ->> '$.evidence.nodes[0]' = ?";
+    let mut acts = Vec::new();
+    for problem in conn.rows(sql, [node.to_string()], |row| problem_at(row, 0))? {
+        let target =
+            Target { kind: TargetKind::Node, object: node.to_string(), name: problem.object, ..Target::default() };
+        let ended = problem.until.map(|until| (until, format!("[resolved] {}", problem.text)));
+        for (at, text) in [(problem.since, problem.text)].into_iter().chain(ended).filter(|(at, _)| at.index <= through)
+        {
+            let event = ReleasedEvent { target: target.clone(), kind: "node".into(), text, scope: Scope::Object };
+            let time = at.time.map(|time| EntryTime { time, time_from: None });
+            acts.push(Act::new(
+                Stamp { index: at.index, time, ..Stamp::default() },
+                Sender::Unnamed,
+                Action::Released(event),
+            ));
+        }
+    }
+    Ok(acts)
 }
 
 /// An act for each specification that has none.

@@ -57,6 +57,17 @@ impl LedgerFile {
         self.read(|_| self.read_spec(key, version, until))
     }
 
+    /// The unproven entry that gave a job its specification at `until`, or removed the job.
+    #[doc(hidden)]
+    pub fn unproven_spec(&self, key: &JobKey, spec: &JobSpec, until: Index) -> Result<Option<Index>, LedgerError> {
+        self.read(|conn| {
+            let sql = "SELECT max(idx) FROM spec WHERE namespace = ? AND job = ? AND idx <= ? AND version IN (?, -1)";
+            let made = conn.value(sql, params![key.namespace, key.id, int(until.0), int(spec.version)])?.map(index);
+            let (unproven, mut entries) = (self.unproven()?, made.into_iter().chain(spec.purged.map(|(at, _)| at)));
+            Ok(entries.find(|at| unproven.iter().any(|entries| entries.contains(at))))
+        })
+    }
+
     /// The index, time and kind of the job's last event that has one of `kinds` and meets an SQL condition.
     fn last_event(
         &self,

@@ -9,7 +9,7 @@ use crate::audit::Audited;
 use crate::fsm::state::State;
 use crate::ledger::findings::{self, AuditedSpan};
 use crate::ledger::sql::{CachedQueries, index, int};
-use crate::ledger::{Ledger, LedgerError, coverage};
+use crate::ledger::{Ledger, LedgerError, LedgerGap, coverage};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
@@ -128,7 +128,8 @@ impl LedgerWriter<'_> {
                 UndoneReason::Restore => "the cluster was rebuilt from a backup",
                 UndoneReason::Replaced => "the cluster went back to an earlier state",
             };
-            notes.warn(format!("{why}; the ledger keeps its entries {first} to {last}, and marks them as undone"));
+            let entries = LedgerGap { first_index: first, last_index: last, ..LedgerGap::default() };
+            notes.warn(format!("{why}; the ledger keeps {entries} as undone"));
         }
         if std::mem::take(&mut self.sources.has_new_run) || self.end <= self.last {
             self.report_gaps(notes)?;

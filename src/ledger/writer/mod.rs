@@ -7,6 +7,7 @@ mod cluster;
 mod commit;
 mod entries;
 mod events;
+mod names;
 mod problems;
 mod rules;
 mod sources;

@@ -83,6 +83,7 @@ impl LedgerWriter<'_> {
         self.first_uncommitted.get_or_insert(idx);
         let values = params![idx, int(term.0), role, self.rules.name, differences];
         conn.run("INSERT INTO snapshot VALUES (NULL, ?, ?, ?, ?, ?)", values)?;
+        self.write_snapshot_names(state)?;
         let last_ids = CHANGE_TABLES.map(|table| conn.value(&format!("SELECT max(id) FROM {}", table.name), []));
         let mut keys: Vec<&JobKey> = state.jobs().map(|job| &job.key).collect();
         // A summary can outlive its job.

@@ -72,3 +72,17 @@ fn a_copy_from_before_the_backup_undoes_nothing() {
     assert_eq!(new.ledger.ask(current), before);
     assert_eq!(new.ledger.ask("SELECT count(*) FROM undone"), "1\n");
 }
+
+#[test]
+fn a_log_that_no_longer_shows_the_restore_loses_no_act() {
+    for name in ["deletes", "records-nothing"] {
+        let Rebuild { ledger, raft, .. } = rebuild(name);
+        let acts = |history: Value| Vec::from_iter(history.as_array().unwrap().iter().map(|act| act["time"].clone()));
+        let before = acts(ledger.run(0, &["history", "--json"]).json());
+        let snapshots = fs::read_dir(format!("{raft}/snapshots")).unwrap().map(|entry| entry.unwrap().path());
+        fs::remove_dir_all(snapshots.min().unwrap()).unwrap();
+        assert!(ledger.add(&[&raft]).stderr.contains("as undone"));
+        let after = acts(ledger.run(0, &["history", "--json"]).json());
+        assert!(before.iter().all(|act| after.contains(act)) && after.last() != before.last(), "{name}");
+    }
+}

@@ -58,12 +58,29 @@ fn of_a_wrong_count() {
 }
 
 #[test]
-fn the_stored_facts_give_the_stored_text() {
-    let ledger = TestLedger::new();
-    ledger.add(&[&fixture("night-1/server.tar.gz")]);
-    let before = ledger.run(0, &["history", "--all"]).stdout;
-    ledger.ask("UPDATE event SET text = 'reworded'");
-    assert_eq!(ledger.run(0, &["history", "--all"]).stdout, before);
+fn of_runs_of_nomad_restart() {
+    assert_same_answers("nomad_restart/overlaps.tar.xz");
+}
+
+#[test]
+fn a_node_has_a_history() {
+    let (log, ledger) = (fixture("post-mortem/acl.tar.xz"), TestLedger::new());
+    ledger.add(&[&log]);
+    assert_eq!(
+        ledger.run(0, &["history", "--json", "worker-b"]).stdout,
+        run(&["history", "--json", "worker-b", &log]).stdout
+    );
+}
+
+#[test]
+fn readers_render_the_facts_and_ignore_the_stored_text() {
+    for log in ["night-1/server.tar.gz", "post-mortem/acl.tar.xz", "reports/role-lost-policy/raft.tar.gz"] {
+        let ledger = TestLedger::new();
+        ledger.add(&[&fixture(log)]);
+        let before = ledger.run(0, &["history", "--all", "--json"]).stdout;
+        ledger.ask("UPDATE event SET text = 'reworded'");
+        assert_eq!(ledger.run(0, &["history", "--all", "--json"]).stdout, before, "{log}");
+    }
 }
 
 #[test]
