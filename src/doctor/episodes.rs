@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::{HashMap, HashSet};
+use serde::{Deserialize, Serialize};
 
 use super::checks::CheckRole;
 use super::exam::{Exam, Occasion, counted};
 use super::job_exam::JobExam;
 use super::patient::Patient;
 use super::sighting::{CheckId, Description, Sighting, run_checks};
-use super::{Mark, Problem, ProblemCause};
+use super::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::fsm::table::RowKey;
 use crate::types::Index;
 
@@ -26,7 +27,7 @@ pub(super) struct Episodes {
 }
 
 /// What the doctor said of a problem after an entry, and until its next revision.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ProblemRevision {
     pub at: Index,
     pub problem: Problem,
@@ -233,8 +234,7 @@ impl Episodes {
     pub fn revise(&mut self, exam: &Exam<'_>, patients: &[Patient]) {
         let Some(Revisions { list, latest, examined }) = &mut self.revisions else { return };
         // The problem of a node quotes its allocations.
-        let has_node_problem =
-            !self.open.is_empty() && self.of_patient.keys().any(|other| matches!(other, Patient::Node(_)));
+        let has_node_problem = self.open.values().any(|episode| episode.problem.object_kind == ProblemObject::Node);
         for patient in patients.iter().filter(|_| has_node_problem) {
             let Patient::Job(job) = patient else { continue };
             let nodes = exam.state.allocs_of(job).map(|alloc| Patient::Node(alloc.node_id.clone()));

@@ -148,7 +148,7 @@ pub(super) fn save_names(conn: &Connection, act: &Act) -> Result<()> {
     };
     let has_name = |kind| matches!(kind, TargetKind::Node | TargetKind::Object(_));
     let Target { kind, namespace, job, object, name } = act.target();
-    if !job.is_empty() {
+    if !job.is_empty() && !job.contains("/dispatch-") && !job.contains("/periodic-") {
         save(TargetKind::Job, &namespace, &job, "")?;
     }
     if has_name(kind) && !matches!(act.action, Action::Refused(_)) {

@@ -49,16 +49,19 @@ CREATE TABLE name (
 CREATE TABLE event_revision AS SELECT * FROM event WHERE 0;
 CREATE INDEX event_revision_by_end ON event_revision (until_idx);
 
--- What `raftscope doctor` said of a problem from an entry on.
+-- What `raftscope doctor` said of a problem after each entry that changed it, in blocks. `doctor --until` reads them.
 CREATE TABLE problem_revision (
-    idx INTEGER NOT NULL,
+    id INTEGER PRIMARY KEY,
     check_name TEXT NOT NULL,
     namespace TEXT,
     object TEXT NOT NULL,
     since_idx INTEGER NOT NULL, -- the start of the problem, as far as that run knew
-    json TEXT NOT NULL
+    idx INTEGER NOT NULL,       -- the entries of the first and the last revision in this block
+    last_idx INTEGER NOT NULL,
+    revisions INTEGER NOT NULL, -- how many
+    block BLOB NOT NULL         -- a JSON array of {"at": entry, "problem": as in problem.json}, compressed with zstd
 );
-CREATE INDEX problem_revision_by_idx ON problem_revision (idx);
+CREATE INDEX problem_revision_by_end ON problem_revision (last_idx);
 CREATE INDEX problem_revision_by_object ON problem_revision (object, check_name, idx);
 
 -- A run of entries that the cluster may have committed, and whose indexes it has since used again. All other tables and

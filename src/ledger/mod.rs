@@ -21,6 +21,7 @@ pub mod parquet;
 pub mod parquet;
 mod reader;
 mod retention;
+mod revisions;
 mod sql;
 mod unrecorded;
 mod writer;

@@ -92,9 +92,10 @@ const REMOVE: &[&str] = &[
     "DELETE FROM event_link WHERE idx <= ?1",
     "DELETE FROM event_revision WHERE until_idx <= ?1",
     // A problem that lasts keeps the wording that it had at the start.
-    "DELETE FROM problem_revision AS old WHERE idx <= ?1 AND (NOT json ->> 'open' OR EXISTS (
-         SELECT 1 FROM problem_revision WHERE object = old.object AND check_name = old.check_name
-            AND namespace IS old.namespace AND idx > old.idx AND idx <= ?1))",
+    "DELETE FROM problem_revision AS old WHERE last_idx <= ?1 AND (
+         NOT EXISTS (SELECT 1 FROM problem WHERE object = old.object AND check_name = old.check_name)
+         OR EXISTS (SELECT 1 FROM problem_revision WHERE object = old.object AND check_name = old.check_name
+                       AND namespace IS old.namespace AND idx > old.idx AND idx <= ?1))",
     "DELETE FROM undone_entry WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
     "DELETE FROM undone_event WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",
     "DELETE FROM undone_spec WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",

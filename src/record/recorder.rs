@@ -102,7 +102,8 @@ impl<'b> Recorder<'b> {
             self.writer.write_findings(audited, audited_from);
             self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
         }
-        let revisions = [self.doctor.take_revisions(), self.count_revisions.take()].concat();
+        let mut revisions = self.doctor.take_revisions();
+        revisions.append(&mut self.count_revisions.borrow_mut());
         self.writer.write_problems([self.doctor.problems(state), self.wrong_counts.clone()].concat(), revisions);
         self.doctor.forget_resolved();
         Ok(self.writer.commit(state, notes)?)

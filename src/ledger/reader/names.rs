@@ -1,6 +1,6 @@
 //! Looks up names and IDs in a ledger.
 
-use rusqlite::{Connection, Result as Sqlite, Row};
+use rusqlite::{Connection, Result as Sqlite, Row, params};
 
 use super::{LedgerFile, LedgerSpan};
 use crate::acts::senders::{Namesakes, Sender, TokenOwner};
@@ -115,6 +115,11 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
     let jobs =
         "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event WHERE verb IS NULL AND job NOT NULL";
     let mut found = conn.rows(jobs, [], target)?;
+    for beginning in &beginnings {
+        let sql = "SELECT DISTINCT 'job', coalesce(namespace, ''), job, '', '' FROM event
+                    WHERE job >= ?1 AND job < ?1 || char(0x10ffff) LIMIT ?2";
+        found.extend(conn.rows(sql, params![beginning, MOST_IDS], target)?);
+    }
     for table in ["event", "undone_event"] {
         let sql =
             format!("SELECT DISTINCT {columns} FROM {table} WHERE object >= ?1 AND object < ?1 || char(0x10ffff)");

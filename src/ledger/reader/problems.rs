@@ -1,13 +1,13 @@
 //! The problems in a ledger.
 
 use rusqlite::types::Type;
-use rusqlite::{Connection, Result as Sqlite, Row, params};
+use rusqlite::{Connection, Result as Sqlite, Row};
 
 use super::LedgerFile;
 use crate::doctor::{Mark, Problem};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, migrate};
+use crate::ledger::{LedgerError, migrate, revisions};
 use crate::types::Index;
 
 impl LedgerFile {
@@ -25,7 +25,7 @@ impl LedgerFile {
                 if problem.until.is_none_or(|end| end.index > until) {
                     (problem.open, problem.until) = (true, None);
                     if has_revisions {
-                        let Some(then) = revision(conn, &problem, until)? else { continue };
+                        let Some(then) = revisions::of(conn, &problem, until)? else { continue };
                         problem = then;
                     }
                 }
@@ -66,23 +66,6 @@ impl LedgerFile {
                 .map(|idx| format!("no copy had the state at entry {idx}, so problems of that time can be missing")))
         })
     }
-}
-
-/// A problem as the doctor described it after an entry; `None` if the doctor had not found it yet.
-fn revision(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Problem>> {
-    // A run that began later saw a later start. Another problem's revisions have that problem's start.
-    let sql = "SELECT json FROM problem_revision r
-                WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx <= ?4 AND (since_idx = ?5 OR (
-                      idx >= ?5 AND since_idx >= ?5 AND NOT EXISTS (
-                          SELECT 1 FROM problem WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx = r.since_idx)))
-                ORDER BY idx DESC, rowid DESC LIMIT 1";
-    let Problem { check, namespace, object, since, .. } = problem;
-    let values = params![object, check, namespace, int(at.0), int(since.index.0)];
-    let then = conn.rows(sql, values, |row| problem_at(row, 0))?.pop();
-    Ok(then.map(|then| match then.since == *since {
-        true => then,
-        false => Problem { since: *since, cause: problem.cause.clone(), ..then },
-    }))
 }
 
 pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {

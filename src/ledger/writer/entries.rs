@@ -13,8 +13,8 @@ use crate::entry::split;
 use crate::evidence::{LogType, Record};
 use crate::fsm::outcome::Outcome;
 use crate::history::why::UNKNOWN_OUTCOME;
-use crate::ledger::LedgerProblem;
 use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::ledger::{LedgerProblem, revisions};
 use crate::replay::clock::EntryTime;
 use crate::replay::{Replayed, committed};
 
@@ -274,7 +274,6 @@ impl LedgerWriter<'_> {
             "fault",
             "finding",
             "problem",
-            "problem_revision",
             "event_link",
             "entry_time",
         ] {
@@ -287,6 +286,7 @@ impl LedgerWriter<'_> {
         ] {
             conn.execute(reopen, [first, last])?;
         }
+        revisions::remove(conn, first, last)?;
         sources::remove(conn, first, last)?;
         self.sources.has_new_run = true;
         if last >= self.last {

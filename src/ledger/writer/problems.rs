@@ -7,6 +7,7 @@ use rusqlite::{Result as Sqlite, params};
 use super::LedgerWriter;
 use crate::doctor::{Mark, Problem, ProblemRevision};
 use crate::ledger::reader::problems::{mark, problem_at};
+use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
 
@@ -131,16 +132,10 @@ impl LedgerWriter<'_> {
     }
 
     /// This run's revisions replace the ledger's from the entry `replaced` to this run's last.
-    fn write_problem_revisions(&self, revisions: Vec<ProblemRevision>, replaced: i64) -> Sqlite<()> {
+    fn write_problem_revisions(&self, list: Vec<ProblemRevision>, replaced: i64) -> Sqlite<()> {
         let conn = &self.ledger.conn;
-        conn.run("DELETE FROM problem_revision WHERE idx BETWEEN ? AND ?", [replaced, self.end])?;
-        for ProblemRevision { at, problem } in revisions {
-            if (replaced..=self.end).contains(&int(at.0)) {
-                let (Problem { check, namespace, object, since, .. }, json) = (&problem, serde_json::json!(problem));
-                let values = params![int(at.0), check, namespace, object, int(since.index.0), json.to_string()];
-                conn.run("INSERT INTO problem_revision VALUES (?, ?, ?, ?, ?, ?)", values)?;
-            }
-        }
+        revisions::remove(conn, replaced, self.end)?;
+        revisions::add(conn, list.into_iter().filter(|revision| (replaced..=self.end).contains(&int(revision.at.0))))?;
         if replaced == self.base {
             Unrecorded::Revisions.filled(conn, index(self.base), index(self.end))
         } else {

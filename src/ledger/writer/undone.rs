@@ -96,9 +96,12 @@ impl Divergence {
                 Some(entry) => Ok(kept_from(conn, entry.idx)?.is_some_and(|kept| kept.time < entry.time)),
                 None => Ok::<_, rusqlite::Error>(false),
             };
-            let is_new_cluster = is_foreign(before.first())? && is_foreign(before.last())?;
             let restored = dated(log, restore + 1..=restore + 1).pop();
-            let is_behind = restore <= newest.idx && restored.is_some_and(|restored| newest.time < restored.time);
+            let is_later = restored.is_some_and(|restored| newest.time < restored.time);
+            // A test cluster can restore the backup of one that goes on running.
+            let is_successor = is_later || (restored.is_some() && kept_from(conn, restore + 1)? == restored);
+            let is_new_cluster = is_successor && is_foreign(before.first())? && is_foreign(before.last())?;
+            let is_behind = is_later && restore <= newest.idx;
             if is_new_cluster || (is_behind && before.is_empty()) {
                 let entries = before.last().map(|last| first.min(1)..=last.idx);
                 return Ok(Divergence { restore: Some(restore), entries, id: None, after: restore - 1 });

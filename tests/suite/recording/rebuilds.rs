@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use serde_json::Value;
 
 use super::TestLedger;
-use crate::common::{check_schema, fixture};
+use crate::common::{check_schema, fixture, refused};
 
 struct Rebuild {
     ledger: TestLedger,
@@ -85,4 +85,29 @@ fn a_log_that_no_longer_shows_the_restore_loses_no_act() {
         let after = acts(ledger.run(0, &["history", "--json"]).json());
         assert!(before.iter().all(|act| after.contains(act)) && after.last() != before.last(), "{name}");
     }
+}
+
+fn one_server(name: &str) -> String {
+    fixture(&format!("disasters/one-server-{name}.tar.xz"))
+}
+
+#[test]
+fn the_old_servers_disk_adds_the_acts_that_the_recorder_missed() {
+    let ledger = TestLedger::new();
+    ledger.add(&["--until", "50", &one_server("old")]);
+    for name in ["new", "old", "new", "old"] {
+        ledger.add(&[&one_server(name)]);
+    }
+    let history = ledger.run(0, &["history", "--by", "dana"]).stdout;
+    let last: Vec<&str> = history.lines().skip_while(|line| !line.contains("lost/a")).collect();
+    let [a, b, c] = last[..] else { panic!("{history}") };
+    assert!(a.contains("(undone") && b.contains("lost/b created (undone") && !c.contains("undone"), "{history}");
+}
+
+#[test]
+fn a_cluster_that_runs_beside_the_recorded_one_is_refused() {
+    let ledger = TestLedger::new();
+    ledger.add(&[&one_server("old")]);
+    ledger.ask("UPDATE entry SET appended_at = '2027-01-01T00:00:00.000000000Z' WHERE idx = 51");
+    refused(&["audit", "--db", &ledger.path, &one_server("new")], &["another cluster"]);
 }

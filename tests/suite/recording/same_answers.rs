@@ -14,7 +14,7 @@ fn assert_same_answers(name: &str) {
     let number = |sql| ledger.ask(sql).trim().parse::<usize>().unwrap();
     let (base, last) = (number("SELECT min(idx) FROM snapshot"), number("SELECT max(idx) FROM entry"));
     // Only these moments and jobs can show a difference that the last entry hides.
-    let busy = "SELECT idx, coalesce(namespace, 'default') || '/' || object FROM problem_revision
+    let busy = "SELECT idx, namespace || '/' || object FROM problem
                  WHERE json ->> 'object_kind' = 'job' AND idx > (SELECT min(idx) FROM snapshot)
                 UNION ALL SELECT known_idx, namespace || '/' || job FROM event_revision";
     let busy = ledger.ask(busy);

@@ -1,0 +1,97 @@
+//! The revisions of problems. A problem can be reworded at every entry, so they are stored in compressed blocks.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use rusqlite::{Connection, Result, Row, params};
+
+use super::sql::{CachedQueries, int};
+use crate::doctor::{Problem, ProblemRevision};
+use crate::types::Index;
+
+/// A recorder rewrites the last block of a problem at each commit.
+const PER_BLOCK: usize = 256;
+
+/// One problem, as one run knew it.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct BlockKey {
+    object: String,
+    check: String,
+    namespace: Option<String>,
+    since: i64,
+}
+
+impl BlockKey {
+    fn of(Problem { object, check, namespace, since, .. }: &Problem) -> Self {
+        BlockKey {
+            object: object.clone(),
+            check: check.clone(),
+            namespace: namespace.clone(),
+            since: int(since.index.0),
+        }
+    }
+}
+
+/// Adds revisions, which are in order, at entries that have none.
+pub(super) fn add(conn: &Connection, revisions: impl IntoIterator<Item = ProblemRevision>) -> Result<()> {
+    let mut by_problem: BTreeMap<BlockKey, Vec<ProblemRevision>> = BTreeMap::new();
+    revisions.into_iter().for_each(|one| by_problem.entry(BlockKey::of(&one.problem)).or_default().push(one));
+    for (key, mut list) in by_problem {
+        let take_last = "DELETE FROM problem_revision WHERE revisions < ?5 AND since_idx = ?4 AND id = (
+                             SELECT id FROM problem_revision
+                              WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx <= ?6
+                              ORDER BY idx DESC, id DESC LIMIT 1)
+                         RETURNING block";
+        let first = list.first().map(|first| int(first.at.0));
+        let values = params![key.object, key.check, key.namespace, key.since, int(PER_BLOCK as u64), first];
+        list.splice(0..0, conn.rows(take_last, values, block)?.into_iter().flatten());
+        list.chunks(PER_BLOCK).try_for_each(|revisions| insert(conn, revisions))?;
+    }
+    Ok(())
+}
+
+/// Removes those of the entries from `first` to `last`.
+pub(super) fn remove(conn: &Connection, first: i64, last: i64) -> Result<()> {
+    let sql = "DELETE FROM problem_revision WHERE last_idx >= ? AND +idx <= ? RETURNING block";
+    for revisions in conn.rows(sql, [first, last], block)? {
+        let end_of = |limit| revisions.partition_point(|revision| int(revision.at.0) <= limit);
+        insert(conn, revisions.split_at(end_of(first - 1)).0)?;
+        insert(conn, revisions.split_at(end_of(last.max(first - 1))).1)?;
+    }
+    Ok(())
+}
+
+/// A problem as the doctor described it after an entry; `None` if the doctor had not found it yet.
+pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Option<Problem>> {
+    // A run that began later saw a later start. Another problem's revisions have that problem's start.
+    let sql = "SELECT block FROM problem_revision r
+                WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx <= ?4 AND (since_idx = ?5 OR (
+                      idx >= ?5 AND since_idx >= ?5 AND NOT EXISTS (
+                          SELECT 1 FROM problem
+                           WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx = r.since_idx)))
+                ORDER BY idx DESC, id DESC LIMIT 1";
+    let Problem { check, namespace, object, since, .. } = problem;
+    let blocks = conn.rows(sql, params![object, check, namespace, int(at.0), int(since.index.0)], block)?;
+    let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem);
+    Ok(then.map(|then| match then.since == *since {
+        true => then,
+        false => Problem { since: *since, cause: problem.cause.clone(), ..then },
+    }))
+}
+
+fn insert(conn: &Connection, revisions: &[ProblemRevision]) -> Result<()> {
+    let Some((first, last)) = revisions.first().zip(revisions.last()) else { return Ok(()) };
+    let encode = || zstd::bulk::compress(&serde_json::to_vec(revisions)?, 1);
+    let block = encode().map_err(|error: io::Error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
+    let (BlockKey { object, check, namespace, since }, count) = (BlockKey::of(&first.problem), revisions.len() as u64);
+    let values = params![check, namespace, object, since, int(first.at.0), int(last.at.0), int(count), block];
+    conn.run("INSERT INTO problem_revision VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
+}
+
+fn block(row: &Row<'_>) -> Result<Vec<ProblemRevision>> {
+    let bytes: Vec<u8> = row.get(0)?;
+    let decode = || Ok(serde_json::from_slice(&zstd::decode_all(&*bytes)?)?);
+    decode().map_err(|error: io::Error| {
+        rusqlite::Error::FromSqlConversionFailure(0, rusqlite::types::Type::Blob, error.into())
+    })
+}
