@@ -358,7 +358,7 @@ impl Query {
         self.rows.filter.check(&source.evidence)?;
         let mut replay = source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)?;
         if let Some((name, replay)) = self.rows.name.as_ref().zip(replay.as_mut()) {
-            // A job that comes after the range is no typing mistake.
+            // A job that is registered after the range is not a typo.
             let (last, end) = (replay.last(), replay.range.1);
             replay.range.1 = last;
             self.rows.filter.require_subject(name.find(Haystack::Log(replay))?)?;

@@ -23,7 +23,7 @@ pub struct ProblemFeed {
 }
 
 impl ProblemFeed {
-    /// Problems that ended by the entry `heard` are no news.
+    /// Problems that had ended by the entry `heard` are not announced.
     pub fn after(heard: Index) -> Self {
         let mut open = PrintedLines::default();
         open.reach(heard);

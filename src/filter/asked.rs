@@ -12,7 +12,7 @@ impl Filter {
         self.conditions.push(Condition::new(Key::Namespace, false, vec![Value::Text(vec![namespace.to_owned()])]));
     }
 
-    /// A sender that is no token cannot be looked up.
+    /// Only a token can be looked up.
     #[doc(hidden)]
     pub fn require_sender(&mut self, name: &str, is_token: bool) {
         let name = name.strip_prefix("token:").unwrap_or(name);

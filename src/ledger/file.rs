@@ -15,7 +15,8 @@ use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, mi
 /// How long readers wait for the commit of a single run, and that commit for readers.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Every reader checks a ledger up to this size. The check of a larger one would take far longer than the answer.
+/// A ledger up to this size is checked whenever it is opened. Checking a larger one would take far longer than an
+/// answer, and would keep a restarted recorder waiting while the server compacts its log.
 const ALWAYS_CHECKED_BYTES: i64 = 16 << 20;
 
 /// A new ledger. It has no name before it is complete, so whatever ends the run leaves nothing behind.
@@ -60,7 +61,9 @@ pub(super) fn open(path: &Path) -> Result<Connection, LedgerProblem> {
     conn.execute_batch("PRAGMA synchronous = NORMAL; PRAGMA cache_size = -32000; BEGIN IMMEDIATE")?;
     conn.busy_timeout(PATIENCE)?;
     check(&conn)?;
-    check_integrity(&conn)?;
+    if is_small(&conn)? {
+        check_integrity(&conn)?;
+    }
     export::adopt(&conn)?;
     Ok(conn)
 }

@@ -24,7 +24,7 @@ fn a_meta_value_is_shown_only_if_it_is_short_and_no_credential() {
 }
 
 #[test]
-fn a_new_fingerprint_is_no_change() {
+fn a_new_fingerprint_is_not_a_change() {
     let node = |free, time| {
         let drivers = json!({"exec": {"Detected": true, "Healthy": true, "UpdateTime": time}});
         json!({"Attributes": {"unique.storage.bytesfree": free}, "Drivers": drivers})
