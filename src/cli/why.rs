@@ -1,6 +1,9 @@
 //! `why`: one entry explained, or why an allocation or evaluation exists and ended.
 
 mod ledger;
+mod panic;
+
+use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::error::Error;
@@ -8,6 +11,7 @@ use raftscope::filter::Filter;
 use raftscope::fsm::id::Id;
 use raftscope::fsm::state::State;
 use raftscope::history::chain::ChainTracer;
+use raftscope::history::panic::PanicClue;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
 use raftscope::history::{ActHistory, Wanted};
@@ -27,8 +31,8 @@ use super::history::EventLines;
 use super::legacy::keys::WhyDocument;
 use super::terminal::Reporter;
 
-const WHAT: &str = "An entry, a job, a node, the ID of an allocation or evaluation, or an error as the server logs it; \
-                    then the log, `.` by default";
+const WHAT: &str = "An entry, a job, a node, the ID of an allocation or evaluation, an error as the server logs it, or \
+                    a Go panic; then the log, `.` by default";
 
 /// What an entry did, or why an allocation or evaluation exists, ended or was replaced.
 #[derive(Args, Debug)]
@@ -57,22 +61,23 @@ pub struct WhyCommand {
 
 impl WhyCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
-        let (what, path) = match (self.ask.name_and_path("why")?, &self.ask.operands[..]) {
-            ((Some(name), path), _) => (name.text, path),
-            // An error can begin like a path.
-            (_, [what, path]) => (what.to_string_lossy().into_owned(), path.clone()),
-            (_, [what]) if !what.exists() && !what.has_root() => (what.to_string_lossy().into_owned(), ".".into()),
-            _ => return Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into())),
-        };
+        let (what, path) = self.what_and_path()?;
+        let panic = PanicClue::read(&what);
         self.filter = self.filter_flag.parse(&self.types.0)?;
         self.ask.by.iter().for_each(|by| self.filter.require_sender(by, self.ask.by_token().is_some()));
         if let Some(ledger) = LedgerFile::open(&path)? {
             super::ask::learn_nodes(&self.filter, &ledger)?;
-            return self.of_ledger(&what, &ledger, reporter);
+            return match &panic {
+                Some(clue) => self.panic_in_ledger(clue, &ledger, reporter),
+                None => self.of_ledger(&what, &ledger, reporter),
+            };
         }
         let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there is no entry to explain".into()))?;
         self.filter.check(&replay.evidence)?;
+        if let Some(clue) = &panic {
+            return self.panic_in_log(clue, replay, reporter);
+        }
         match Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter)? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {
                 let wanted = Wanted { only: Some(Box::new(move |event| event.index == at)), ..Wanted::default() };
@@ -92,6 +97,21 @@ impl WhyCommand {
             }
         }
         Ok(self.replay.judge(replay, reporter))
+    }
+
+    fn what_and_path(&self) -> Result<(String, PathBuf), Error> {
+        // A pasted text can begin like a path, as in `...0x87, 0xa9`.
+        if let [what, path] = &self.ask.operands[..]
+            && let Some(text) = what.to_str().filter(|text| text.contains(char::is_whitespace) && !what.exists())
+        {
+            return Ok((text.to_owned(), path.clone()));
+        }
+        match (self.ask.name_and_path("why")?, &self.ask.operands[..]) {
+            ((Some(name), path), _) => Ok((name.text, path)),
+            (_, [what, path]) => Ok((what.to_string_lossy().into_owned(), path.clone())),
+            (_, [what]) if !what.exists() && !what.has_root() => Ok((what.to_string_lossy().into_owned(), ".".into())),
+            _ => Err(Error::Usage("why: WHAT is missing; write `raftscope why WHAT [PATH]`".into())),
+        }
     }
 
     fn trace(&self, subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {

@@ -1,15 +1,18 @@
 //! Collects the acts of a replay: those of single entries, and the restarts and shortfalls that sum up several.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use super::Wanted;
-use super::error_text::ErrorText;
+use super::error_text::{ErrorFit, ErrorText};
 use super::live::Announced;
 use super::revisions::SummaryRevisions;
 use super::stretches::{Causes, Folding, Summaries};
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Namesakes;
-use crate::acts::{Act, ActReader, Action, Horizon, ObjectAction, Scope, Subject};
+use crate::acts::{Act, ActReader, Action, Horizon, Scope, Subject};
+use crate::entry::message_type::known_type;
+use crate::entry::split;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
@@ -24,6 +27,8 @@ pub struct ActHistory<'b> {
     pub(super) reader: ActReader<'b>,
     /// Keeps only the requests that were refused with this error.
     error: Option<ErrorText>,
+    /// How well each of them fits it.
+    error_fits: HashMap<Index, ErrorFit>,
     pub(super) folding: Folding,
     /// Where the replay ends.
     pub(super) horizon: Horizon,
@@ -42,6 +47,7 @@ impl<'b> ActHistory<'b> {
             acts,
             reader,
             error: None,
+            error_fits: HashMap::new(),
             folding: Folding::Restarts,
             horizon,
             restarts,
@@ -68,7 +74,7 @@ impl<'b> ActHistory<'b> {
         history
     }
 
-    /// For a ledger, which has the histories of jobs, nodes and settings, and the revisions of restarts and shortfalls.
+    /// For a ledger, which has the histories of jobs, nodes, volumes and settings, and the revisions of restarts and shortfalls.
     pub(crate) fn recording(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let history = ActHistory::with_older_acts(None, replay, bodies, Scope::Job);
         ActHistory { revisions: Some(SummaryRevisions::default()), ..history }
@@ -103,6 +109,9 @@ impl<'b> ActHistory<'b> {
         let summaries = self.summaries();
         let mut acts = std::mem::take(&mut self.acts);
         acts.retain(|act| !summaries.stand_for(act));
+        if let Some(best) = self.error_fits.values().max() {
+            acts.retain(|act| self.error_fits.get(&act.index()) == Some(best));
+        }
         acts.extend(summaries.acts);
         acts.sort_by_key(Act::index);
         acts
@@ -113,13 +122,23 @@ impl<'b> ActHistory<'b> {
     }
 
     fn collect(&mut self) {
+        self.collect_entry(&[]);
+    }
+
+    /// `data` is the payload of the entry that the acts are from, if it was replayed.
+    fn collect_entry(&mut self, data: &[u8]) {
         let has_summaries = self.has_summaries();
         for act in self.reader.acts.drain(..) {
             if has_summaries {
                 self.causes.act(&act);
             }
             let is_wanted = match &self.error {
-                Some(text) => matches!(&act.action, Action::Refused(request) if text.matches(&request.error)),
+                Some(text) => {
+                    let known = split(data).and_then(|command| known_type(command.kind));
+                    let fit = text.fit(&act, known.map_or("", |known| known.name));
+                    self.error_fits.extend(fit.map(|fit| (act.index(), fit)));
+                    fit.is_some()
+                }
                 None => {
                     act.listed_in() <= self.reader.scope || (self.revisions.is_some() && is_of_node_or_setting(&act))
                 }
@@ -131,12 +150,10 @@ impl<'b> ActHistory<'b> {
     }
 }
 
-/// Services and claims come and go with allocations, so they are as many.
+/// Services come and go with most allocations, so they are too many.
 fn is_of_node_or_setting(act: &Act) -> bool {
     match &act.action {
-        Action::Object(object, action) => {
-            object.kind != ObjectKind::Service && !matches!(action, ObjectAction::Claimed { .. })
-        }
+        Action::Object(object, _) => object.kind != ObjectKind::Service,
         action => matches!(action, Action::Node(..)),
     }
 }
@@ -181,7 +198,7 @@ impl Subscriber for ActHistory<'_> {
         if self.reader.scope >= Scope::Job {
             entry.net.deployments.iter().filter_map(|row| row.after).for_each(|after| self.causes.deployment(after));
         }
-        self.collect();
+        self.collect_entry(entry.record.data);
         if let Some(mut revisions) = self.revisions.take() {
             revisions.entry(&entry, self);
             self.revisions = Some(revisions);

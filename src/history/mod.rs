@@ -7,10 +7,13 @@
 pub mod chain;
 mod collect;
 mod error_text;
+mod error_words;
 mod event_id;
 mod fold;
 mod idle;
 mod live;
+#[doc(hidden)]
+pub mod panic;
 mod rendered;
 pub(crate) mod revisions;
 pub(crate) mod search;
@@ -31,7 +34,7 @@ pub use crate::acts::{Act, ActStanding};
 pub use crate::words::Event;
 #[doc(hidden)]
 pub use collect::ActHistory;
-pub(crate) use error_text::ErrorText;
+pub(crate) use error_text::{ErrorText, best_fitting};
 pub use event_id::EventId;
 #[doc(hidden)]
 pub use fold::{Folded, fold};

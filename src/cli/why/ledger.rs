@@ -37,7 +37,11 @@ impl WhyCommand {
             (not_a_name, None) => {
                 if !self.print_acts(ledger.refusals(what)?, &namesakes)? {
                     not_a_name.transpose().map_err(|error| unless_in_gap(error, &all.gaps, &self.replay, reporter))?;
-                    reporter.warn("no request in this ledger ended with such an error; it keeps only those of users");
+                    let doubt = match ledger.has_unknown_outcomes()? {
+                        true => "; how the entries that no run could replay ended is unknown",
+                        false => "",
+                    };
+                    reporter.warn(format!("no request in this ledger ended with such an error{doubt}"));
                     return Ok(Exit::Findings);
                 }
             }
@@ -52,7 +56,7 @@ impl WhyCommand {
         lines.finish()
     }
 
-    fn stored_entry(
+    pub(super) fn stored_entry(
         &self,
         moment: LogMoment,
         ledger: &LedgerFile,

@@ -5,12 +5,12 @@ use serde::Serialize;
 use super::LedgerFile;
 use crate::acts::{Act, ActStanding, Action};
 use crate::error::Error;
-use crate::history::{ErrorText, Wanted};
+use crate::history::Wanted;
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, int, time_at};
 use crate::replay::range::{LogMoment, Range};
 use crate::types::{Index, Term};
-use crate::words::{Event, kind};
+use crate::words::Event;
 
 /// An entry without its payload. It has those keys of `why --json` that a ledger can fill.
 #[derive(Debug, Serialize)]
@@ -100,17 +100,6 @@ impl LedgerFile {
                 })
             })?;
             Ok(found.pop().map(|entry| StoredEntry { counters, ..entry }))
-        })
-    }
-
-    /// The requests that were refused with the error `text`, as far as the ledger has them.
-    #[doc(hidden)]
-    pub fn refusals(&self, text: &str) -> Result<Vec<Act>, LedgerError> {
-        let error = ErrorText::new(text);
-        self.acts_where(|act| match &act.action {
-            Action::Refused(request) => error.matches(&request.error),
-            Action::Released(event) => event.kind == kind::REFUSED && error.matches(event.error()),
-            _ => false,
         })
     }
 }

@@ -1,6 +1,7 @@
 //! Answers from a ledger alone, for what the log has lost.
 
 mod entries;
+mod errors;
 mod events;
 mod names;
 pub(super) mod problems;

@@ -20,6 +20,9 @@ impl FromStr for LogMoment {
             let n = digits.parse().map_err(|_| format!("{text} is larger than any index"))?;
             return Ok(if text.starts_with('-') || n == 0 { LogMoment::Back(n) } else { LogMoment::At(n) });
         }
+        if let Some(index) = hexadecimal(text).filter(|index| *index > 0) {
+            return Ok(LogMoment::At(index));
+        }
         if let Some(time) = text.strip_prefix('@').and_then(iso_time) {
             return Ok(LogMoment::AsOf(time));
         }
@@ -32,6 +35,12 @@ impl FromStr for LogMoment {
 pub fn parse_number(text: &str) -> Option<u64> {
     let text = text.trim();
     text.parse().ok().or_else(|| digits(text)?.parse().ok())
+}
+
+/// `0x29`, as a Go stack trace prints it: with a `?` if the value may be outdated.
+fn hexadecimal(text: &str) -> Option<u64> {
+    let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"))?.trim_end_matches('?');
+    u64::from_str_radix(digits, 16).ok().filter(|_| !digits.starts_with('+'))
 }
 
 /// The digits of a whole number, without its thousands separators.

@@ -1,0 +1,97 @@
+//! `why` for a pasted Go panic. No message repeats the paste, since its bytes can be secrets.
+
+use raftscope::entry::message_type::short;
+use raftscope::error::Error;
+use raftscope::history::panic::{PanicCandidate, PanicClue};
+use raftscope::ledger::LedgerFile;
+use raftscope::render::{Cell, Field};
+use raftscope::replay::Replay;
+use raftscope::replay::range::{LogMoment, Range};
+
+use super::WhyCommand;
+use crate::cli::exit::Exit;
+use crate::cli::ledger::judge;
+use crate::cli::terminal::Reporter;
+
+static FIELDS: &[Field<PanicCandidate>] = &[
+    Field::text("Time", "time").shown(|found| Cell::time(found.time)),
+    Field::number("Index", "index"),
+    Field::number("Term", "term"),
+    Field::text("Command", "entry").shown(|found| short(&found.entry).into()),
+    Field::number("Bytes", "bytes"),
+];
+
+const NO_CLUE: &str = "nothing in this panic identifies an entry; include its `[]byte{…}` or the calls of nomadFSM in \
+                       its stack trace, or run `raftscope audit`, which lists the entries that crash a server";
+
+impl WhyCommand {
+    pub(super) fn panic_in_log(
+        &self,
+        clue: &PanicClue,
+        mut replay: Replay,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        match (&*clue.candidates(&*replay.evidence.log, &self.types.0)?, clue) {
+            ([], PanicClue::Calls(_)) => return Ok(not_found(NO_CLUE, reporter)),
+            ([], _) => {
+                let text = "no entry in this log has the bytes of this panic; use the log of the server that panicked";
+                return Ok(not_found(text, reporter));
+            }
+            ([only], _) => {
+                reporter.note(format!("the panic is about entry {}{}", only.index, self.known_since(only)));
+                self.explain(only.index, &mut replay, reporter)?;
+            }
+            (several, _) => self.list(several, clue, reporter)?,
+        }
+        Ok(self.replay.judge(replay, reporter))
+    }
+
+    pub(super) fn panic_in_ledger(
+        &self,
+        clue: &PanicClue,
+        ledger: &LedgerFile,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
+        let (found, all) =
+            (ledger.panic_candidates(clue, &self.types.0)?, ledger.event_span(&Range::default(), reporter)?);
+        if matches!(clue, PanicClue::Beginning(_)) {
+            reporter.warn(
+                "a ledger has no bodies, so only the type and size of the entries were compared; paste all bytes up to \
+                 `}`, or use the log",
+            );
+        }
+        match (&*found, clue) {
+            ([], PanicClue::Calls(_)) => Ok(not_found(NO_CLUE, reporter)),
+            ([], PanicClue::Part(_)) => {
+                Ok(not_found("a ledger has no bodies to search; paste all of `[]byte{…}`, or use the log", reporter))
+            }
+            ([], _) => Ok(not_found("no entry in this ledger fits this panic", reporter)),
+            ([only], _) => {
+                reporter.note(format!("the panic fits entry {}{}", only.index, self.known_since(only)));
+                self.stored_entry(LogMoment::At(only.index.0), ledger, &ledger.namesakes(&all)?, reporter)
+            }
+            (several, _) => self.list(several, clue, reporter).map(|()| judge(&all.gaps, &self.replay, reporter)),
+        }
+    }
+
+    fn list(&self, found: &[PanicCandidate], clue: &PanicClue, reporter: &Reporter) -> Result<(), Error> {
+        let advice = match clue {
+            PanicClue::Beginning(_) | PanicClue::Part(_) => "paste more of its bytes, or",
+            PanicClue::Whole(_) | PanicClue::Calls(_) => "a server stops at the first one that it applies;",
+        };
+        reporter.warn(format!("{} entries fit this panic; {advice} run `raftscope why INDEX`", found.len()));
+        self.output.rows(FIELDS).write_all(found)
+    }
+
+    /// A server that was rolled back panics on the types of later releases.
+    fn known_since(&self, found: &PanicCandidate) -> String {
+        let since = self.types.0.lookup(&found.entry).and_then(|number| self.types.0.since(number));
+        let since = since.filter(|since| *since > raftscope::types::Version::new(1, 0, 0));
+        since.map(|since| format!("; servers older than Nomad {since} do not know its type")).unwrap_or_default()
+    }
+}
+
+fn not_found(text: &str, reporter: &Reporter) -> Exit {
+    reporter.warn(text);
+    Exit::Findings
+}
