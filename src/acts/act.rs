@@ -10,6 +10,7 @@ use super::object_changes::ObjectChange;
 use super::placement::UnplacedGroup;
 use super::released::ReleasedEvent;
 use super::senders::Sender;
+use super::storage::{ClaimState, PluginHealth, PluginRole};
 use super::trouble::{FailedTask, TaskEventFacts, Trouble};
 use super::{ActSummary, ObjectRef};
 use crate::fsm::id::{Id, Word};
@@ -228,6 +229,29 @@ pub(crate) enum JobAction {
         changes: Changes<JobChange>,
         tag: Option<String>,
     },
+    /// The node is `None` if the evidence has neither the allocations' placement nor their rows.
+    LostAllocs {
+        node: Option<NodeTarget>,
+        how: NodeLoss,
+        allocs: Vec<Id>,
+        /// It is a system job, so no other node makes up for them.
+        is_absent: bool,
+    },
+    /// A system job got an allocation on a node from which it was absent.
+    BackOnNode {
+        node: NodeTarget,
+        alloc: Id,
+    },
+}
+
+/// What happened to the node of an allocation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NodeLoss {
+    Drained,
+    /// It is down or was purged.
+    Down,
+    Disconnected,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -420,6 +444,20 @@ pub(crate) enum ObjectAction {
     Claimed {
         alloc: JobPart,
         is_release: bool,
+        #[serde(default)]
+        node: Option<NodeTarget>,
+    },
+    /// A step between the two. The leader writes it again each time that it retries the next step.
+    Releasing {
+        alloc: JobPart,
+        node: Option<NodeTarget>,
+        state: ClaimState,
+    },
+    /// A node reports another health of a CSI plugin.
+    PluginReported {
+        node: NodeTarget,
+        role: PluginRole,
+        health: PluginHealth,
     },
     Restored(Rollback),
 }
@@ -465,12 +503,13 @@ impl Act {
             Action::Job(_, J::ScalingEvent(ScalingReport { message: None, is_error: false, .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
             | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
-            | Action::Job(_, J::Collected | J::Restored { .. })
+            | Action::Job(_, J::Collected | J::Restored { .. } | J::LostAllocs { .. } | J::BackOnNode { .. })
             | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut)
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Object(_, O::Restored(_)) => Scope::Job,
             Action::Deployment(_, D::Started { .. })
-            | Action::Object(_, O::Serving { .. } | O::Claimed { .. } | O::Superseded { .. }) => Scope::Object,
+            | Action::Object(_, O::Serving { .. } | O::Superseded { .. })
+            | Action::Object(_, O::Claimed { .. } | O::Releasing { .. }) => Scope::Object,
             Action::Object(object, action) if self.is_housekeeping(object.kind, action) => Scope::Object,
             Action::Cluster(_)
             | Action::Job(..)
@@ -507,7 +546,7 @@ impl Act {
         }
     }
 
-    /// Servers write the first settings and look after the keyring, and clients keep their services up to date.
+    /// Servers write the first settings and look after the keyring, and clients keep services and plugins up to date.
     fn is_housekeeping(&self, kind: ObjectKind, action: &ObjectAction) -> bool {
         let is_server = self.sender == Sender::Server;
         match kind {
@@ -515,6 +554,7 @@ impl Act {
             ObjectKind::RootKey => {
                 is_server && !matches!(action, ObjectAction::Rotated { .. } | ObjectAction::KeyRemoved { .. })
             }
+            ObjectKind::CsiPlugin => true,
             ObjectKind::Service => !self.sender.is_user(),
             _ => false,
         }

@@ -17,6 +17,7 @@ mod read;
 pub(crate) mod released;
 pub(crate) mod schedule;
 pub(crate) mod senders;
+pub(crate) mod storage;
 mod subject;
 mod summary;
 mod target;

@@ -57,6 +57,7 @@ kinds! {
     RootKey RootKeys "root key" "key",
     Service ServiceRegistrations "service" "service",
     CsiVolume CsiVolumes "volume" "volume",
+    CsiPlugin CsiPlugins "CSI plugin" "plugin",
     HostVolume HostVolumes "host volume" "host-volume",
     SchedulerConfig SchedulerConfig "scheduler configuration" "config",
     AutopilotConfig AutopilotConfig "autopilot configuration" "config",
@@ -86,6 +87,10 @@ impl ClusterObject {
         let name = row.map(|row| row.text(field)).filter(|name| !name.is_empty()).unwrap_or(&key.id);
         let key = if kind == ObjectKind::Service { RowKey::new(key.namespace.clone(), name) } else { key.clone() };
         ClusterObject { kind, key, name: name.to_owned() }
+    }
+
+    pub(crate) fn plugin(id: &str) -> Self {
+        ClusterObject::new(ObjectKind::CsiPlugin, &RowKey::new("", id), None)
     }
 
     pub(crate) fn pool(name: &str) -> Self {

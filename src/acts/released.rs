@@ -92,6 +92,19 @@ impl ReleasedEvent {
         name.clone_into(&mut self.target.name);
     }
 
+    /// The leader deletes only tokens that have expired, unless it replicates a deletion, which the sentence then says.
+    pub fn note_expiry(&mut self, sender: &Sender) {
+        if self.target.kind == TargetKind::TOKEN && *sender == Sender::Server && self.text.ends_with(" deleted") {
+            self.text += " after it expired";
+        }
+    }
+
+    /// For an evaluation that could not place its job: the sentence without the evaluation's ID.
+    pub fn placement_failure(&self) -> Option<&str> {
+        let (_, outcome) = self.text.strip_prefix("evaluation ")?.split_once(' ')?;
+        outcome.contains(" not placed: ").then_some(outcome)
+    }
+
     /// That of a refused request.
     pub fn error(&self) -> &str {
         self.text.strip_prefix("request refused: ").unwrap_or(&self.text)

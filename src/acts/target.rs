@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::object::{ClusterObject, ObjectKind};
 use super::{Act, ActSummary, Action, JobPart, ObjectAction, ShortfallCause};
+use crate::fsm::id::Id;
 use crate::types::JobKey;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -47,6 +48,15 @@ impl TargetKind {
 }
 
 impl ObjectRef {
+    /// A node, an allocation or the like.
+    pub fn by_id(kind: TargetKind, id: &Id) -> Self {
+        ObjectRef { kind, namespace: String::new(), id: id.to_string() }
+    }
+
+    pub fn of_job(key: &JobKey) -> Self {
+        ObjectRef { kind: TargetKind::Job, namespace: key.namespace.to_string(), id: key.id.to_string() }
+    }
+
     pub fn of(object: &ClusterObject) -> Self {
         let (namespace, id) = (object.key.namespace.to_string(), object.key.id.to_string());
         ObjectRef { kind: TargetKind::Object(object.kind), namespace, id }
@@ -113,6 +123,7 @@ impl ObjectAction {
         match self {
             ObjectAction::Serving { alloc, .. }
             | ObjectAction::NotServing { alloc }
+            | ObjectAction::Releasing { alloc, .. }
             | ObjectAction::Claimed { alloc, .. } => alloc.job.as_ref(),
             _ => None,
         }

@@ -48,6 +48,8 @@ pub struct ChainTracer {
     jobs: HashMap<JobKey, Index>,
     /// The entry that deleted each allocation together with its job.
     purges: HashMap<Id, (JobKey, Index)>,
+    /// The volume and the entry of each step of an allocation's claims.
+    claims: HashMap<Id, Vec<(String, Index)>>,
 }
 
 #[derive(Debug)]
@@ -77,7 +79,22 @@ impl ChainTracer {
             chain.job = job.id.to_string();
             chain.moments.insert(*at);
         }
+        for (volume, at) in self.claims.get(id).into_iter().flatten() {
+            chain.neighbours.insert(volume.clone());
+            chain.moments.insert(*at);
+        }
         chain
+    }
+
+    fn note_claims(&mut self, message: &Message<'_>, at: Index) {
+        let claims = match message {
+            Message::CsiVolumeClaim(claim) => std::slice::from_ref(claim),
+            Message::CsiVolumeClaimBatch(batch) => &batch.claims,
+            _ => return,
+        };
+        for claim in claims {
+            self.claims.entry(Id::new(&claim.allocation_id)).or_default().push((claim.volume_id.to_string(), at));
+        }
     }
 
     fn cause(&self, eval: &Eval, entry: &Replayed<'_>) -> Option<Index> {
@@ -100,6 +117,7 @@ impl Subscriber for ChainTracer {
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         let (at, Some(message)) = (record.index, decode(record)) else { return };
+        self.note_claims(&message, at);
         match &message {
             Message::JobRegister(register) => {
                 self.jobs.extend(register.job.iter().map(|job| (job_key(&job.namespace, &job.id), at)));
@@ -130,6 +148,9 @@ impl Subscriber for ChainTracer {
 
     fn entry(&mut self, entry: Replayed<'_>) {
         let at = entry.record.index;
+        if let Some(Ok(message)) = entry.message {
+            self.note_claims(message, at);
+        }
         let nodes = entry.step.changes.iter().filter_map(|change| match change {
             RowChange::Node { id, .. } => Some((id.clone(), at)),
             _ => None,

@@ -46,6 +46,8 @@ pub fn fold(acts: Vec<Act>) -> Vec<Folded> {
             latest.clear();
         }
         let Target { kind, namespace, job, object, .. } = act.target();
+        // Each try to place a job is another evaluation.
+        let (kind, object) = if is_failed_placement(&act) { (TargetKind::Job, String::new()) } else { (kind, object) };
         let at = latest.entry((kind, [namespace, job, object])).or_insert(all_series.len());
         let goes_on = |series: &&mut Vec<(usize, Act)>| {
             series
@@ -75,10 +77,24 @@ pub fn fold(acts: Vec<Act>) -> Vec<Folded> {
 }
 
 fn repeats(act: &Act, last: &Act) -> bool {
-    // Each election has its own term, and each gap its own end.
-    !matches!(act.action, Action::Cluster(_))
-        && (&act.action, &act.sender, act.effect, act.standing)
-            == (&last.action, &last.sender, last.effect, last.standing)
+    let is_same = match (&act.action, &last.action) {
+        // Each election has its own term, and each gap its own end.
+        (Action::Cluster(_), _) => false,
+        (Action::Eval(_, eval), Action::Eval(_, last)) => eval == last,
+        (Action::Released(event), Action::Released(last)) if is_failed_placement(act) => {
+            event.placement_failure() == last.placement_failure()
+        }
+        (action, last) => action == last,
+    };
+    is_same && (&act.sender, act.effect, act.standing) == (&last.sender, last.effect, last.standing)
+}
+
+fn is_failed_placement(act: &Act) -> bool {
+    match &act.action {
+        Action::Eval(_, eval) => !eval.unplaced.is_empty(),
+        Action::Released(event) => event.placement_failure().is_some(),
+        _ => false,
+    }
 }
 
 fn is_soon(act: &Act, last: &Act) -> bool {
@@ -88,8 +104,10 @@ fn is_soon(act: &Act, last: &Act) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::acts::placement::{Obstacle, UnplacedGroup};
     use crate::acts::senders::Sender;
-    use crate::acts::{ClusterAction, JobAction, JobTarget, job_key};
+    use crate::acts::{ClusterAction, EvalAction, JobAction, JobPart, JobTarget, job_key};
+    use crate::fsm::id::{Id, Word};
     use crate::replay::clock::EntryTime;
     use crate::types::Index;
 
@@ -132,6 +150,17 @@ mod tests {
         assert_eq!(indexes(acts), [1, 2, 3, 4]);
         let acts = [evaluated(1, "a"), Act { sender: Sender::Server, ..evaluated(2, "a") }, evaluated(3, "a")];
         assert_eq!(indexes(acts), [1, 2, 3]);
+    }
+
+    #[test]
+    fn evaluations_that_fail_to_place_a_job_alike_are_repeats() {
+        let unplaced = |second: u64, obstacle| {
+            let unplaced = vec![UnplacedGroup { name: "app".to_owned(), obstacles: vec![obstacle] }];
+            let eval = EvalAction { trigger: None, status: Word::new("complete"), unplaced, error: None };
+            at(second, Action::Eval(JobPart::of(&Id::new(&second.to_string()), &job_key("default", "a")), eval))
+        };
+        let acts = [1, 2, 3].map(|second| unplaced(second, Obstacle::NoNodes));
+        assert_eq!(indexes(acts.into_iter().chain([unplaced(4, Obstacle::Quota("cpu".to_owned()))])), [1, 4]);
     }
 
     #[test]

@@ -9,13 +9,15 @@ use crate::acts::{Act, Action, Target, TargetKind, decode, job_key};
 use crate::entry::message::Message;
 use crate::error::Error;
 use crate::evidence::Record;
-use crate::filter::{JobFact, carried};
+use crate::filter::{EntryType, JobFact, carried};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{self, LogBodies};
 use crate::types::{Index, JobKey, suggest};
+
+const JOB_REGISTER: u8 = 4;
 
 /// How well a subject fits the text, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,12 +106,19 @@ impl<'t> Search<'t> {
         facts.evals.iter().for_each(|id| self.id(id, Subject::Eval));
         facts.deployments.iter().for_each(|id| self.id(id, Subject::Deployment));
         // Most entries carry an evaluation and none of the following, so they are not decoded again.
-        let Some(message) = facts.evals.is_empty().then(|| decode(record)).flatten() else { return };
+        let is_job = facts.kind == EntryType::Command(JOB_REGISTER);
+        let Some(message) = (facts.evals.is_empty() || is_job).then(|| decode(record)).flatten() else { return };
+        if let Message::JobRegister(register) = &message {
+            let tasks = register.job.iter().flat_map(|job| &job.groups).flat_map(|group| &group.csi_tasks.0);
+            tasks.for_each(|task| self.object(ClusterObject::plugin(&task.id)));
+        }
         if let Message::NodeRegister(register) = &message
             && let Some(node) = &register.node
         {
             self.node(&node.id, &senders::text_at(record.data, node.at, b"Name").unwrap_or_default());
             self.object(ClusterObject::pool(&node.node_pool));
+            let plugins = node.csi_controllers.0.iter().chain(&node.csi_nodes.0);
+            plugins.for_each(|(id, _)| self.object(ClusterObject::plugin(id)));
         }
         for write in object::writes(&message, record.index) {
             self.object(ClusterObject::new(write.id.kind, &write.id.key, write.row(bodies).as_ref()));

@@ -239,11 +239,13 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
         }
         None => {
             let scope = serde_json::from_value(text(8)?.into()).unwrap_or(Scope::Job);
-            let event = match kind {
+            let mut event = match kind {
                 Some(_) => ReleasedEvent { target, kind: text(2)?, text: text(7)?, scope },
                 None => ReleasedEvent::new(target, text(2)?, text(7)?, scope),
             };
-            Act::new(at, released::sender(&by, &accessor), Action::Released(event))
+            let sender = released::sender(&by, &accessor);
+            event.note_expiry(&sender);
+            Act::new(at, sender, Action::Released(event))
         }
     };
     Ok(ActRow { id: row.get(18)?, act, until: index_at(11)?, known: index_at(17)? })

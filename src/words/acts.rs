@@ -1,15 +1,18 @@
 //! Renders an [`Act`] as an [`Event`].
 
+use super::storage::{claim, plugin_health};
 use super::summaries::summary;
 use super::tasks::{failed_task, task_event, task_trouble};
 use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
 use crate::acts::job_changes::JobChange;
 use crate::acts::object::{ClusterObject, ObjectKind};
+use crate::acts::storage::ClaimState;
 use crate::acts::{
     Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
-    GroupCount, JobAction, JobEdit, JobPart, JobTarget, NodeAction, ObjectAction, RefusedRequest, Rollback, RunEnding,
-    ScalingReport, Stamp, Target, Undone, UndoneItem, VersionSource, job_name, short,
+    GroupCount, JobAction, JobEdit, JobPart, JobTarget, NodeAction, NodeLoss, NodeTarget, ObjectAction, RefusedRequest,
+    Rollback, RunEnding, ScalingReport, Stamp, Target, Undone, UndoneItem, VersionSource, job_name, short,
 };
+use crate::fsm::id::Id;
 
 impl From<&Act> for Event {
     fn from(act: &Act) -> Self {
@@ -189,7 +192,25 @@ fn job(action: &JobAction) -> Event {
             let tag = tag.as_ref().map(|tag| format!(" (tag {tag})")).unwrap_or_default();
             line(kind::OLDER, format!("version {number}{tag} {verb}{changes}"))
         }
+        JobAction::LostAllocs { node, how, allocs, is_absent } => lost_allocs(node.as_ref(), *how, allocs, *is_absent),
+        JobAction::BackOnNode { node, alloc } => {
+            line("back_on_node", format!("placed on node {} again, as allocation {}", node.name, short(alloc)))
+        }
     }
+}
+
+fn lost_allocs(node: Option<&NodeTarget>, how: NodeLoss, allocs: &[Id], is_absent: bool) -> Event {
+    let ids = first_few(&allocs.iter().map(short).collect::<Vec<_>>());
+    let allocs = format!("allocation{} {ids}", if allocs.len() == 1 { "" } else { "s" });
+    let node = node.map_or("a node".to_owned(), |node| format!("node {}", node.name));
+    let text = match how {
+        NodeLoss::Drained if is_absent => format!("is now absent from {node}: its drain stopped {allocs}"),
+        NodeLoss::Down if is_absent => format!("is now absent from {node}, which was lost with {allocs}"),
+        NodeLoss::Drained => format!("lost {allocs} to the drain of {node}"),
+        NodeLoss::Down => format!("lost {allocs} with {node}"),
+        NodeLoss::Disconnected => format!("lost contact with {allocs}: {node} is disconnected"),
+    };
+    line("allocs_lost", text)
 }
 
 fn scaling_event(ScalingReport { group, count, message, is_error }: &ScalingReport) -> Event {
@@ -379,9 +400,12 @@ fn object(action: &ObjectAction) -> Event {
         }
         ObjectAction::Serving { alloc, address } => for_alloc("service", &format!("registered at {address}"), alloc),
         ObjectAction::NotServing { alloc } => for_alloc("service", "deregistered", alloc),
-        ObjectAction::Claimed { alloc, is_release } => {
-            for_alloc("claim", if *is_release { "released" } else { "claimed" }, alloc)
+        ObjectAction::Claimed { alloc, is_release, node } => {
+            let state = if *is_release { ClaimState::ReadyToFree } else { ClaimState::Taken };
+            line("claim", claim(state, alloc, node.as_ref()))
         }
+        ObjectAction::Releasing { alloc, node, state } => line("claim", claim(*state, alloc, node.as_ref())),
+        ObjectAction::PluginReported { node, role, health } => line("health", plugin_health(node, *role, health)),
         ObjectAction::Restored(how) => rollback(*how, ""),
     }
 }

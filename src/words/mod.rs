@@ -4,6 +4,7 @@ mod acts;
 mod changes;
 mod event;
 mod placement;
+mod storage;
 mod summaries;
 mod tasks;
 pub mod times;

@@ -125,3 +125,19 @@ fn only_a_table_folds_repeats() {
     assert!(table.contains(&format!("(4 times in less than a second, the last at entry {last})")), "{table}");
     assert_eq!(lines(&["web", &log.path()]).iter().filter(|line| line.ends_with("no data")).count(), 4);
 }
+
+#[test]
+fn a_system_job_is_absent_from_a_drained_node_until_it_is_placed_again() {
+    let history = of_report(&["shipper"], "system-not-restored");
+    let expected = [
+        "33 | shipper | is now absent from node cedar: its drain stopped allocation c07a5758 | server",
+        "36 | node cedar made eligible again | maren",
+    ];
+    assert_eq!(history[history.len() - 2..], expected);
+}
+
+#[test]
+fn a_job_has_the_allocations_of_a_silent_node() {
+    let lost = "29 | till | lost contact with allocation dddc1d39: node birch is disconnected | server";
+    assert_has(&of_report(&["till"], "reconnect-kills-1.10"), &[lost]);
+}

@@ -7,6 +7,7 @@ use crate::acts::Subject;
 use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::acts::placement;
 use crate::acts::senders::Sender;
+use crate::acts::storage;
 use crate::acts::tasks::TaskReader;
 use crate::acts::trouble::TaskEventFacts;
 use crate::acts::versions::KeptVersion;
@@ -14,6 +15,7 @@ use crate::acts::{
     Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction, Stamp,
 };
 use crate::entry::body::task_events;
+use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, global};
@@ -148,7 +150,13 @@ impl ActReader<'_> {
             let created = if kind == ObjectKind::Service { object_acts::serving(&row) } else { ObjectAction::Created };
             let indexes = stored.indexes;
             self.older(indexes.create, row.int("CreateTime"), Sender::Unnamed, Action::Object(object.clone(), created));
-            if indexes.modify > indexes.create {
+            if kind == ObjectKind::CsiPlugin {
+                // A snapshot does not say which entry reported each health, so all get the plugin's last index.
+                for (node, role, health) in storage::reported_health(&row) {
+                    let action = ObjectAction::PluginReported { node: self.node(&Id::new(node)), role, health };
+                    self.older(indexes.modify, 0, Sender::Client, Action::Object(object.clone(), action));
+                }
+            } else if indexes.modify > indexes.create {
                 let changed = Action::Object(object, ObjectAction::Changed(None));
                 self.older(indexes.modify, row.int("ModifyTime"), Sender::Unnamed, changed);
             }

@@ -105,6 +105,7 @@ impl ActReader<'_> {
             self.add(Sender::Unnamed, Action::Alloc(alloc.clone(), AllocAction::Restarted));
         }
         self.outcomes(body, request);
+        self.recall.losses.remove(&alloc.id);
         let (status, failure) = (Word::new(&body.client_status), lives::failure(&alloc.id, request));
         let before = self.recall.statuses.insert(alloc.id.clone(), status.clone());
         let action = match &before {

@@ -137,9 +137,10 @@ impl ActReader<'_> {
     }
 
     fn objects_undone(&self, before: &State, after: &State) -> Vec<Action> {
-        // Services follow their allocations, and snapshots lack the configuration of autopilot.
-        let kinds =
-            ObjectKind::ALL.iter().filter(|kind| !matches!(kind, ObjectKind::Service | ObjectKind::AutopilotConfig));
+        // Services and plugins follow their allocations, and snapshots lack the configuration of autopilot.
+        let kinds = ObjectKind::ALL
+            .iter()
+            .filter(|kind| !matches!(kind, ObjectKind::Service | ObjectKind::CsiPlugin | ObjectKind::AutopilotConfig));
         let mut actions = Vec::new();
         for &kind in kinds {
             let table = kind.table();

@@ -9,12 +9,14 @@ mod jobs;
 mod launches;
 mod links;
 mod lives;
+mod losses;
 mod names;
 mod nodes;
 mod object_acts;
 mod outcomes;
 mod recall;
 mod requests;
+mod storage;
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -38,6 +40,7 @@ use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
 use cluster::RestoreStates;
 use links::Links;
+use losses::NodeLosses;
 use recall::Recall;
 use requests::Request;
 
@@ -71,6 +74,7 @@ pub(crate) struct ActReader<'b> {
     /// Nodes that went down or were disconnected, and have not been ready since.
     lost_nodes: HashSet<Id>,
     links: Links,
+    losses: NodeLosses,
     /// The last election or restore.
     leader_since: Option<Stamp>,
     servers: Option<Vec<Server>>,
@@ -100,6 +104,7 @@ impl<'b> ActReader<'b> {
             nodes: HashMap::new(),
             lost_nodes: HashSet::new(),
             links: Links::default(),
+            losses: NodeLosses::default(),
             leader_since: None,
             servers: None,
             without_eval: HashSet::new(),
@@ -141,6 +146,7 @@ impl<'b> ActReader<'b> {
         self.nodes.retain(|id, _| state.node(id).is_some() || is_node_needed(id));
         self.without_eval.retain(|key| state.job(key).is_some());
         if replayed == self.at.index {
+            self.losses.forget_unused(state);
             self.recall = Recall::default();
         }
     }
@@ -150,6 +156,7 @@ impl<'b> ActReader<'b> {
         self.learn_names(state);
         self.learn_links(state);
         self.learn_lost_nodes(state);
+        self.losses.learn(state);
     }
 
     /// Adds an act of the current entry.
@@ -166,8 +173,10 @@ impl<'b> ActReader<'b> {
         if is_from_entry && self.unproven.iter().any(|range| range.contains(&act.at.index)) {
             act.standing = ActStanding::Unproven;
         }
-        if let Action::Object(object, _) = &act.action {
-            act.related = self.links.leading_to(object, act.at.index);
+        match &act.action {
+            Action::Object(object, _) => act.related.extend(self.links.leading_to(object, act.at.index)),
+            Action::Node(node, action) => act.related.extend(self.losses.awaiting(&node.id, action)),
+            _ => {}
         }
         self.acts.push(act);
     }

@@ -43,6 +43,7 @@ impl ActReader<'_> {
                 self.sent(request, Action::Object(ClusterObject::pool(&key.id), created));
             }
         }
+        after.iter().for_each(|after| self.plugin_health(&id, before.as_ref(), after));
     }
 
     fn earlier_registration(&mut self, id: &Id, node: &NodeBody<'_>, request: &Request<'_>) -> Option<Origin> {

@@ -7,7 +7,6 @@ use crate::acts::object::{self, ClusterObject, ObjectId, ObjectKind, ObjectWrite
 use crate::acts::senders::Sender;
 use crate::acts::{Action, Effect, JobPart, ObjectAction};
 use crate::acts::{Scope, job_key, object_changes};
-use crate::entry::body::volume::CsiVolumeClaim;
 use crate::entry::message::Message;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::outcome::{Outcome, RowChange};
@@ -183,16 +182,6 @@ impl ActReader<'_> {
         variables.iter().filter(needs_key).map(|(id, _)| crate::acts::job_name(&id.key)).collect()
     }
 
-    pub(super) fn claim(&mut self, claim: &CsiVolumeClaim<'_>, request: &Request<'_>) {
-        const TAKEN: i64 = 0;
-        const READY_TO_FREE: i64 = 3;
-        if matches!(claim.state, TAKEN | READY_TO_FREE) && !claim.allocation_id.is_empty() {
-            let alloc = self.alloc(&claim.allocation_id, request);
-            let action = ObjectAction::Claimed { alloc, is_release: claim.state == READY_TO_FREE };
-            self.add(Sender::Unnamed, Action::Object(claimed_volume(claim), action));
-        }
-    }
-
     /// Servers delete the services of an allocation that ends, and of a node that goes down.
     pub(super) fn dropped_services(&mut self, entry: &Replayed<'_>) {
         for (service, row) in self.dropped(ObjectKind::Service, entry) {
@@ -221,10 +210,6 @@ impl ActReader<'_> {
         };
         entry.step.changes.iter().filter_map(dropped).collect()
     }
-}
-
-pub(super) fn claimed_volume(claim: &CsiVolumeClaim<'_>) -> ClusterObject {
-    ClusterObject::new(ObjectKind::CsiVolume, &RowKey::new(&*claim.namespace, &*claim.volume_id), None)
 }
 
 pub(super) fn serving(service: &Row) -> ObjectAction {

@@ -83,15 +83,18 @@ impl ActReader<'_> {
         let before = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
         let before = before.unwrap_or_default().tasks.0.into_iter().find(|(known, _)| known == name);
         let mut reader = TaskReader::default();
-        let mut last = before.and_then(|(_, task)| reader.read(&task).into_iter().rfind(is_trouble));
+        // A failure from before the log has no line, so it cannot stand for later ones.
+        let log_began = self.recall.began;
+        let is_in_log = |news: &TaskNews| log_began.is_none_or(|began| i128::from(news.time) >= began);
+        let mut last = before.and_then(|(_, task)| reader.read(&task).into_iter().rfind(is_trouble)).filter(is_in_log);
         // The first report about an allocation that is older than the log repeats events from before it.
-        let began = self.recall.began.filter(|_| earlier.tasks.is_none() && earlier.job.is_none());
+        let is_first_report = earlier.tasks.is_none() && earlier.job.is_none();
         let mut lines = Vec::new();
         for news in reader.read(task).into_iter().filter(is_trouble) {
             const HOUR: i64 = 3_600_000_000_000;
-            let recent = last.filter(|last| news.time.saturating_sub(last.time) < HOUR);
+            let recent = last.take().filter(|last| news.time.saturating_sub(last.time) < HOUR);
             match (&news.step, recent.map(|last| last.step)) {
-                _ if began.is_some_and(|began| i128::from(news.time) < began) => {}
+                _ if is_first_report && !is_in_log(&news) => continue,
                 (TaskStep::Failed(failure), Some(TaskStep::Failed(last))) if failure.is_like(&last) => {}
                 (step, Some(last)) if *step == last => {}
                 (step, _) => lines.extend(self.trouble(name, step, earlier.job)),

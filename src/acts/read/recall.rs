@@ -6,9 +6,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::decode;
+use super::losses::AllocHost;
 use super::outcomes::EarlierReport;
-use crate::acts::Effect;
 use crate::acts::object::{self, ObjectId, ObjectKind, ObjectWrite};
+use crate::acts::{Effect, NodeLoss};
 use crate::entry::message::Message;
 use crate::evidence::Log;
 use crate::fsm::id::{Id, Word};
@@ -67,6 +68,9 @@ pub(super) struct VersionPair {
 pub(super) struct Recall {
     /// The job of each allocation and deployment.
     pub owners: HashMap<Id, JobKey>,
+    pub hosts: HashMap<Id, AllocHost>,
+    /// How each allocation was lost with its node, until its client reports again.
+    pub losses: HashMap<Id, NodeLoss>,
     /// The status of each allocation and evaluation.
     pub statuses: HashMap<Id, Word>,
     pub reports: HashMap<Id, EarlierReport>,
@@ -124,13 +128,14 @@ impl Recall {
             deletions,
             entries,
         };
-        Recall { owners: allocs.chain(deployments).collect(), later, ..Recall::default() }
+        let hosts = state.allocs().map(|alloc| (alloc.id.clone(), AllocHost::of(alloc))).collect();
+        Recall { owners: allocs.chain(deployments).collect(), hosts, later, ..Recall::default() }
     }
 
     /// Entries that were not read here may have changed anything.
     pub fn forget_changes(&mut self) {
-        let Recall { owners, later, .. } = std::mem::take(self);
-        *self = Recall { owners, later, ..Recall::default() };
+        let Recall { owners, hosts, later, .. } = std::mem::take(self);
+        *self = Recall { owners, hosts, later, ..Recall::default() };
     }
 
     fn later(&self, at: Index) -> Option<&LaterState> {

@@ -1,6 +1,6 @@
 //! Turns a request into acts. An act comes from the entry alone; the state, where there is one, adds detail.
 
-use super::{ActReader, jobs, object_acts};
+use super::{ActReader, jobs, storage};
 use crate::acts::carried;
 use crate::acts::job_key;
 use crate::acts::object::{self, ClusterObject};
@@ -51,13 +51,16 @@ impl ActReader<'_> {
     pub(super) fn request(&mut self, request: &Request<'_>) {
         let Some(entry) = request.replayed else {
             self.asked(request);
-            return self.carried_lives(request);
+            self.carried_lives(request);
+            return self.node_losses(request);
         };
         match &entry.step.outcome {
             Outcome::Applied | Outcome::AppliedWithout(_) | Outcome::PartiallyApplied(_) => {
                 self.asked(request);
                 self.dropped_volumes(request, entry);
                 self.lives(request, entry);
+                self.plugin_lives(request, entry);
+                self.node_losses(request);
             }
             // Old servers log this error, but do not return it.
             Outcome::NoEffect(error) if matches!(request.message, Message::NamespaceDelete(_)) => {
@@ -82,7 +85,7 @@ impl ActReader<'_> {
             _ => false,
         };
         let object = match (request.message, &*object::writes(request.message, self.at.index)) {
-            (Message::CsiVolumeClaim(claim), _) => Some(object_acts::claimed_volume(claim)),
+            (Message::CsiVolumeClaim(claim), _) => Some(storage::claimed_volume(claim)),
             (_, [only]) => Some(ClusterObject::new(only.id.kind, &only.id.key, None)),
             _ => None,
         };

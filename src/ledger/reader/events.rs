@@ -7,6 +7,7 @@ use rusqlite::{Connection, Params, Result as Sqlite, Row, params};
 
 use super::problems::problem_at;
 use super::{LedgerFile, LedgerSpan};
+use crate::acts::object::ObjectKind;
 use crate::acts::released::ReleasedEvent;
 use crate::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, TargetKind, senders::Sender};
 use crate::error::Error;
@@ -40,6 +41,12 @@ impl LedgerFile {
     pub fn unrecorded_acts(&self, wanted: &Wanted) -> Result<Option<String>, LedgerError> {
         Ok(match wanted.subject {
             Some(Subject::Node(..)) => self.read(|conn| Ok(Unrecorded::Nodes.warning(conn)?))?,
+            Some(Subject::Object(ref object)) if object.kind == ObjectKind::CsiVolume => {
+                // The schema that first had the status changes of nodes also first had claims.
+                self.read(|conn| Ok(Unrecorded::Nodes.through(conn)?))?.map(|last| {
+                    format!("claims up to entry {last} were not recorded by the raftscope that wrote this ledger")
+                })
+            }
             Some(Subject::Object(_)) => None,
             _ => (wanted.scope() == Scope::Object).then(|| {
                 "a ledger keeps what people did, failures and the ends of runs; only the log has every step of \
