@@ -1,6 +1,7 @@
 //! `state`: the whole server state right after an entry.
 
 mod choice;
+mod claims;
 mod columns;
 mod json;
 
@@ -35,6 +36,9 @@ pub struct StateCommand {
     /// Only these tables, as in Jobs,JobSummaries. Some, such as Variables, are printed only if named here; --jq sees all.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
+    /// Print who holds each CSI volume and dynamic host volume instead: the allocation, its node, and the state of the claim.
+    #[arg(long, conflicts_with = "tables")]
+    claims: bool,
     #[command(flatten)]
     db: LedgerFlag,
     #[command(flatten)]
@@ -52,6 +56,9 @@ impl StateCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
+        }
+        if self.claims {
+            return self.print_claims(reporter);
         }
         let mut tables = tables(&self.tables);
         if self.tables.is_empty() {
@@ -75,8 +82,27 @@ impl StateCommand {
             _ => json::print,
         };
         print(&self.output, &wanted, &mut TablePrinter::new(&replay.evidence, self.output.redactor()))?;
+        if self.output.style.format == Format::Table {
+            let claims = claims::of_rows(&wanted, &replay)?;
+            if !claims.is_empty() {
+                self.output.ready_text(&format!("\nClaims of these volumes ({})\n\n", claims.len()))?;
+                self.output.rows(claims::FIELDS).write_all(&claims)?;
+            }
+        }
         // The program ends sooner than it could free the rows.
         std::mem::forget(wanted);
+        Ok(self.query.replay.judge(replay, reporter))
+    }
+
+    /// `--filter` and `--since` choose the volumes.
+    fn print_claims(&self, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some(mut replay) = self.db.open(&self.query, &self.path.one("state")?, Purpose::State, reporter)? else {
+            return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
+        };
+        reporter.run(&mut replay, &mut [])?;
+        let choice = RowChoice { rows: &self.query.rows, replay: &replay, since: replay.since() };
+        let claims = claims::of_rows(&choice.choose(&claims::TABLES)?, &replay)?;
+        self.output.rows(claims::FIELDS).write_all(claims.iter().take(self.query.rows.limit.unwrap_or(usize::MAX)))?;
         Ok(self.query.replay.judge(replay, reporter))
     }
 

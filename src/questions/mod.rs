@@ -4,6 +4,8 @@
 
 pub mod busiest;
 pub mod changes;
+#[doc(hidden)]
+pub mod claims;
 pub mod contents;
 pub mod diff;
 pub mod find;
