@@ -72,6 +72,7 @@ mod never_clean;
 mod outputs;
 #[cfg(feature = "parquet")]
 mod parquet_fleet;
+mod pasted;
 mod production;
 mod properties;
 mod recorded_answers;
@@ -90,6 +91,7 @@ mod secrets_classified;
 mod secrets_hidden;
 mod snapshot_mismatch;
 mod state_rows;
+mod storage;
 mod stores;
 mod support;
 mod synth;
