@@ -4,8 +4,8 @@ use std::fmt;
 
 use regex_lite::Regex;
 
-use super::exam::NodeExam;
 use super::stored::named;
+use super::view::NodeView;
 use crate::rows::Row;
 
 /// Where a task group may run, whatever room it needs.
@@ -36,13 +36,13 @@ impl Requirements {
     }
 
     /// Whether the node is in the job's datacenters and pool.
-    pub fn reaches(&self, node: NodeExam<'_>) -> bool {
+    pub fn reaches(&self, node: NodeView<'_>) -> bool {
         let is_in_pool = ["", "all", &node.row.node_pool].contains(&&*self.pool) || node.row.node_pool.is_empty();
-        is_in_pool && self.datacenters.iter().any(|pattern| is_glob_match(pattern, &node.chart.datacenter))
+        is_in_pool && self.datacenters.iter().any(|pattern| is_glob_match(pattern, &node.tracked.datacenter))
     }
 
     /// `None` if a constraint is one that only Nomad can judge.
-    pub fn admits(&self, node: NodeExam<'_>) -> Option<bool> {
+    pub fn admits(&self, node: NodeView<'_>) -> Option<bool> {
         let verdicts = || self.constraints.iter().map(|constraint| constraint.admits(node));
         if !self.reaches(node) || self.missing_drivers(node).next().is_some() || verdicts().any(|v| v == Some(false)) {
             return Some(false);
@@ -50,8 +50,8 @@ impl Requirements {
         verdicts().all(|verdict| verdict.is_some()).then_some(true)
     }
 
-    pub fn missing_drivers<'s>(&'s self, node: NodeExam<'s>) -> impl Iterator<Item = &'s String> {
-        self.drivers.iter().filter(move |driver| node.chart.property(&format!("attr.driver.{driver}")).is_none())
+    pub fn missing_drivers<'s>(&'s self, node: NodeView<'s>) -> impl Iterator<Item = &'s String> {
+        self.drivers.iter().filter(move |driver| node.tracked.property(&format!("attr.driver.{driver}")).is_none())
     }
 }
 
@@ -70,10 +70,10 @@ impl Constraint {
         Constraint { left, operator, right, pattern }
     }
 
-    pub fn admits(&self, node: NodeExam<'_>) -> Option<bool> {
+    pub fn admits(&self, node: NodeView<'_>) -> Option<bool> {
         let [left, right] = [&self.left, &self.right].map(|side| {
             let property = side.strip_prefix("${").and_then(|name| name.strip_suffix('}'));
-            property.map_or(Some(side.as_str()), |name| node.chart.property(name))
+            property.map_or(Some(side.as_str()), |name| node.tracked.property(name))
         });
         let has = |set: &str, item: &str| set.split(',').any(|member| member.trim() == item.trim());
         Some(match (&*self.operator, left.zip(right)) {

@@ -6,10 +6,10 @@ use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::checks::CheckRole;
-use super::exam::{Exam, Occasion, counted};
-use super::job_exam::JobExam;
-use super::patient::Patient;
-use super::sighting::{CheckId, Description, Sighting, run_checks};
+use super::job_view::JobView;
+use super::results::{CheckId, CheckResult, Description, run_checks};
+use super::targets::CheckTarget;
+use super::view::{ClusterView, Occasion, counted};
 use super::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::fsm::table::RowKey;
 use crate::types::Index;
@@ -17,10 +17,10 @@ use crate::types::Index;
 #[derive(Default)]
 pub(super) struct Episodes {
     open: BTreeMap<EpisodeKey, Episode>,
-    /// The open episodes of each patient that has any.
-    of_patient: HashMap<Patient, Vec<EpisodeKey>>,
+    /// The open episodes of each target that has any.
+    of_target: HashMap<CheckTarget, Vec<EpisodeKey>>,
     /// Dead nodes that garbage collection removed.
-    collected_nodes: BTreeSet<Patient>,
+    collected_nodes: BTreeSet<CheckTarget>,
     resolved: Vec<Problem>,
     /// Only for a ledger.
     revisions: Option<Revisions>,
@@ -53,9 +53,9 @@ struct Episode {
     problem: Problem,
     extent: usize,
     /// The children of a job share an episode, and so do the instances of a service.
-    patients: HashSet<Patient>,
+    targets: HashSet<CheckTarget>,
     /// The one that the problem describes.
-    example: Option<Patient>,
+    example: Option<CheckTarget>,
     /// The garbage collection that removed its symptom.
     collected: Option<Index>,
 }
@@ -67,16 +67,16 @@ fn updated(old: &Problem, new: Problem) -> Problem {
 
 impl Episode {
     /// The problem as it is now.
-    fn describe(&self, key: &EpisodeKey, exam: &Exam<'_>) -> Problem {
+    fn describe(&self, key: &EpisodeKey, cluster: &ClusterView<'_>) -> Problem {
         let mut problem = self.problem.clone();
-        if let Some(example) = self.example.as_ref().or_else(|| self.patients.iter().min()) {
-            run_checks(example, exam, &mut |sighting| {
-                if sighting.check == key.check {
-                    problem = updated(&problem, sighting.describe(false).problem);
+        if let Some(example) = self.example.as_ref().or_else(|| self.targets.iter().min()) {
+            run_checks(example, cluster, &mut |result| {
+                if result.check == key.check {
+                    problem = updated(&problem, result.describe(false).problem);
                 }
             });
-            if let others @ 1.. = self.patients.len().saturating_sub(1) {
-                let noun = if matches!(example, Patient::Job(_)) { "other run" } else { "other" };
+            if let others @ 1.. = self.targets.len().saturating_sub(1) {
+                let noun = if matches!(example, CheckTarget::Job(_)) { "other run" } else { "other" };
                 problem.text += &format!("; the same goes for {}", counted(others, noun));
             }
         }
@@ -85,62 +85,63 @@ impl Episode {
 }
 
 impl Episodes {
-    pub fn has_problem(&self, patient: &Patient) -> bool {
-        self.of_patient.contains_key(patient)
+    pub fn has_problem(&self, target: &CheckTarget) -> bool {
+        self.of_target.contains_key(target)
     }
 
-    pub fn patients(&self) -> BTreeSet<Patient> {
-        self.of_patient.keys().cloned().collect()
+    pub fn targets(&self) -> BTreeSet<CheckTarget> {
+        self.of_target.keys().cloned().collect()
     }
 
-    pub fn examine(&mut self, patient: &Patient, exam: &Exam<'_>) {
-        let mut before = self.of_patient.remove(patient).unwrap_or_default();
+    pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let mut before = self.of_target.remove(target).unwrap_or_default();
         let mut now = Vec::new();
         self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(before.iter().cloned()));
-        run_checks(patient, exam, &mut |sighting| {
-            let is_held =
-                |key: &EpisodeKey| key.check.role() == CheckRole::ExplainsShortfall && self.is_held(key, patient, exam);
-            if sighting.check.role() == CheckRole::LastResort && before.iter().any(is_held) {
+        run_checks(target, cluster, &mut |result| {
+            let is_held = |key: &EpisodeKey| {
+                key.check.role() == CheckRole::ExplainsShortfall && self.is_held(key, target, cluster)
+            };
+            if result.check.role() == CheckRole::LastResort && before.iter().any(is_held) {
                 return;
             }
-            let key = EpisodeKey { check: sighting.check, object: sighting.object() };
+            let key = EpisodeKey { check: result.check, object: result.object() };
             before.retain(|known| *known != key);
-            self.note(&key, patient, sighting, exam);
+            self.note(&key, target, result, cluster);
             now.push(key);
         });
         for key in before {
-            if !self.is_held(&key, patient, exam) {
-                self.discharge(&key, patient, exam.by_now());
+            if !self.is_held(&key, target, cluster) {
+                self.close(&key, target, cluster.by_now());
             } else if let Some(episode) = self.open.get_mut(&key) {
-                episode.collected.get_or_insert(exam.now.index);
-                self.collected_nodes.extend(matches!(patient, Patient::Node(_)).then(|| patient.clone()));
+                episode.collected.get_or_insert(cluster.now.index);
+                self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
                 now.push(key);
             }
         }
         self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(now.iter().cloned()));
         if !now.is_empty() {
             now.shrink_to_fit();
-            self.of_patient.insert(patient.clone(), now);
+            self.of_target.insert(target.clone(), now);
         }
     }
 
-    fn note(&mut self, key: &EpisodeKey, patient: &Patient, sighting: Sighting<'_>, exam: &Exam<'_>) {
+    fn note(&mut self, key: &EpisodeKey, target: &CheckTarget, result: CheckResult<'_>, cluster: &ClusterView<'_>) {
         let Some(episode) = self.open.get_mut(key) else {
-            let Description { mut problem, extent } = sighting.describe(true);
-            if exam.occasion == Occasion::Restore {
-                problem.since = exam.now;
-                problem.cause = Some(ProblemCause::event(exam.now, "a backup was restored"));
+            let Description { mut problem, extent } = result.describe(true);
+            if cluster.occasion == Occasion::Restore {
+                problem.since = cluster.now;
+                problem.cause = Some(ProblemCause::event(cluster.now, "a backup was restored"));
             }
-            let (patients, example) = (HashSet::from_iter([patient.clone()]), Some(patient.clone()));
-            let mut episode = Episode { problem, extent, patients, example, collected: None };
+            let (targets, example) = (HashSet::from_iter([target.clone()]), Some(target.clone()));
+            let mut episode = Episode { problem, extent, targets, example, collected: None };
             self.resume(&mut episode.problem);
             self.open.insert(key.clone(), episode);
             return;
         };
-        episode.patients.insert(patient.clone());
+        episode.targets.insert(target.clone());
         episode.collected = None;
-        if episode.example.get_or_insert_with(|| patient.clone()) == patient {
-            let Description { problem, extent } = sighting.describe(false);
+        if episode.example.get_or_insert_with(|| target.clone()) == target {
+            let Description { problem, extent } = result.describe(false);
             let was_outage = episode.problem.outage || problem.outage;
             if (problem.is_open_error(), extent) > (episode.problem.is_open_error(), episode.extent) {
                 (episode.problem, episode.extent) = (updated(&episode.problem, problem), extent);
@@ -164,16 +165,16 @@ impl Episodes {
     }
 
     /// Whether an error stays open although its symptom is gone: only garbage collection removed it.
-    fn is_held(&self, key: &EpisodeKey, patient: &Patient, exam: &Exam<'_>) -> bool {
+    fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
         let Some(episode) = self.open.get(key).filter(|episode| episode.problem.is_open_error()) else { return false };
-        let collected = episode.collected.or((exam.occasion == Occasion::Collection).then_some(exam.now.index));
-        let Some(collected) = collected.filter(|_| exam.occasion != Occasion::Restore) else { return false };
-        match patient {
-            Patient::Node(id) => exam.state.node(id).is_none(),
-            Patient::Job(job) if key.check.role() == CheckRole::ExplainsShortfall => {
-                let row = exam.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
+        let collected = episode.collected.or((cluster.occasion == Occasion::Collection).then_some(cluster.now.index));
+        let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
+        match target {
+            CheckTarget::Node(id) => cluster.state.node(id).is_none(),
+            CheckTarget::Job(job) if key.check.role() == CheckRole::ExplainsShortfall => {
+                let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
                 row.is_some_and(|row| {
-                    let job = JobExam::new(exam, row);
+                    let job = JobView::new(cluster, row);
                     let is_short = job.short_groups().next().is_some();
                     let is_down = !job.is_service() && job.allocs.iter().all(|alloc| alloc.row.is_terminal());
                     let is_about_version = !episode.problem.evidence.deployments.is_empty();
@@ -189,25 +190,25 @@ impl Episodes {
     /// A dead node that was collected stays a problem only while a job suffers from it.
     pub fn release_nodes(&mut self, now: Mark) {
         for node in std::mem::take(&mut self.collected_nodes) {
-            let keys = self.of_patient.get(&node).into_iter().flatten();
+            let keys = self.of_target.get(&node).into_iter().flatten();
             let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
             let shares_cause = |own: &&Episode| {
-                let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(Patient::Job(_))));
+                let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(CheckTarget::Job(_))));
                 own.problem.cause.is_some() && jobs.any(|other| other.problem.cause == own.problem.cause)
             };
             if held.iter().any(shares_cause) {
                 self.collected_nodes.insert(node);
             } else if !held.is_empty() {
-                self.of_patient.remove(&node).iter().flatten().for_each(|key| self.discharge(key, &node, now));
+                self.of_target.remove(&node).iter().flatten().for_each(|key| self.close(key, &node, now));
             }
         }
     }
 
-    fn discharge(&mut self, key: &EpisodeKey, patient: &Patient, now: Mark) {
+    fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark) {
         let Some(episode) = self.open.get_mut(key) else { return };
-        episode.patients.remove(patient);
-        episode.example.take_if(|example| example == patient);
-        if episode.patients.is_empty()
+        episode.targets.remove(target);
+        episode.example.take_if(|example| example == target);
+        if episode.targets.is_empty()
             && let Some(episode) = self.open.remove(key)
         {
             let problem = Problem { open: false, until: Some(now), ..episode.problem };
@@ -219,10 +220,10 @@ impl Episodes {
         }
     }
 
-    pub fn problems(&self, exam: &Exam<'_>) -> Vec<Problem> {
-        let open = self.open.iter().map(|(key, episode)| episode.describe(key, exam));
+    pub fn problems(&self, cluster: &ClusterView<'_>) -> Vec<Problem> {
+        let open = self.open.iter().map(|(key, episode)| episode.describe(key, cluster));
         let mut problems: Vec<Problem> = self.resolved.iter().cloned().chain(open).collect();
-        problems.iter_mut().for_each(|problem| problem.measure(exam.now));
+        problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
         problems
     }
 
@@ -230,23 +231,23 @@ impl Episodes {
         self.revisions = Some(Revisions::default());
     }
 
-    /// Notes each description that has changed with the `patients` of an entry.
-    pub fn revise(&mut self, exam: &Exam<'_>, patients: &[Patient]) {
+    /// Notes each description that has changed with the `targets` of an entry.
+    pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
         let Some(Revisions { list, latest, examined }) = &mut self.revisions else { return };
         // The problem of a node quotes its allocations.
         let has_node_problem = self.open.values().any(|episode| episode.problem.object_kind == ProblemObject::Node);
-        for patient in patients.iter().filter(|_| has_node_problem) {
-            let Patient::Job(job) = patient else { continue };
-            let nodes = exam.state.allocs_of(job).map(|alloc| Patient::Node(alloc.node_id.clone()));
-            examined.extend(nodes.filter_map(|node| self.of_patient.get(&node)).flatten().cloned());
+        for target in targets.iter().filter(|_| has_node_problem) {
+            let CheckTarget::Job(job) = target else { continue };
+            let nodes = cluster.state.allocs_of(job).map(|alloc| CheckTarget::Node(alloc.node_id.clone()));
+            examined.extend(nodes.filter_map(|node| self.of_target.get(&node)).flatten().cloned());
         }
         // The problems of jobs quote nodes, so a change of one can reword all.
-        let has_node_changed = patients.iter().any(|patient| matches!(patient, Patient::Node(_)));
+        let has_node_changed = targets.iter().any(|target| matches!(target, CheckTarget::Node(_)));
         examined.extend(self.open.keys().take(if has_node_changed { usize::MAX } else { 0 }).cloned());
         for key in std::mem::take(examined) {
-            let Some(problem) = self.open.get(&key).map(|episode| episode.describe(&key, exam)) else { continue };
+            let Some(problem) = self.open.get(&key).map(|episode| episode.describe(&key, cluster)) else { continue };
             if latest.get(&key) != Some(&problem) {
-                list.push(ProblemRevision { at: exam.now.index, problem: problem.clone() });
+                list.push(ProblemRevision { at: cluster.now.index, problem: problem.clone() });
                 latest.insert(key, problem);
             }
         }

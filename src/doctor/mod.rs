@@ -1,20 +1,20 @@
 //! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! [`Doctor`] subscribes to a replay. It notes in `charts/` what the state forgets. After each entry it runs the
+//! [`Doctor`] subscribes to a replay. It notes in `tracker/` what the state forgets. After each entry it runs the
 //! `checks/` on what the entry touched, and `episodes.rs` opens and closes problems by their answers.
 
 mod causes;
-mod charts;
 mod checks;
 mod constraints;
 mod episodes;
-mod exam;
-mod job_exam;
-mod patient;
+mod job_view;
 mod problem;
 mod report;
-mod sighting;
+mod results;
 mod stored;
+mod targets;
+mod tracker;
+mod view;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,15 +27,15 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, Term};
-use charts::{ChartedRequest, Charts};
 pub(crate) use checks::wrong_count;
 use episodes::Episodes;
 pub(crate) use episodes::ProblemRevision;
-use exam::{Exam, Occasion};
-use patient::Patient;
 pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 pub use report::{DoctorReport, Incident};
 use stored::StoredValues;
+use targets::CheckTarget;
+use tracker::{TrackedRequest, Tracker};
+use view::{ClusterView, Occasion};
 
 /// The reader of acts forgets deleted jobs and nodes once in so many entries.
 const SWEEP_ENTRIES: u64 = 4096;
@@ -44,13 +44,13 @@ const SWEEP_ENTRIES: u64 = 4096;
 pub struct Doctor<'b> {
     stored: StoredValues<'b>,
     reader: ActReader<'b>,
-    charts: Charts,
+    tracker: Tracker,
     episodes: Episodes,
     now: Mark,
     /// When each snapshot of the evidence was taken.
     snapshots: Vec<Mark>,
     /// Who to examine again when the log's time has passed so many unix nanoseconds.
-    appointments: BTreeSet<(i64, Patient)>,
+    rechecks: BTreeSet<(i64, CheckTarget)>,
     has_base: bool,
 }
 
@@ -65,11 +65,11 @@ impl<'b> Doctor<'b> {
         Doctor {
             stored: StoredValues::new(bodies),
             reader: ActReader::of_log(replay, bodies, Scope::Cluster),
-            charts: Charts::default(),
+            tracker: Tracker::default(),
             episodes: Episodes::default(),
             now: Mark::default(),
             snapshots: snapshots.collect(),
-            appointments: BTreeSet::new(),
+            rechecks: BTreeSet::new(),
             has_base: false,
         }
     }
@@ -81,8 +81,9 @@ impl<'b> Doctor<'b> {
 
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
-        let exam = Exam::new(state, &self.charts, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        self.episodes.problems(&exam)
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+        self.episodes.problems(&cluster)
     }
 
     /// From now on, notes each change in the description of a problem.
@@ -107,26 +108,26 @@ impl<'b> Doctor<'b> {
         self.now = Mark { index, time: time.map(|at| at.time).or(self.now.time), or_earlier: false };
     }
 
-    fn examine(&mut self, patients: Vec<Patient>, state: &State, occasion: Occasion) {
-        let exam = Exam::new(state, &self.charts, &self.stored, &self.reader.senders, self.now, occasion);
-        for patient in &patients {
-            self.episodes.examine(patient, &exam);
-            self.appointments.extend(exam.take_appointment().map(|time| (time, patient.clone())));
+    fn examine(&mut self, targets: Vec<CheckTarget>, state: &State, occasion: Occasion) {
+        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
+        for target in &targets {
+            self.episodes.examine(target, &cluster);
+            self.rechecks.extend(cluster.take_recheck().map(|time| (time, target.clone())));
         }
         self.episodes.release_nodes(self.now);
-        self.episodes.revise(&Exam { occasion: Occasion::Entry, ..exam }, &patients);
+        self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &targets);
     }
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {
-        let heard = self.charts.last_entry();
+        let heard = self.tracker.last_entry();
         let taken = self.snapshots.iter().find(|taken| taken.index == index).and_then(|taken| taken.time);
         let time = heard.time.filter(|_| heard.index == index).or(taken).or(self.now.time);
         let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
         self.now = Mark { index, time, or_earlier: false };
-        self.charts.load(state, &self.stored, self.now);
-        let mut patients = patient::all(state);
-        patients.extend(self.episodes.patients());
-        self.examine(patients, state, occasion);
+        self.tracker.load(state, &self.stored, self.now);
+        let mut targets = targets::all(state);
+        targets.extend(self.episodes.targets());
+        self.examine(targets, state, occasion);
     }
 }
 
@@ -148,19 +149,19 @@ impl Subscriber for Doctor<'_> {
     }
 
     fn unreplayed(&mut self, record: &Record<'_>) {
-        // No state may follow a hole, and the charts must go on fitting the last one.
+        // No state may follow a hole, and the tracker must go on fitting the last one.
         if self.has_base && self.snapshots.iter().all(|taken| taken.index < record.index) {
             return;
         }
-        let time = EntryTime::of_record(record).map(|at| at.time).or(self.charts.last_entry().time);
-        self.charts.advance(Mark { index: record.index, time, or_earlier: false });
+        let time = EntryTime::of_record(record).map(|at| at.time).or(self.tracker.last_entry().time);
+        self.tracker.advance(Mark { index: record.index, time, or_earlier: false });
         let message = decode(record);
         self.reader.scope = scope_for(message.as_ref());
         self.reader.unreplayed(record);
-        self.charts.note_acts(self.reader.acts.drain(..));
+        self.tracker.note_acts(self.reader.acts.drain(..));
         if let Some(message) = &message {
             let (stored, senders) = (&self.stored, &self.reader.senders);
-            self.charts.request(ChartedRequest { message, data: record.data, state: None, stored, senders });
+            self.tracker.request(TrackedRequest { message, data: record.data, state: None, stored, senders });
         }
     }
 
@@ -185,22 +186,22 @@ impl Subscriber for Doctor<'_> {
         self.advance(entry.record.index, EntryTime::of(&entry));
         self.reader.scope = scope_for(entry.message.and_then(|message| message.as_ref().ok()));
         self.reader.entry(entry);
-        self.charts.entry(&entry, self.now, &self.stored, &self.reader.senders);
-        self.charts.note_acts(self.reader.acts.drain(..));
+        self.tracker.entry(&entry, self.now, &self.stored, &self.reader.senders);
+        self.tracker.note_acts(self.reader.acts.drain(..));
         if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {
             self.reader.forget_unused(entry.state, self.now.index, |_| false);
         }
-        let mut patients = patient::touched(&entry, &self.charts, &self.episodes);
-        while self.appointments.first().is_some_and(|(time, _)| Some(*time) <= self.now.nanos()) {
-            patients.extend(self.appointments.pop_first().map(|(_, patient)| patient));
+        let mut targets = targets::touched(&entry, &self.tracker, &self.episodes);
+        while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= self.now.nanos()) {
+            targets.extend(self.rechecks.pop_first().map(|(_, target)| target));
         }
-        patients.sort_unstable();
-        patients.dedup();
+        targets.sort_unstable();
+        targets.dedup();
         let occasion = match entry.message {
             Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
             Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,
             _ => Occasion::Entry,
         };
-        self.examine(patients, entry.state, occasion);
+        self.examine(targets, entry.state, occasion);
     }
 }

@@ -5,14 +5,14 @@ pub mod placement;
 pub mod tasks;
 pub mod versions;
 
-use super::charts::acts::ActTarget;
-use super::charts::scheduler::SwitchedOn;
-use super::exam::Exam;
+use super::tracker::acts::ActTarget;
+use super::tracker::scheduler::SwitchedOn;
+use super::view::ClusterView;
 use super::{Mark, ProblemCause};
 use crate::acts::senders::Sender;
 
 /// An act in words that work with and without a sender.
-pub(super) struct Deed<'d> {
+pub(super) struct ActWords<'d> {
     /// A regular verb in the past tense: `deleted`.
     pub verb: &'d str,
     pub object: &'d str,
@@ -27,8 +27,13 @@ impl ProblemCause {
     }
 }
 
-impl Exam<'_> {
-    pub(super) fn act(&self, at: Mark, by: Option<&Sender>, Deed { verb, object, rest }: Deed<'_>) -> ProblemCause {
+impl ClusterView<'_> {
+    pub(super) fn act(
+        &self,
+        at: Mark,
+        by: Option<&Sender>,
+        ActWords { verb, object, rest }: ActWords<'_>,
+    ) -> ProblemCause {
         let Some(by) = by else { return ProblemCause::event(at, format!("{object} was {verb}{rest}")) };
         let (name, accessor) = (by.to_string(), by.accessor());
         let text = format!("{} {verb} {object}{rest}", self.senders.namesakes.distinct(&name, accessor));
@@ -37,16 +42,18 @@ impl Exam<'_> {
     }
 
     /// The act that deleted `target`, if the log has it.
-    pub(super) fn deletion(&self, target: &ActTarget, deed: Deed<'_>) -> Option<ProblemCause> {
-        self.charts.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), deed))
+    pub(super) fn deletion(&self, target: &ActTarget, words: ActWords<'_>) -> Option<ProblemCause> {
+        self.tracker.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), words))
     }
 
     /// `setting` is the name of the switch in the scheduler's configuration.
     pub(super) fn switch(&self, switch: &SwitchedOn, setting: &str) -> ProblemCause {
-        let deed = match switch.at.or_earlier {
-            true => Deed { verb: "saved", object: "the scheduler configuration", rest: &format!(" with {setting} on") },
-            false => Deed { verb: "turned on", object: setting, rest: " in the scheduler configuration" },
+        let words = match switch.at.or_earlier {
+            true => {
+                ActWords { verb: "saved", object: "the scheduler configuration", rest: &format!(" with {setting} on") }
+            }
+            false => ActWords { verb: "turned on", object: setting, rest: " in the scheduler configuration" },
         };
-        self.act(switch.at, switch.by.as_ref(), deed)
+        self.act(switch.at, switch.by.as_ref(), words)
     }
 }

@@ -1,41 +1,41 @@
 //! Why a node takes no work.
 
-use super::Deed;
+use super::ActWords;
 use crate::acts::senders::Sender;
-use crate::doctor::charts::acts::{ActReason, ActTarget, RecentAct};
-use crate::doctor::charts::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible};
-use crate::doctor::exam::{Exam, NodeExam};
+use crate::doctor::tracker::acts::{ActReason, ActTarget, RecentAct};
+use crate::doctor::tracker::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible};
+use crate::doctor::view::{ClusterView, NodeView};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Alloc;
 use crate::types::Index;
 
 /// The last missed heartbeat up to an entry.
-pub fn silence(node: NodeExam<'_>, by: Index) -> Option<ProblemCause> {
-    let at = node.chart.silences().filter(|at| at.index <= by).last()?;
-    Some(ProblemCause::event(at, format!("node {} stopped sending heartbeats", node.chart.name)))
+pub fn silence(node: NodeView<'_>, by: Index) -> Option<ProblemCause> {
+    let at = node.tracked.silences().filter(|at| at.index <= by).last()?;
+    Some(ProblemCause::event(at, format!("node {} stopped sending heartbeats", node.tracked.name)))
 }
 
 /// What became of the node of an allocation that was lost by that entry.
-pub fn loss<'e>(exam: &'e Exam<'e>, alloc: &Alloc, by: Index) -> Option<ProblemCause> {
-    match exam.node(&alloc.node_id) {
+pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Option<ProblemCause> {
+    match cluster.node(&alloc.node_id) {
         Some(node) => silence(node, by).filter(|cause| cause.index > alloc.indexes.create),
         None => {
-            let deed = Deed { verb: "purged", object: &format!("node {}", exam.host_of(alloc)), rest: "" };
-            exam.deletion(&ActTarget::Node(alloc.node_id.clone()), deed).filter(|cause| cause.index <= by)
+            let words = ActWords { verb: "purged", object: &format!("node {}", cluster.host_of(alloc)), rest: "" };
+            cluster.deletion(&ActTarget::Node(alloc.node_id.clone()), words).filter(|cause| cause.index <= by)
         }
     }
 }
 
-fn act_at<'e>(node: NodeExam<'e>, at: Mark) -> Option<&'e RecentAct> {
-    node.exam.charts.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)
+fn act_at<'e>(node: NodeView<'e>, at: Mark) -> Option<&'e RecentAct> {
+    node.cluster.tracker.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)
 }
 
-fn sender(node: NodeExam<'_>, at: Mark) -> Option<Sender> {
+fn sender(node: NodeView<'_>, at: Mark) -> Option<Sender> {
     act_at(node, at)?.by.clone()
 }
 
 /// The reason that an entry gives, to follow the act.
-fn reason(node: NodeExam<'_>, at: Mark) -> String {
+fn reason(node: NodeView<'_>, at: Mark) -> String {
     match act_at(node, at).and_then(|act| act.reason.as_ref()) {
         Some(ActReason::Message(message)) => format!(" with the message \"{message}\""),
         Some(ActReason::PlansRejected) => ", because the leader rejected too many plans for it".to_owned(),
@@ -44,15 +44,15 @@ fn reason(node: NodeExam<'_>, at: Mark) -> String {
 }
 
 /// The start of the node's last drain.
-pub fn drain(node: NodeExam<'_>) -> Option<ProblemCause> {
-    let at = node.chart.last(&[DrainStarted])?.at;
+pub fn drain(node: NodeView<'_>) -> Option<ProblemCause> {
+    let at = node.tracked.last(&[DrainStarted])?.at;
     // The node remembers who changed the drain last.
-    let is_unchanged = node.chart.last(&[DrainStarted, DrainChanged])?.kind == DrainStarted;
+    let is_unchanged = node.tracked.last(&[DrainStarted, DrainChanged])?.kind == DrainStarted;
     let stored = node.row.last_drain.as_ref().filter(|_| is_unchanged).map(|drain| &*drain.accessor_id);
     let accessor = stored.map(|by| by.strip_prefix("token:").unwrap_or(by)).filter(|by| is_uuid(by));
-    let by = sender(node, at).or_else(|| Some(node.exam.senders.of_accessor(accessor?)));
-    let object = &format!("a drain of node {}", node.chart.name);
-    Some(node.exam.act(at, by.as_ref(), Deed { verb: "started", object, rest: &reason(node, at) }))
+    let by = sender(node, at).or_else(|| Some(node.cluster.senders.of_accessor(accessor?)));
+    let object = &format!("a drain of node {}", node.tracked.name);
+    Some(node.cluster.act(at, by.as_ref(), ActWords { verb: "started", object, rest: &reason(node, at) }))
 }
 
 /// Without ACLs, the field has a placeholder.
@@ -61,22 +61,22 @@ fn is_uuid(text: &str) -> bool {
 }
 
 /// What made the node ineligible, which a drain does too.
-pub fn ineligibility(node: NodeExam<'_>) -> Option<ProblemCause> {
-    let turn = node.chart.last(&[DrainStarted, MadeIneligible, MadeEligible])?;
+pub fn ineligibility(node: NodeView<'_>) -> Option<ProblemCause> {
+    let turn = node.tracked.last(&[DrainStarted, MadeIneligible, MadeEligible])?;
     let rest = &format!(" as ineligible{}", reason(node, turn.at));
-    let deed = Deed { verb: "marked", object: &format!("node {}", node.chart.name), rest };
+    let words = ActWords { verb: "marked", object: &format!("node {}", node.tracked.name), rest };
     // The event that a plan adds to a node has no time.
     let at = act_at(node, turn.at).filter(|_| turn.at.time.is_none()).map_or(turn.at, |act| act.at);
     match turn.kind {
         _ if node.row.eligibility != "ineligible" => None,
         DrainStarted => drain(node),
-        MadeIneligible => Some(node.exam.act(at, sender(node, at).as_ref(), deed)),
+        MadeIneligible => Some(node.cluster.act(at, sender(node, at).as_ref(), words)),
         _ => None,
     }
 }
 
 /// The first reason for which the node takes no work now.
-pub fn absence(node: NodeExam<'_>) -> Option<ProblemCause> {
-    let silence = silence(node, node.exam.now.index).filter(|_| node.is_down());
+pub fn absence(node: NodeView<'_>) -> Option<ProblemCause> {
+    let silence = silence(node, node.cluster.now.index).filter(|_| node.is_down());
     silence.into_iter().chain(ineligibility(node)).min_by_key(|cause| cause.index)
 }

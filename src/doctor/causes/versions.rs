@@ -1,11 +1,11 @@
 //! The version of a job that a problem goes back to. A later scaling, or a change to another group, is not to blame.
 
-use super::Deed;
+use super::ActWords;
 use crate::acts::job_name;
 use crate::acts::versions::{KeptVersion, is_same};
-use crate::doctor::charts::acts::ActTarget;
-use crate::doctor::exam::Exam;
 use crate::doctor::stored::named;
+use crate::doctor::tracker::acts::ActTarget;
+use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Deployment;
 use crate::rows::Row;
@@ -54,60 +54,66 @@ pub struct SuspectVersion {
 }
 
 /// The last version up to an entry that changed this aspect of a group; `None` if Nomad has dropped it.
-pub fn last_change(exam: &Exam<'_>, job: &JobKey, group: &str, aspect: &Aspect, by: Index) -> Option<SuspectVersion> {
-    let mut older = KeptVersion::all(job, exam.state, exam.stored);
+pub fn last_change(
+    cluster: &ClusterView<'_>,
+    job: &JobKey,
+    group: &str,
+    aspect: &Aspect,
+    by: Index,
+) -> Option<SuspectVersion> {
+    let mut older = KeptVersion::all(job, cluster.state, cluster.stored);
     older.retain(|version| version.job.job_modify_index <= by);
     let mut was_stable = false;
     loop {
         let version = older.pop()?;
         was_stable |= version.job.stable;
         if version.job.version == 0 || aspect.differs(&version.previous(&older)?.row, &version.row, group) {
-            let cause = cause(exam, &version, &older);
+            let cause = cause(cluster, &version, &older);
             return Some(SuspectVersion { number: version.job.version, at: cause.at(), was_stable, cause });
         }
     }
 }
 
 /// The act that made the version that the job had at an entry.
-pub fn current_at(exam: &Exam<'_>, job: &JobKey, entry: Index) -> Option<ProblemCause> {
-    let mut older = KeptVersion::all(job, exam.state, exam.stored);
+pub fn current_at(cluster: &ClusterView<'_>, job: &JobKey, entry: Index) -> Option<ProblemCause> {
+    let mut older = KeptVersion::all(job, cluster.state, cluster.stored);
     let later = older.split_off(older.partition_point(|version| version.job.job_modify_index <= entry));
     // Tagged versions outlive their neighbours.
     if later.first().is_some_and(|next| next.previous(&older).is_none()) {
         return None;
     }
     let version = older.pop()?;
-    Some(cause(exam, &version, &older))
+    Some(cause(cluster, &version, &older))
 }
 
 /// The act that made the version that a deployment rolls out. Only a version's first deployment follows from it.
-pub fn deployed(exam: &Exam<'_>, deployment: &Deployment) -> Option<ProblemCause> {
+pub fn deployed(cluster: &ClusterView<'_>, deployment: &Deployment) -> Option<ProblemCause> {
     let is_earlier = |other: &Deployment| {
         other.job_spec_modify_index == deployment.job_spec_modify_index
             && other.indexes.create < deployment.indexes.create
     };
-    let is_first = !exam.state.deployments_of(&deployment.job).any(|other| is_earlier(other));
-    current_at(exam, &deployment.job, Index(deployment.job_spec_modify_index)).filter(|_| is_first)
+    let is_first = !cluster.state.deployments_of(&deployment.job).any(|other| is_earlier(other));
+    current_at(cluster, &deployment.job, Index(deployment.job_spec_modify_index)).filter(|_| is_first)
 }
 
-fn cause(exam: &Exam<'_>, version: &KeptVersion, older: &[KeptVersion]) -> ProblemCause {
+fn cause(cluster: &ClusterView<'_>, version: &KeptVersion, older: &[KeptVersion]) -> ProblemCause {
     let (job, index) = (&version.job, version.job.job_modify_index);
-    let (at, by) = match exam.charts.acts.at(&ActTarget::Job(job.key.clone()), index) {
+    let (at, by) = match cluster.tracker.acts.at(&ActTarget::Job(job.key.clone()), index) {
         Some(act) => (act.at, act.by.clone()),
         None => {
             let by = version
                 .submitter(older)
                 .filter(|accessor| !accessor.is_empty())
-                .map(|accessor| exam.senders.of_accessor(accessor));
+                .map(|accessor| cluster.senders.of_accessor(accessor));
             (Mark::at(index, version.time(older).unwrap_or(0)), by)
         }
     };
     let changes = version.changes(older).filter(|changes| !changes.is_empty());
     let changes = changes.map(|changes| format!(": {}", first_few(&job_changes(&changes)))).unwrap_or_default();
     let object = &job_name(&job.key);
-    let deed = match job.version {
-        0 => Deed { verb: "registered", object, rest: "" },
-        number => Deed { verb: "updated", object, rest: &format!(" to version {number}{changes}") },
+    let words = match job.version {
+        0 => ActWords { verb: "registered", object, rest: "" },
+        number => ActWords { verb: "updated", object, rest: &format!(" to version {number}{changes}") },
     };
-    exam.act(at, by.as_ref(), deed)
+    cluster.act(at, by.as_ref(), words)
 }

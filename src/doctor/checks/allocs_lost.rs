@@ -13,19 +13,19 @@ impl Check for AllocsLost {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         // A system job belongs only on the nodes that are there.
         let is_lost = |status: &str| (status == "lost" || status == "unknown") && !job.is_on_every_node();
         let lost = job.allocs.iter().copied().filter(|alloc| is_lost(alloc.row.client_status.as_str()));
         let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc)).collect();
-        let first = *lost.iter().min_by_key(|alloc| alloc.chart.changed.index)?;
+        let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;
         symptom(move || {
             let verb = if first.row.client_status == "lost" { "lost" } else { "lost contact with" };
-            let nodes = listed(lost.iter().map(|alloc| job.exam.host_of(alloc.row)));
-            Diagnosis::error(first.chart.changed, format!("{verb} {} on {nodes}", counted(lost.len(), "allocation")))
+            let nodes = listed(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
+            Diagnosis::error(first.tracked.changed, format!("{verb} {} on {nodes}", counted(lost.len(), "allocation")))
                 .extent(lost.len())
                 .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
-                .because(move || causes::nodes::loss(job.exam, first.row, first.chart.changed.index))
+                .because(move || causes::nodes::loss(job.cluster, first.row, first.tracked.changed.index))
                 .in_allocs(lost.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)
         })

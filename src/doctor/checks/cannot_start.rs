@@ -13,12 +13,12 @@ impl Check for CannotStart {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let mut tasks = job.failing_tasks();
         tasks.retain(|failing| failing.run.failure.is_at_start());
         let first = *tasks.first()?;
         symptom(move || {
-            let nodes = listed(tasks.iter().map(|failing| job.exam.host_of(failing.alloc.row)));
+            let nodes = listed(tasks.iter().map(|failing| job.cluster.host_of(failing.alloc.row)));
             job.diagnose_failure(first, format!("fails on {nodes}: {first}"))
                 .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
         })

@@ -13,7 +13,7 @@ impl Check for CrashLoop {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let mut tasks = job.failing_tasks();
         tasks.retain(|failing| {
             failing.run.count > 1 && !failing.run.failure.is_at_start() && job.will_retry(failing.alloc)

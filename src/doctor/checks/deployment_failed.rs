@@ -1,7 +1,7 @@
 //! The deployment of the job's current version failed.
 
 use super::*;
-use crate::doctor::causes::Deed;
+use crate::doctor::causes::ActWords;
 use crate::fsm::row::Deployment;
 
 pub struct DeploymentFailed;
@@ -15,7 +15,7 @@ impl Check for DeploymentFailed {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let last =
             job.deployments().pop().filter(|last| last.status == "failed" && last.job_version == job.row.version)?;
         symptom(move || {
@@ -27,21 +27,21 @@ impl Check for DeploymentFailed {
 }
 
 /// `lead` is followed by the version and the reason.
-pub fn diagnose<'e>(job: &'e JobExam<'e>, failed: &'e Deployment, lead: &str) -> Diagnosis<'e> {
-    let exam = job.exam;
+pub fn diagnose<'e>(job: &'e JobView<'e>, failed: &'e Deployment, lead: &str) -> Diagnosis<'e> {
+    let cluster = job.cluster;
     let allocs = job.allocs.iter().filter(|alloc| alloc.row.deployment_id == failed.id);
     let failing = allocs.flat_map(|alloc| alloc.failures()).find(|failing| failing.task.has_failed_here);
     let is_marked = failed.description.starts_with("Deployment marked");
     let reason = failed.description.split(" - ").next().unwrap_or_default();
     let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ");
     let failure = failing.map(|failing| format!(": {failing}")).unwrap_or_default();
-    let status = exam.status_change(failed);
+    let status = cluster.status_change(failed);
     Diagnosis::error(status.at, format!("{lead} of version {} ({reason}){failure}", failed.job_version))
         .because(move || {
-            let deed =
-                Deed { verb: "marked", object: &format!("deployment {}", short(&failed.id)), rest: " as failed" };
-            let marked = is_marked.then(|| exam.act(status.at, status.by.as_ref(), deed));
-            let version = || causes::versions::deployed(exam, failed);
+            let words =
+                ActWords { verb: "marked", object: &format!("deployment {}", short(&failed.id)), rest: " as failed" };
+            let marked = is_marked.then(|| cluster.act(status.at, status.by.as_ref(), words));
+            let version = || causes::versions::deployed(cluster, failed);
             marked.or_else(|| causes::tasks::of_failure(job, failing?)).or_else(version)
         })
         .in_allocs(failing.map(|failing| failing.alloc.row))

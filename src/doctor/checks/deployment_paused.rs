@@ -1,7 +1,7 @@
 //! Somebody paused a deployment.
 
 use super::*;
-use crate::doctor::causes::Deed;
+use crate::doctor::causes::ActWords;
 
 pub struct DeploymentPaused;
 
@@ -10,12 +10,12 @@ impl Check for DeploymentPaused {
         "deployment_paused"
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let paused = job.deployments().pop().filter(|last| last.status == "paused")?;
         symptom(move || {
-            let (status, id) = (job.exam.status_change(paused), short(&paused.id));
-            let deed = Deed { verb: "paused", object: &format!("deployment {id}"), rest: "" };
-            let cause = (!status.at.or_earlier).then(|| job.exam.act(status.at, status.by.as_ref(), deed));
+            let (status, id) = (job.cluster.status_change(paused), short(&paused.id));
+            let words = ActWords { verb: "paused", object: &format!("deployment {id}"), rest: "" };
+            let cause = (!status.at.or_earlier).then(|| job.cluster.act(status.at, status.by.as_ref(), words));
             Diagnosis::warning(status.at, format!("has a paused deployment of version {}", paused.job_version))
                 .because(|| cause)
                 .in_deployment(paused)

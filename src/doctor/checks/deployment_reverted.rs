@@ -9,7 +9,7 @@ impl Check for DeploymentReverted {
         "deployment_reverted"
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let deployments = job.deployments();
         let is_just_before = |version: u64| version.checked_add(1) == Some(job.row.version);
         let failed = *deployments.iter().rfind(|d| d.status == "failed" && is_just_before(d.job_version))?;

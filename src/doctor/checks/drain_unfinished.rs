@@ -13,10 +13,10 @@ impl Check for DrainUnfinished {
         "drain_unfinished"
     }
 
-    fn node<'e>(&self, node: NodeExam<'e>) -> Option<Symptom<'e>> {
-        let (exam, drain) = (node.exam, node.row.drain?);
+    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
+        let (cluster, drain) = (node.cluster, node.row.drain?);
         symptom(move || {
-            let mut left: Vec<&Alloc> = exam
+            let mut left: Vec<&Alloc> = cluster
                 .state
                 .allocs()
                 .map(|alloc| &**alloc)
@@ -24,15 +24,16 @@ impl Check for DrainUnfinished {
                 .collect();
             // System jobs are stopped last, so they hold up nothing.
             left.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
-            let holders = listed(left.iter().map(|alloc| holder(exam, alloc)));
+            let holders = listed(left.iter().map(|alloc| holder(cluster, alloc)));
             let holders = if left.is_empty() { holders } else { format!(": it still runs {holders}") };
-            let deadline = exam.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
-            let deadline = match Mark::at(exam.now.index, deadline.unix_nanos()).time.filter(|_| !deadline.is_zero()) {
+            let deadline = cluster.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
+            let deadline = match Mark::at(cluster.now.index, deadline.unix_nanos()).time.filter(|_| !deadline.is_zero())
+            {
                 Some(time) => format!("deadline {}", times::in_utc(time)),
                 None => "no deadline".to_owned(),
             };
             let cause = causes::nodes::drain(node);
-            let unknown = || exam.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
+            let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
             let since = cause.as_ref().map_or_else(unknown, |cause| cause.at());
             Diagnosis::warning(since, format!("has not finished draining ({deadline}){holders}"))
                 .because(|| cause)
@@ -41,13 +42,14 @@ impl Check for DrainUnfinished {
     }
 }
 
-fn holder(exam: &Exam<'_>, alloc: &Alloc) -> String {
-    let reason = if exam.charts.job(&alloc.job_key).unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) {
-        " (its replacement cannot be placed)"
-    } else if exam.state.job(&alloc.job_key).is_some_and(|job| job.kind == "batch") {
-        " (a batch job, which may finish first)"
-    } else {
-        ""
-    };
+fn holder(cluster: &ClusterView<'_>, alloc: &Alloc) -> String {
+    let reason =
+        if cluster.tracker.job(&alloc.job_key).unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) {
+            " (its replacement cannot be placed)"
+        } else if cluster.state.job(&alloc.job_key).is_some_and(|job| job.kind == "batch") {
+            " (a batch job, which may finish first)"
+        } else {
+            ""
+        };
     job_name(&alloc.job_key) + reason
 }

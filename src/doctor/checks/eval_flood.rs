@@ -1,7 +1,7 @@
 //! One job gets evaluations at a high rate, or very many wait for the scheduler.
 
 use super::*;
-use crate::doctor::charts::jobs::FLOOD_WINDOW;
+use crate::doctor::tracker::jobs::FLOOD_WINDOW;
 use crate::words::time_span;
 
 /// So many pending evaluations are a flood, whichever jobs they are for.
@@ -14,10 +14,10 @@ impl Check for EvalFlood {
         "eval_flood"
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
-        let rate = job.chart.evals.as_ref()?;
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+        let rate = job.tracked.evals.as_ref()?;
         let (flood, oldest, newest) = (rate.flood.as_ref()?, *rate.recent.front()?, *rate.recent.back()?);
-        if job.exam.has_passed(FLOOD_WINDOW, oldest) {
+        if job.cluster.has_passed(FLOOD_WINDOW, oldest) {
             return None;
         }
         symptom(move || {
@@ -32,16 +32,19 @@ impl Check for EvalFlood {
         })
     }
 
-    fn scheduler<'e>(&self, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
-        let scheduler = &exam.charts.scheduler;
+    fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+        let scheduler = &cluster.tracker.scheduler;
         if scheduler.pending_evals < BACKLOG {
             return None;
         }
         symptom(move || {
-            Diagnosis::error(exam.by_now(), format!("has a flood of {} pending evaluations", scheduler.pending_evals))
-                .extent(scheduler.pending_evals)
-                .because(|| Some(exam.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
-                .next("raftscope info --types")
+            Diagnosis::error(
+                cluster.by_now(),
+                format!("has a flood of {} pending evaluations", scheduler.pending_evals),
+            )
+            .extent(scheduler.pending_evals)
+            .because(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
+            .next("raftscope info --types")
         })
     }
 }

@@ -23,11 +23,11 @@ impl Check for LaunchesBlocked {
         "launches_blocked"
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
-        let (exam, key) = (job.exam, &job.row.key);
-        let child = exam
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+        let (cluster, key) = (job.cluster, &job.row.key);
+        let child = cluster
             .state
-            .job(job.chart.live_launch.as_ref().filter(|_| job.row.periodic == Some(true) && !job.row.stop)?)?;
+            .job(job.tracked.live_launch.as_ref().filter(|_| job.row.periodic == Some(true) && !job.row.stop)?)?;
         let (_, name) = child.key.id.rsplit_once('/')?;
         let launched = Timestamp::from_second(name.strip_prefix("periodic-")?.parse().ok()?).ok()?;
         let since = Mark { time: Some(launched), ..Mark::at(child.indexes.create, 0) };
@@ -35,7 +35,7 @@ impl Check for LaunchesBlocked {
         // Before the last update, another schedule may have applied.
         let updated = Mark::at(job.row.job_modify_index, spec.int("SubmitTime")).time.unwrap_or(launched);
         let due = launches_after(&spec["Periodic"], launched.max(updated));
-        let mut skipped = due.take_while(move |time| exam.has_passed(LEEWAY, Mark { time: Some(*time), ..since }));
+        let mut skipped = due.take_while(move |time| cluster.has_passed(LEEWAY, Mark { time: Some(*time), ..since }));
         skipped.next()?;
         symptom(move || {
             let count = 1 + skipped.take(MOST_COUNTED - 1).count();
@@ -50,7 +50,7 @@ impl Check for LaunchesBlocked {
             )
             .extent(count)
             .warning_if(count <= TOLERATED)
-            .because(move || untried_parent(exam, key, &job.row.groups.first()?.name, &SCHEDULE, since.index))
+            .because(move || untried_parent(cluster, key, &job.row.groups.first()?.name, &SCHEDULE, since.index))
             .in_child(&child.key)
             .next_nomad("job status", &key.namespace, &child.key.id)
         })

@@ -1,8 +1,8 @@
 //! A task group still claims a sticky host volume that was deleted.
 
 use super::*;
-use crate::doctor::causes::Deed;
-use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::causes::ActWords;
+use crate::doctor::tracker::acts::ActTarget;
 use crate::fsm::table::TableName;
 
 pub struct MissingVolume;
@@ -12,31 +12,33 @@ impl Check for MissingVolume {
         "missing_volume"
     }
 
-    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let claim = row.volume_claim()?;
         let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
         // The log does not show which claim a deletion removed, unless there was only one. If the group has
         // moved on to another volume, the doubt is not worth a warning.
-        let may_be_deleted = exam.charts.claim_deleted > row.indexes.modify;
+        let may_be_deleted = cluster.tracker.claim_deleted > row.indexes.modify;
         let older = || {
-            exam.state
+            cluster
+                .state
                 .rows(TableName::TaskGroupHostVolumeClaims)
-                .filter(|(_, other)| other.indexes.create < exam.charts.claim_deleted)
+                .filter(|(_, other)| other.indexes.create < cluster.tracker.claim_deleted)
         };
         let job = RowKey::new(key.namespace.clone(), claim.job_id.clone());
-        let mut allocs = exam.state.allocs_of(&job).filter(|alloc| alloc.task_group == claim.task_group);
+        let mut allocs = cluster.state.allocs_of(&job).filter(|alloc| alloc.task_group == claim.task_group);
         let is_deleted =
             may_be_deleted && (older().count() == 1 || allocs.any(|alloc| alloc.indexes.create > row.indexes.modify));
-        if is_deleted || exam.state.row(TableName::HostVolumes, &volume).is_some() {
+        if is_deleted || cluster.state.row(TableName::HostVolumes, &volume).is_some() {
             return None;
         }
         symptom(move || {
-            let deed = Deed { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
-            let cause = exam.deletion(&ActTarget::Volume(volume), deed);
+            let words =
+                ActWords { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
+            let cause = cluster.deletion(&ActTarget::Volume(volume), words);
             let claims = if may_be_deleted { "may still claim" } else { "still claims" };
             let (id, group) = (short(&claim.volume_id), &claim.task_group);
             let text = format!("({id}) is gone, but group {group} of {} {claims} it", claim.job_id);
-            Diagnosis::error(cause.as_ref().map_or(exam.by_now(), |cause| cause.at()), text)
+            Diagnosis::error(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), text)
                 .warning_if(may_be_deleted)
                 .because(|| cause)
                 .next_nomad("volume claim list", &key.namespace, "")

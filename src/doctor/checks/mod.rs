@@ -30,9 +30,9 @@ mod unplaceable;
 mod waiting_for_scheduler;
 pub mod wrong_count;
 
-use super::exam::{Diagnosis, Exam, NodeExam, Symptom, counted, listed, symptom};
-use super::job_exam::JobExam;
+use super::job_view::JobView;
 use super::problem::{MINUTE, SECOND};
+use super::view::{ClusterView, Diagnosis, NodeView, Symptom, counted, listed, symptom};
 use super::{Mark, causes};
 use crate::acts::short;
 use crate::fsm::table::{RowKey, TableRow};
@@ -47,20 +47,20 @@ pub(super) trait Check: Sync {
         CheckRole::Other
     }
 
-    fn job<'e>(&self, _job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, _job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         None
     }
 
-    fn node<'e>(&self, _node: NodeExam<'e>) -> Option<Symptom<'e>> {
+    fn node<'e>(&self, _node: NodeView<'e>) -> Option<Symptom<'e>> {
         None
     }
 
-    fn scheduler<'e>(&self, _exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+    fn scheduler<'e>(&self, _exam: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         None
     }
 
     /// A service registration, a variable or a volume claim.
-    fn row<'e>(&self, _key: &'e RowKey, _row: &'e TableRow, _exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(&self, _key: &'e RowKey, _row: &'e TableRow, _exam: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         None
     }
 }

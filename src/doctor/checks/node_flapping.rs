@@ -13,12 +13,12 @@ impl Check for NodeFlapping {
         "node_flapping"
     }
 
-    fn node<'e>(&self, node: NodeExam<'e>) -> Option<Symptom<'e>> {
-        let silences: Vec<Mark> = node.chart.silences().collect();
+    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
+        let silences: Vec<Mark> = node.tracked.silences().collect();
         let streak = silences.chunk_by(|a, b| b.since(*a).is_some_and(|gap| gap <= LONGEST_GAP)).last()?;
         let (first, last, times) = (*streak.first()?, *streak.last()?, streak.len());
         let longest = streak.iter().zip(streak.iter().skip(1)).filter_map(|(a, b)| b.since(*a)).max()?;
-        if times < TIMES || node.exam.has_passed(longest.saturating_mul(3).clamp(MINUTE, LONGEST_GAP), last) {
+        if times < TIMES || node.cluster.has_passed(longest.saturating_mul(3).clamp(MINUTE, LONGEST_GAP), last) {
             return None;
         }
         symptom(move || {

@@ -1,7 +1,7 @@
 //! A node is up, but the scheduler may not use it.
 
 use super::*;
-use crate::doctor::charts::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
+use crate::doctor::tracker::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
 
 pub struct NodeIneligible;
 
@@ -10,14 +10,15 @@ impl Check for NodeIneligible {
         "node_ineligible"
     }
 
-    fn node<'e>(&self, node: NodeExam<'e>) -> Option<Symptom<'e>> {
+    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
         if node.row.eligibility != "ineligible" || node.row.drain.is_some() || node.is_down() {
             return None;
         }
         symptom(move || {
-            let turn = node.chart.last(&[MadeIneligible, DrainFinished, DrainChanged]);
-            let since = turn.map_or_else(|| node.exam.onset(node.row.indexes.modify, 0), |turn| turn.at);
-            let since = if since.time.is_none() && since.index == node.exam.now.index { node.exam.now } else { since };
+            let turn = node.tracked.last(&[MadeIneligible, DrainFinished, DrainChanged]);
+            let since = turn.map_or_else(|| node.cluster.onset(node.row.indexes.modify, 0), |turn| turn.at);
+            let since =
+                if since.time.is_none() && since.index == node.cluster.now.index { node.cluster.now } else { since };
             let after = if turn.is_some_and(|turn| turn.kind != MadeIneligible) { " after its drain" } else { "" };
             Diagnosis::warning(since, format!("is ineligible{after}, and gets no new allocations"))
                 .because(move || causes::nodes::ineligibility(node))

@@ -14,20 +14,20 @@ impl Check for Preempted {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let evicted = job.allocs.iter().copied().filter(|alloc| !alloc.row.preempted_by.is_empty());
         let evicted: Vec<_> = evicted.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *evicted.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
         symptom(move || {
-            let by = listed(evicted.iter().map(|alloc| match job.exam.state.alloc(&alloc.row.preempted_by) {
+            let by = listed(evicted.iter().map(|alloc| match job.cluster.state.alloc(&alloc.row.preempted_by) {
                 Some(winner) => job_name(&winner.job_key),
                 None => format!("allocation {}", short(&alloc.row.preempted_by)),
             }));
             let text = format!("had {} preempted by {by}", counted(evicted.len(), "allocation"));
-            Diagnosis::error(first.chart.stopped.unwrap_or(job.exam.by_now()), text)
+            Diagnosis::error(first.tracked.stopped.unwrap_or(job.cluster.by_now()), text)
                 .extent(evicted.len())
                 .warning_if(evicted.iter().all(|alloc| job.is_replaced(*alloc)))
-                .because(move || causes::placement::preemption(job.exam, first.row))
+                .because(move || causes::placement::preemption(job.cluster, first.row))
                 .in_allocs(evicted.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)
         })

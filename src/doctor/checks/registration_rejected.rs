@@ -9,11 +9,11 @@ impl Check for RegistrationRejected {
         "registration_rejected"
     }
 
-    fn scheduler<'e>(&self, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
-        let switch = exam.charts.scheduler.rejecting.as_ref()?;
+    fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+        let switch = cluster.tracker.scheduler.rejecting.as_ref()?;
         symptom(move || {
             Diagnosis::warning(switch.at, "rejects job registration, except with a management token")
-                .because(|| Some(exam.switch(switch, "RejectJobRegistration")))
+                .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
                 .next("nomad operator scheduler set-config -reject-job-registration=false")
         })
     }

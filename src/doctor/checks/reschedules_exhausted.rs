@@ -1,7 +1,7 @@
 //! An allocation failed, and its group's reschedule policy allows no further replacement.
 
 use super::*;
-use crate::doctor::job_exam::AllocExam;
+use crate::doctor::job_view::AllocView;
 
 pub struct ReschedulesExhausted;
 
@@ -14,7 +14,7 @@ impl Check for ReschedulesExhausted {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let (alloc, attempts) = job.allocs.iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
         symptom(move || {
             let failing = alloc.failures().next();
@@ -23,7 +23,7 @@ impl Check for ReschedulesExhausted {
                 0 => format!("failed, and its policy allows no rescheduling{failure}"),
                 _ => format!("failed, and has exhausted its {}{failure}", counted(attempts, "reschedule")),
             };
-            Diagnosis::error(alloc.chart.changed, text)
+            Diagnosis::error(alloc.tracked.changed, text)
                 .because(move || causes::tasks::of_failure(job, failing?))
                 .in_allocs([alloc.row])
                 .next_why(&alloc.row.id)
@@ -32,12 +32,12 @@ impl Check for ReschedulesExhausted {
 }
 
 /// How often the allocation was rescheduled, if this check applies to it.
-pub fn attempts<'e>(job: &JobExam<'e>, alloc: AllocExam<'e>) -> Option<i64> {
+pub fn attempts<'e>(job: &JobView<'e>, alloc: AllocView<'e>) -> Option<i64> {
     if job.is_child() || job.is_on_every_node() || !job.is_left_failed(alloc) {
         return None;
     }
     // Without attempts, a batch job has simply failed, and a deployment is about to.
-    let deployment = job.exam.state.deployment(&alloc.row.deployment_id);
+    let deployment = job.cluster.state.deployment(&alloc.row.deployment_id);
     let is_deploying = deployment.is_some_and(|deployment| deployment.is_active() || deployment.status == "failed");
     let is_worth_saying = |attempts: &i64| *attempts > 0 || (job.is_service() && !is_deploying);
     job.spent_reschedules(alloc).filter(is_worth_saying)

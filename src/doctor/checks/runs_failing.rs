@@ -11,8 +11,8 @@ impl Check for RunsFailing {
         "runs_failing"
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
-        let runs = job.chart.failed_runs.as_deref().filter(|_| !job.row.stop && job.row.is_parent())?;
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+        let runs = job.tracked.failed_runs.as_deref().filter(|_| !job.row.stop && job.row.is_parent())?;
         symptom(move || {
             let (key, last) = (&job.row.key, &runs.last);
             let failure =
@@ -25,11 +25,11 @@ impl Check for RunsFailing {
                 Diagnosis::error(runs.since, text).extent(runs.count).warning_if(runs.count == 1).in_child(&last.child);
             diagnosis.evidence.allocations.push(last.alloc.to_string());
             diagnosis.because(move || {
-                let version = untried_parent(job.exam, key, &last.group, &EXECUTION, runs.first_launch);
-                let last_success = Some(job.chart.last_success).filter(|index| index.0 > 0);
+                let version = untried_parent(job.cluster, key, &last.group, &EXECUTION, runs.first_launch);
+                let last_success = Some(job.tracked.last_success).filter(|index| index.0 > 0);
                 let after = version.as_ref().map(|version| version.index).or(last_success)?;
                 let read = variables_read(key, &job.spec(), &last.group, &last.task);
-                last_write(job.exam, read, |write| write.index > after && runs.since.is_after(write)).or(version)
+                last_write(job.cluster, read, |write| write.index > after && runs.since.is_after(write)).or(version)
             })
         })
     }

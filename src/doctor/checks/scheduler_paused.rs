@@ -12,13 +12,13 @@ impl Check for SchedulerPaused {
         "scheduler_paused"
     }
 
-    fn scheduler<'e>(&self, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
-        let pause = exam.charts.scheduler.paused.as_ref()?;
+    fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+        let pause = cluster.tracker.scheduler.paused.as_ref()?;
         symptom(move || {
-            let pending = counted(exam.charts.scheduler.pending_evals, "pending evaluation");
+            let pending = counted(cluster.tracker.scheduler.pending_evals, "pending evaluation");
             Diagnosis::warning(pause.at, format!("is paused, with {pending}"))
-                .extent(exam.charts.scheduler.pending_evals)
-                .because(|| Some(exam.switch(pause, SETTING)))
+                .extent(cluster.tracker.scheduler.pending_evals)
+                .because(|| Some(cluster.switch(pause, SETTING)))
                 .next(REMEDY)
         })
     }

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::acts::{job_key, job_name};
-use crate::doctor::causes::Deed;
-use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::causes::ActWords;
+use crate::doctor::tracker::acts::ActTarget;
 use crate::entry::body::details::ServiceDetails;
 
 /// How long a client may take to deregister a service.
@@ -16,28 +16,28 @@ impl Check for StaleService {
         "stale_service"
     }
 
-    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, exam: &'e Exam<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let id = &row.service()?.alloc_id;
-        let ended = exam.charts.alloc(id).changed;
-        let alloc = exam.state.alloc(id);
-        if alloc.is_some_and(|alloc| !alloc.is_client_terminal() || !exam.has_passed(GRACE, ended)) {
+        let ended = cluster.tracker.alloc(id).changed;
+        let alloc = cluster.state.alloc(id);
+        if alloc.is_some_and(|alloc| !alloc.is_client_terminal() || !cluster.has_passed(GRACE, ended)) {
             return None;
         }
         symptom(move || {
-            let value = exam.stored.value(row.origin);
+            let value = cluster.stored.value(row.origin);
             let ServiceDetails { name, job_id, address, port, .. } = value.read();
             let job = job_key(&key.namespace, &job_id);
-            let acts = exam.charts.acts.on(&ActTarget::Job(job.clone()));
+            let acts = cluster.tracker.acts.on(&ActTarget::Job(job.clone()));
             let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
-            let since = if alloc.is_some() { ended } else { purge.map_or(exam.by_now(), |act| act.at) };
+            let since = if alloc.is_some() { ended } else { purge.map_or(cluster.by_now(), |act| act.at) };
             let fate = alloc.map_or("gone", |alloc| alloc.client_status.as_str());
             let text = format!("still points to {address}:{port}, but its allocation {} is {fate}", short(id));
             let mut diagnosis =
                 Diagnosis::error(since, text).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());
-            diagnosis.warning_if(purge.is_some() && !exam.has_passed(GRACE, since)).because(move || {
-                let deed = Deed { verb: "purged", object: &job_name(&job), rest: "" };
-                purge.map(|act| exam.act(act.at, act.by.as_ref(), deed))
+            diagnosis.warning_if(purge.is_some() && !cluster.has_passed(GRACE, since)).because(move || {
+                let words = ActWords { verb: "purged", object: &job_name(&job), rest: "" };
+                purge.map(|act| cluster.act(act.at, act.by.as_ref(), words))
             })
         })
     }

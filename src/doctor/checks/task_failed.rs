@@ -13,7 +13,7 @@ impl Check for TaskFailed {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let mut tasks = job.failing_tasks();
         tasks.retain(|failing| {
             let is_looping = failing.run.count > 1 && job.will_retry(failing.alloc);
@@ -26,7 +26,7 @@ impl Check for TaskFailed {
         });
         let first = *tasks.iter().min_by_key(|failing| job.will_retry(failing.alloc))?;
         symptom(move || {
-            let nodes = listed(tasks.iter().map(|failing| job.exam.host_of(failing.alloc.row)));
+            let nodes = listed(tasks.iter().map(|failing| job.cluster.host_of(failing.alloc.row)));
             let will_retry = job.will_retry(first.alloc);
             let outlook = if will_retry { "" } else { ", and is not restarted" };
             job.diagnose_failure(first, format!("failed on {nodes}: {first}{outlook}"))

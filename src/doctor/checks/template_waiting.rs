@@ -1,9 +1,9 @@
 //! A task does not start because its template waits for a value.
 
 use super::*;
-use crate::doctor::causes::Deed;
+use crate::doctor::causes::ActWords;
 use crate::doctor::causes::tasks::{template_variable, untried_version, variable_key};
-use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::tracker::acts::ActTarget;
 
 /// How a client begins to name a variable: `nomad.var.block(path@namespace.region)`.
 const VARIABLE: &str = "nomad.var.block(";
@@ -19,9 +19,9 @@ impl Check for TemplateWaiting {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
         let live = job.allocs.iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);
-        let tasks = live.flat_map(|alloc| alloc.chart.tasks.iter().map(move |task| (*alloc, task)));
+        let tasks = live.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (*alloc, task)));
         let waits: Vec<_> = tasks.filter_map(|(alloc, task)| Some((alloc, task, task.waiting.as_deref()?))).collect();
         let (alloc, task, wait) = *waits.iter().min_by_key(|(.., wait)| wait.since.index)?;
         symptom(move || {
@@ -33,8 +33,8 @@ impl Check for TemplateWaiting {
             }));
             let deletion = move |variable: &str| {
                 let key = variable_key(variable.split(')').next()?, &job.row.key);
-                let deed = Deed { verb: "deleted", object: &template_variable(&key), rest: "" };
-                job.exam.deletion(&ActTarget::Variable(key), deed).filter(|cause| cause.index < wait.since.index)
+                let words = ActWords { verb: "deleted", object: &template_variable(&key), rest: "" };
+                job.cluster.deletion(&ActTarget::Variable(key), words).filter(|cause| cause.index < wait.since.index)
             };
             Diagnosis::error(wait.since, format!("is blocked: a template of task {} is missing {missing}", task.name))
                 .because(move || {

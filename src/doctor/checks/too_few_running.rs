@@ -1,7 +1,7 @@
 //! A service lacks allocations, and no other check can say why. Garbage collection may have removed the reason.
 
 use super::*;
-use crate::doctor::charts::acts::ActTarget;
+use crate::doctor::tracker::acts::ActTarget;
 
 /// How long allocations may take to be placed, and to start.
 const TO_PLACE: i64 = 10 * SECOND;
@@ -18,8 +18,8 @@ impl Check for TooFewRunning {
         CheckRole::LastResort
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
-        let exam = job.exam;
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+        let cluster = job.cluster;
         let (group, counts) = job
             .short_groups()
             .min_by_key(|(_, counts)| (counts.running + counts.starting >= counts.wanted, counts.running))?;
@@ -27,20 +27,20 @@ impl Check for TooFewRunning {
         let allocs = || job.allocs_of(&group.name);
         let since = if is_starting {
             let starting = allocs().filter(|alloc| alloc.row.client_status == "pending" && !alloc.row.is_terminal());
-            starting.map(|alloc| alloc.chart.changed).min_by_key(|at| at.index)?
+            starting.map(|alloc| alloc.tracked.changed).min_by_key(|at| at.index)?
         } else {
             let changed = job.row.job_modify_index;
-            let logged = exam.charts.acts.at(&ActTarget::Job(job.row.key.clone()), changed).map(|act| act.at);
+            let logged = cluster.tracker.acts.at(&ActTarget::Job(job.row.key.clone()), changed).map(|act| act.at);
             let submitted = logged.unwrap_or_else(|| Mark::at(changed, job.spec().int("SubmitTime")));
             let ended = allocs()
                 .filter(|alloc| alloc.row.is_terminal())
-                .map(|alloc| alloc.chart.stopped.unwrap_or(alloc.chart.changed));
+                .map(|alloc| alloc.tracked.stopped.unwrap_or(alloc.tracked.changed));
             // A revert keeps the old version's time, but brings an evaluation.
             let asked =
-                job.pending_evals().find(|eval| eval.indexes.create == changed).map(|eval| exam.creation_of(eval));
+                job.pending_evals().find(|eval| eval.indexes.create == changed).map(|eval| cluster.creation_of(eval));
             ended.chain([asked.unwrap_or(submitted)]).max_by_key(|at| at.index)?
         };
-        if !exam.has_passed(if is_starting { TO_START } else { TO_PLACE }, since) {
+        if !cluster.has_passed(if is_starting { TO_START } else { TO_PLACE }, since) {
             return None;
         }
         symptom(move || {
@@ -49,7 +49,7 @@ impl Check for TooFewRunning {
                 _ if is_starting => (since, "the rest has not started yet"),
                 Some(_) => (since, "an evaluation is pending"),
                 None if is_deploying => (since, "a deployment is under way"),
-                None => (exam.by_now().at_the_latest(), "the state does not show why"),
+                None => (cluster.by_now().at_the_latest(), "the state does not show why"),
             };
             let wanted = counted(counts.wanted, "allocation");
             Diagnosis::error(since, format!("runs {} of {wanted} in group {}; {reason}", counts.running, group.name))

@@ -19,11 +19,11 @@ impl Check for Unplaceable {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
-        let unplaced = job.chart.unplaced.as_ref().filter(|_| !job.row.stop)?;
-        let exam = job.exam;
-        let eval = exam.state.eval(&unplaced.latest).or_else(|| exam.state.eval(&unplaced.blocked))?;
-        let groups = move || placement::of_stored(eval.origin, exam.stored);
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+        let unplaced = job.tracked.unplaced.as_ref().filter(|_| !job.row.stop)?;
+        let cluster = job.cluster;
+        let eval = cluster.state.eval(&unplaced.latest).or_else(|| cluster.state.eval(&unplaced.blocked))?;
+        let groups = move || placement::of_stored(eval.origin, cluster.stored);
         let is_given_up = || {
             job.row.job_modify_index < unplaced.last
                 && job.allocs.last().is_none_or(|alloc| alloc.row.indexes.create < unplaced.last)
@@ -40,14 +40,14 @@ impl Check for Unplaceable {
         symptom(move || {
             let groups = groups();
             // The scheduler may not have seen the newest version yet.
-            let tried = exam
+            let tried = cluster
                 .state
                 .versions(&fold(&job.row.key))
                 .iter()
                 .rfind(|version| version.key == job.row.key && version.job_modify_index < unplaced.last);
-            let spec = tried.and_then(|version| exam.stored.job(version.origin)).unwrap_or_else(|| job.spec());
+            let spec = tried.and_then(|version| cluster.stored.job(version.origin)).unwrap_or_else(|| job.spec());
             let reasons: Vec<String> = groups.iter().map(|group| reasons(job, &spec, group)).collect();
-            let siblings = job.row.parent().and_then(|parent| exam.state.summary(&parent)?.children);
+            let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
             let is_queued =
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
             Diagnosis::error(
@@ -62,12 +62,12 @@ impl Check for Unplaceable {
     }
 }
 
-fn reasons<'e>(job: &'e JobExam<'e>, spec: &Row, group: &UnplacedGroup) -> String {
+fn reasons<'e>(job: &'e JobView<'e>, spec: &Row, group: &UnplacedGroup) -> String {
     let needs = Requirements::of(spec, &group.name);
-    let evaluated = job.chart.unplaced.as_ref().map(|unplaced| unplaced.last);
+    let evaluated = job.tracked.unplaced.as_ref().map(|unplaced| unplaced.last);
     let was_considered =
-        |node: NodeExam<'_>| node.takes_work() || node.chart.turns.last().map(|turn| turn.at.index) > evaluated;
-    let nodes = || job.exam.nodes().filter(|node| needs.reaches(*node) && was_considered(*node));
+        |node: NodeView<'_>| node.takes_work() || node.tracked.turns.last().map(|turn| turn.at.index) > evaluated;
+    let nodes = || job.cluster.nodes().filter(|node| needs.reaches(*node) && was_considered(*node));
     let words = group.obstacles.iter().map(|obstacle| {
         let detail = match obstacle {
             Obstacle::UnnamedConstraint { .. } => {
@@ -76,7 +76,7 @@ fn reasons<'e>(job: &'e JobExam<'e>, spec: &Row, group: &UnplacedGroup) -> Strin
                 listed(unmet.map(ToString::to_string).chain(drivers))
             }
             Obstacle::MissingDriver { .. } => listed(nodes().flat_map(|node| needs.missing_drivers(node)).cloned()),
-            Obstacle::PortTaken { port, .. } => holders(job.exam, *port, &needs),
+            Obstacle::PortTaken { port, .. } => holders(job.cluster, *port, &needs),
             Obstacle::Exhausted { resource, .. } => demand(spec, &group.name, resource),
             Obstacle::NoNodes => {
                 let pool = Some(&needs.pool).filter(|pool| !["", "default"].contains(&pool.as_str()));
@@ -87,8 +87,8 @@ fn reasons<'e>(job: &'e JobExam<'e>, spec: &Row, group: &UnplacedGroup) -> Strin
         };
         if detail.is_empty() { obstacle.to_string() } else { format!("{obstacle} ({detail})") }
     });
-    let absent = job.exam.nodes().filter(|node| !node.takes_work() && needs.admits(*node) == Some(true));
-    let absent = listed(absent.map(|node| format!("{} is {}", node.chart.name, node.standing())));
+    let absent = job.cluster.nodes().filter(|node| !node.takes_work() && needs.admits(*node) == Some(true));
+    let absent = listed(absent.map(|node| format!("{} is {}", node.tracked.name, node.standing())));
     let words =
         Some(absent).filter(|absent| !absent.is_empty()).into_iter().chain(words).collect::<Vec<_>>().join(", ");
     if job.row.groups.len() > 1 { format!("for group {}, {words}", group.name) } else { words }
@@ -106,11 +106,11 @@ fn demand(spec: &Row, group: &str, resource: &str) -> String {
 }
 
 /// The jobs that have the port on a node that would do otherwise.
-fn holders<'e>(exam: &'e Exam<'e>, port: i64, needs: &Requirements) -> String {
-    let holders = exam.state.allocs().filter(|alloc| {
+fn holders<'e>(cluster: &'e ClusterView<'e>, port: i64, needs: &Requirements) -> String {
+    let holders = cluster.state.allocs().filter(|alloc| {
         !alloc.is_client_terminal()
-            && exam.charts.alloc(&alloc.id).ports.contains(&port)
-            && exam.node(&alloc.node_id).is_some_and(|node| node.takes_work() && needs.admits(node) != Some(false))
+            && cluster.tracker.alloc(&alloc.id).ports.contains(&port)
+            && cluster.node(&alloc.node_id).is_some_and(|node| node.takes_work() && needs.admits(node) != Some(false))
     });
     let names = listed(holders.map(|alloc| job_name(&alloc.job_key)));
     if names.is_empty() { names } else { format!("by {names}") }

@@ -14,8 +14,8 @@ impl Check for WaitingForScheduler {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobExam<'e>) -> Option<Symptom<'e>> {
-        let pause = job.exam.charts.scheduler.paused.as_ref()?;
+    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+        let pause = job.cluster.tracker.scheduler.paused.as_ref()?;
         let is_short = job.short_groups().next().is_some() || job.allocs.iter().any(|alloc| job.is_left_failed(*alloc));
         // A healthy job can have these too.
         let routine =
@@ -25,12 +25,12 @@ impl Check for WaitingForScheduler {
         symptom(move || {
             let oldest =
                 job.pending_evals().filter(matters).min_by_key(|eval| (eval.indexes.create, &eval.id)).unwrap_or(any);
-            let since = if oldest.indexes.create > pause.at.index { job.exam.creation_of(oldest) } else { pause.at };
+            let since = if oldest.indexes.create > pause.at.index { job.cluster.creation_of(oldest) } else { pause.at };
             Diagnosis::error(
                 since,
                 format!("waits for the paused scheduler: its {} evaluation is pending", oldest.triggered_by),
             )
-            .because(|| Some(job.exam.switch(pause, scheduler_paused::SETTING)))
+            .because(|| Some(job.cluster.switch(pause, scheduler_paused::SETTING)))
             .in_eval(&oldest.id)
             .next(scheduler_paused::REMEDY)
         })

@@ -12,7 +12,7 @@ use crate::fsm::table::{TableName, global};
 use crate::replay::net::Net;
 
 #[derive(Default)]
-pub struct SchedulerChart {
+pub struct TrackedScheduler {
     pub paused: Option<SwitchedOn>,
     pub rejecting: Option<SwitchedOn>,
     pub pending_evals: usize,
@@ -25,7 +25,7 @@ pub struct SwitchedOn {
     pub by: Option<Sender>,
 }
 
-impl SchedulerChart {
+impl TrackedScheduler {
     pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Sender>) {
         let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.at_the_latest() };
         for (switch, is_on) in [(&mut self.paused, config.is_paused), (&mut self.rejecting, config.rejects_jobs)] {

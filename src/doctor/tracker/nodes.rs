@@ -6,7 +6,7 @@ use crate::doctor::stored::StoredValues;
 use crate::entry::body::details::{NodeDetails, NodeEventDetails};
 use crate::fsm::row::{Node, NodeEvent};
 
-pub struct NodeChart {
+pub struct TrackedNode {
     pub name: String,
     pub datacenter: String,
     /// By their names in constraints, such as `meta.rack`; sorted. Values can be secret.
@@ -47,7 +47,7 @@ impl NodeTurnKind {
     }
 }
 
-impl NodeChart {
+impl TrackedNode {
     pub(super) fn read(node: &Node, stored: &StoredValues<'_>) -> Self {
         let value = stored.value(node.origin);
         let NodeDetails { name, datacenter, class, attributes, meta, .. } = value.read();
@@ -64,7 +64,7 @@ impl NodeChart {
             properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
         }
         properties.sort_unstable();
-        NodeChart {
+        TrackedNode {
             name: if name.is_empty() { short(&node.id) } else { name.into() },
             datacenter: datacenter.into(),
             properties,

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::{ChartedRequest, Charts};
+use super::{TrackedRequest, Tracker};
 use crate::acts::tasks::{ClientMessage, TaskFailure, TaskNews, TaskReader, TaskStep};
 use crate::doctor::Mark;
 use crate::doctor::problem::{MINUTE, SECOND};
@@ -22,7 +22,7 @@ pub const STEADY: i64 = 15 * SECOND;
 const UNRELATED: i64 = 10 * MINUTE;
 
 #[derive(Debug, Default)]
-pub struct AllocChart {
+pub struct TrackedAlloc {
     pub name: Box<str>,
     /// At index 0 until a plan or a snapshot shows it.
     pub placed: Mark,
@@ -34,7 +34,7 @@ pub struct AllocChart {
     pub healthy: Option<Mark>,
     pub ports: Vec<i64>,
     pub has_run: bool,
-    pub tasks: Vec<TaskChart>,
+    pub tasks: Vec<TrackedTask>,
     status: Word,
     version: u64,
     /// For reports without a state.
@@ -42,7 +42,7 @@ pub struct AllocChart {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct TaskChart {
+pub struct TrackedTask {
     pub name: Box<str>,
     /// In this allocation, for any reason.
     pub restarts: u64,
@@ -103,7 +103,7 @@ struct EventContext<'c> {
     job: &'c dyn Fn() -> Option<Rc<Row>>,
 }
 
-impl TaskChart {
+impl TrackedTask {
     fn note(&mut self, TaskNews { time, step }: TaskNews, context: &EventContext<'_>) {
         let (placed, lasted) = (context.placed.index, Some(time.saturating_sub(self.started)));
         let attempt = self.running_since.map(|started| TaskRun { started, placed, lasted });
@@ -163,11 +163,11 @@ impl TaskChart {
         let running = self.running_since.map(|started| TaskRun { started, placed, lasted: at.since(started) });
         let steady = running.filter(|now| self.run.as_ref().is_none_or(|run| now.lasted >= Some(run.steady_after())));
         let run = self.run.clone().filter(|_| steady.is_none());
-        TaskChart { name: self.name.clone(), good: steady.or(self.good), run, ..TaskChart::default() }
+        TrackedTask { name: self.name.clone(), good: steady.or(self.good), run, ..TrackedTask::default() }
     }
 }
 
-impl AllocChart {
+impl TrackedAlloc {
     pub fn has_trouble(&self) -> bool {
         self.tasks.iter().any(|task| task.run.is_some() || task.waiting.is_some())
     }
@@ -184,13 +184,13 @@ impl AllocChart {
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         if !tasks.tasks.0.is_empty() {
             // A new version can lack a task that was handed down.
-            let is_reported = |task: &TaskChart| tasks.tasks.0.iter().any(|(name, _)| **name == *task.name);
+            let is_reported = |task: &TrackedTask| tasks.tasks.0.iter().any(|(name, _)| **name == *task.name);
             self.tasks.retain(is_reported);
         }
         for (name, state) in &tasks.tasks.0 {
             if self.tasks.iter().all(|task| *task.name != **name) {
                 self.tasks.reserve_exact(1);
-                self.tasks.push(TaskChart { name: (**name).into(), ..TaskChart::default() });
+                self.tasks.push(TrackedTask { name: (**name).into(), ..TrackedTask::default() });
             }
             let Some(task) = self.tasks.iter_mut().find(|task| *task.name == **name) else { continue };
             task.restarts = state.restarts;
@@ -207,7 +207,7 @@ impl AllocChart {
         self.name = details.name.into();
     }
 
-    /// Completes a chart that only reports have filled.
+    /// Completes a tracked that only reports have filled.
     fn adopt(&mut self, placed: Mark, stored: &StoredValues<'_>) {
         self.placed = placed;
         for task in &mut self.tasks {
@@ -229,51 +229,51 @@ impl AllocChart {
     }
 }
 
-impl Charts {
-    fn place(&mut self, id: Id, previous: &Id, at: Mark) -> &mut AllocChart {
+impl Tracker {
+    fn place(&mut self, id: Id, previous: &Id, at: Mark) -> &mut TrackedAlloc {
         let before = self.alloc(previous);
         let tasks = before.tasks.iter().map(|task| task.handed_down(before.placed.index, at)).collect();
-        self.allocs.entry(id).or_insert(AllocChart { placed: at, tasks, ..AllocChart::default() })
+        self.allocs.entry(id).or_insert(TrackedAlloc { placed: at, tasks, ..TrackedAlloc::default() })
     }
 
-    pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>, request: ChartedRequest<'_>) {
+    pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>, request: TrackedRequest<'_>) {
         let now = self.now;
         for body in plan.stopped.iter().chain(&plan.preempted) {
-            let chart = self.allocs.entry(Id::new(&body.id)).or_default();
-            chart.stopped.get_or_insert(now);
-            chart.set_status(&body.client_status, now);
+            let tracked = self.allocs.entry(Id::new(&body.id)).or_default();
+            tracked.stopped.get_or_insert(now);
+            tracked.set_status(&body.client_status, now);
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
             let is_new = body.alloc_modify_index == 0;
-            let chart = match is_new {
+            let tracked = match is_new {
                 true => self.place(Id::new(&body.id), &Id::new(&body.previous_allocation), now),
                 false => self.allocs.entry(Id::new(&body.id)).or_default(),
             };
             if is_new || body.client_status == "unknown" {
-                chart.set_status(&body.client_status, now);
+                tracked.set_status(&body.client_status, now);
             }
-            chart.describe(read_at(request.data, body.at));
+            tracked.describe(read_at(request.data, body.at));
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
-                chart.version = job.version;
-                chart.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
+                tracked.version = job.version;
+                tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
             }
         }
     }
 
-    pub(super) fn report(&mut self, body: &AllocBody<'_>, request: ChartedRequest<'_>) {
+    pub(super) fn report(&mut self, body: &AllocBody<'_>, request: TrackedRequest<'_>) {
         let id = Id::new(&body.id);
         let row = match request.state.map(|state| state.alloc(&id)) {
             Some(None) => return,
             row => row.flatten(),
         };
-        let chart = self.allocs.entry(id).or_default();
-        chart.job = row.and_then(|row| row.job.as_ref()).map(|job| job.origin).or(chart.job);
+        let tracked = self.allocs.entry(id).or_default();
+        tracked.job = row.and_then(|row| row.job.as_ref()).map(|job| job.origin).or(tracked.job);
         // The first report about an allocation that is older than the log repeats old events.
-        let at = Mark { or_earlier: chart.placed.index == Index(0) && chart.tasks.is_empty(), ..self.now };
-        chart.set_status(&body.client_status, at);
+        let at = Mark { or_earlier: tracked.placed.index == Index(0) && tracked.tasks.is_empty(), ..self.now };
+        tracked.set_status(&body.client_status, at);
         let is_healthy = body.deployment_status.is_some_and(|health| health.healthy == Some(true));
-        chart.healthy = is_healthy.then(|| chart.healthy.unwrap_or(at));
-        chart.read(read_at(request.data, body.at), at, request.stored);
+        tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
+        tracked.read(read_at(request.data, body.at), at, request.stored);
     }
 
     pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
@@ -287,20 +287,20 @@ impl Charts {
             let details: AllocDetails<'_> = value.read();
             let placed = Mark::at(alloc.indexes.create, details.create_time);
             let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
-            let chart = self.place(alloc.id.clone(), &alloc.previous, placed);
-            chart.describe(details);
-            chart.job = alloc.job.as_ref().map(|job| job.origin);
-            chart.version = alloc.job.as_ref().map_or(0, |job| job.version);
-            if chart.placed.index == Index(0) {
-                chart.adopt(placed, stored);
+            let tracked = self.place(alloc.id.clone(), &alloc.previous, placed);
+            tracked.describe(details);
+            tracked.job = alloc.job.as_ref().map(|job| job.origin);
+            tracked.version = alloc.job.as_ref().map_or(0, |job| job.version);
+            if tracked.placed.index == Index(0) {
+                tracked.adopt(placed, stored);
             }
-            chart.set_status(alloc.client_status.as_str(), changed);
+            tracked.set_status(alloc.client_status.as_str(), changed);
             let stopped = alloc.is_server_terminal().then_some(Mark { index: alloc.alloc_modify_index, ..changed });
-            chart.stopped = chart.stopped.or(stopped);
+            tracked.stopped = tracked.stopped.or(stopped);
             let health = alloc.health.filter(|health| health.healthy == Some(true) && !health.timestamp.is_zero());
             let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
-            chart.healthy = chart.healthy.or(healthy);
-            chart.read(value.read(), changed, stored);
+            tracked.healthy = tracked.healthy.or(healthy);
+            tracked.read(value.read(), changed, stored);
         }
         self.allocs.retain(|id, _| state.alloc(id).is_some());
     }

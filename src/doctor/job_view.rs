@@ -6,10 +6,10 @@ use std::fmt;
 use std::rc::Rc;
 
 use super::causes;
-use super::charts::allocs::{AllocChart, FailureRun, TaskChart};
-use super::charts::jobs::JobChart;
-use super::exam::{Diagnosis, Exam};
 use super::stored::named;
+use super::tracker::allocs::{FailureRun, TrackedAlloc, TrackedTask};
+use super::tracker::jobs::TrackedJob;
+use super::view::{ClusterView, Diagnosis};
 use crate::entry::body::details::AllocDetails;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
@@ -17,19 +17,19 @@ use crate::restarts::counts::AllocCounts;
 use crate::rows::Row;
 use crate::types::Index;
 
-pub(super) struct JobExam<'e> {
-    pub exam: &'e Exam<'e>,
+pub(super) struct JobView<'e> {
+    pub cluster: &'e ClusterView<'e>,
     pub row: &'e Job,
-    pub chart: &'e JobChart,
+    pub tracked: &'e TrackedJob,
     /// Oldest first, without those of a purged job of the same name.
-    pub allocs: Vec<AllocExam<'e>>,
+    pub allocs: Vec<AllocView<'e>>,
     slots: OnceCell<HashMap<Slot<'e>, SlotUse>>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct AllocExam<'e> {
+pub(super) struct AllocView<'e> {
     pub row: &'e Alloc,
-    pub chart: &'e AllocChart,
+    pub tracked: &'e TrackedAlloc,
 }
 
 /// The place that an allocation fills, and its replacement after it. Nomad does not always link the two.
@@ -50,8 +50,8 @@ struct SlotUse {
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]
 pub(super) struct FailingTask<'e> {
-    pub alloc: AllocExam<'e>,
-    pub task: &'e TaskChart,
+    pub alloc: AllocView<'e>,
+    pub task: &'e TrackedTask,
     pub run: &'e FailureRun,
 }
 
@@ -62,9 +62,12 @@ impl fmt::Display for FailingTask<'_> {
     }
 }
 
-impl<'e> AllocExam<'e> {
+impl<'e> AllocView<'e> {
     pub fn failures(self) -> impl Iterator<Item = FailingTask<'e>> {
-        self.chart.tasks.iter().filter_map(move |task| Some(FailingTask { alloc: self, task, run: task.run.as_ref()? }))
+        self.tracked
+            .tasks
+            .iter()
+            .filter_map(move |task| Some(FailingTask { alloc: self, task, run: task.run.as_ref()? }))
     }
 
     pub fn version(&self) -> u64 {
@@ -72,12 +75,12 @@ impl<'e> AllocExam<'e> {
     }
 }
 
-impl<'e> JobExam<'e> {
-    pub fn new(exam: &'e Exam<'e>, row: &'e Job) -> Self {
-        let own = exam.state.allocs_of(&row.key).filter(|alloc| alloc.indexes.create >= row.indexes.create);
-        let mut allocs: Vec<_> = own.map(|row| AllocExam { row, chart: exam.charts.alloc(&row.id) }).collect();
-        allocs.sort_unstable_by_key(|alloc| (alloc.row.indexes.create, &alloc.chart.name, &alloc.row.id));
-        JobExam { exam, row, chart: exam.charts.job(&row.key), allocs, slots: OnceCell::new() }
+impl<'e> JobView<'e> {
+    pub fn new(cluster: &'e ClusterView<'e>, row: &'e Job) -> Self {
+        let own = cluster.state.allocs_of(&row.key).filter(|alloc| alloc.indexes.create >= row.indexes.create);
+        let mut allocs: Vec<_> = own.map(|row| AllocView { row, tracked: cluster.tracker.alloc(&row.id) }).collect();
+        allocs.sort_unstable_by_key(|alloc| (alloc.row.indexes.create, &alloc.tracked.name, &alloc.row.id));
+        JobView { cluster, row, tracked: cluster.tracker.job(&row.key), allocs, slots: OnceCell::new() }
     }
 
     pub fn is_child(&self) -> bool {
@@ -93,19 +96,19 @@ impl<'e> JobExam<'e> {
     }
 
     pub fn spec(&self) -> Rc<Row> {
-        self.exam.stored.job(self.row.origin).unwrap_or_default()
+        self.cluster.stored.job(self.row.origin).unwrap_or_default()
     }
 
     /// The job as the allocation runs it.
-    pub fn spec_of(&self, alloc: AllocExam<'_>) -> Option<Rc<Row>> {
-        self.exam.stored.job(alloc.row.job.as_ref()?.origin)
+    pub fn spec_of(&self, alloc: AllocView<'_>) -> Option<Rc<Row>> {
+        self.cluster.stored.job(alloc.row.job.as_ref()?.origin)
     }
 
     pub fn group(&self, name: &str) -> Option<&'e TaskGroup> {
         self.row.groups.iter().find(|group| *group.name == *name)
     }
 
-    pub fn allocs_of<'s>(&'s self, group: &'s str) -> impl Iterator<Item = AllocExam<'e>> + use<'s, 'e> {
+    pub fn allocs_of<'s>(&'s self, group: &'s str) -> impl Iterator<Item = AllocView<'e>> + use<'s, 'e> {
         self.allocs.iter().copied().filter(move |alloc| *alloc.row.task_group == *group)
     }
 
@@ -126,7 +129,7 @@ impl<'e> JobExam<'e> {
     pub fn is_down(&self) -> bool {
         let failing: HashSet<&Id> = self.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
         let is_up =
-            |AllocExam { row, .. }| row.client_status == "running" && !row.is_terminal() && !failing.contains(&row.id);
+            |AllocView { row, .. }| row.client_status == "running" && !row.is_terminal() && !failing.contains(&row.id);
         let mut groups = self.row.groups.iter().filter(|group| group.count > 0 && self.is_service());
         !self.row.stop
             && ((self.row.kind == "system" && !self.allocs.iter().copied().any(is_up))
@@ -150,9 +153,9 @@ impl<'e> JobExam<'e> {
         usize::MAX - usize::try_from(self.total(|counts| counts.running)).unwrap_or(0)
     }
 
-    fn slot(&self, alloc: AllocExam<'e>) -> SlotUse {
-        let slot_of = |alloc: AllocExam<'e>| Slot {
-            name: &alloc.chart.name,
+    fn slot(&self, alloc: AllocView<'e>) -> SlotUse {
+        let slot_of = |alloc: AllocView<'e>| Slot {
+            name: &alloc.tracked.name,
             node: self.is_on_every_node().then_some(&alloc.row.node_id),
         };
         let slots = self.slots.get_or_init(|| {
@@ -160,7 +163,7 @@ impl<'e> JobExam<'e> {
             for &alloc in &self.allocs {
                 let used = slots.entry(slot_of(alloc)).or_default();
                 used.placed = alloc.row.indexes.create;
-                if alloc.row.client_status != "pending" || alloc.chart.has_run {
+                if alloc.row.client_status != "pending" || alloc.tracked.has_run {
                     used.started = used.placed;
                 }
             }
@@ -169,25 +172,25 @@ impl<'e> JobExam<'e> {
         slots.get(&slot_of(alloc)).copied().unwrap_or_default()
     }
 
-    pub fn is_replaced(&self, alloc: AllocExam<'e>) -> bool {
+    pub fn is_replaced(&self, alloc: AllocView<'e>) -> bool {
         !alloc.row.next.is_empty() || self.slot(alloc).placed > alloc.row.indexes.create
     }
 
     /// Whether the job still wants an allocation in this one's place, and no replacement has begun to run.
-    pub fn is_missed(&self, alloc: AllocExam<'e>) -> bool {
+    pub fn is_missed(&self, alloc: AllocView<'e>) -> bool {
         let Some(group) = self.group(&alloc.row.task_group).filter(|_| !self.row.stop) else { return false };
         let next = &alloc.row.next;
-        alloc.chart.number().is_none_or(|number| number < group.count.max(self.is_on_every_node().into()))
-            && (next.is_empty() || self.exam.state.alloc(next).is_some())
+        alloc.tracked.number().is_none_or(|number| number < group.count.max(self.is_on_every_node().into()))
+            && (next.is_empty() || self.cluster.state.alloc(next).is_some())
             && self.slot(alloc).started <= alloc.row.indexes.create
             && match self.is_on_every_node() {
-                true => self.exam.node(&alloc.row.node_id).is_some_and(|node| node.takes_work()),
+                true => self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work()),
                 false => self.counts(group).running < group.count || alloc.row.health.is_some_and(|h| h.canary),
             }
     }
 
     /// Whether the allocation failed, and nothing has taken its place.
-    pub fn is_left_failed(&self, alloc: AllocExam<'e>) -> bool {
+    pub fn is_left_failed(&self, alloc: AllocView<'e>) -> bool {
         let is_outdated_canary = alloc.row.health.is_some_and(|h| h.canary) && alloc.version() < self.row.version;
         alloc.row.client_status == "failed"
             && !alloc.row.is_server_terminal()
@@ -205,12 +208,13 @@ impl<'e> JobExam<'e> {
             _ if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
             None => failing.task.waiting.is_none(),
             Some(_) if failing.run.failure.is_at_start() => false,
-            Some(since) => !self.exam.has_passed(failing.run.steady_after(), since),
+            Some(since) => !self.cluster.has_passed(failing.run.steady_after(), since),
         };
         let allocs = self.allocs.iter().filter(|_| !self.row.stop);
         let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
         // A parent answers for its runs once they fail.
-        let is_parents_case = |parent| self.row.status == "dead" || self.exam.charts.job(&parent).failed_runs.is_some();
+        let is_parents_case =
+            |parent| self.row.status == "dead" || self.cluster.tracker.job(&parent).failed_runs.is_some();
         if !tasks.is_empty() && self.row.parent().is_some_and(is_parents_case) {
             tasks.clear();
         }
@@ -225,7 +229,7 @@ impl<'e> JobExam<'e> {
     }
 
     /// Whether the client will restart the allocation's tasks, or the scheduler replace it.
-    pub fn will_retry(&self, alloc: AllocExam<'e>) -> bool {
+    pub fn will_retry(&self, alloc: AllocView<'e>) -> bool {
         !alloc.row.is_terminal()
             || !(self.is_on_every_node()
                 || self.is_in_failed_deployment(alloc)
@@ -233,29 +237,29 @@ impl<'e> JobExam<'e> {
     }
 
     /// The attempts of the reschedule policy, if none was left when the allocation failed.
-    pub fn spent_reschedules(&self, alloc: AllocExam<'e>) -> Option<i64> {
+    pub fn spent_reschedules(&self, alloc: AllocView<'e>) -> Option<i64> {
         let spec = self.spec_of(alloc).filter(|_| alloc.row.followup_eval.is_empty())?;
         let policy = &named(&spec, "TaskGroups", &alloc.row.task_group)["ReschedulePolicy"];
         if policy["Unlimited"] == Row::Bool(true) {
             return None;
         }
-        let earliest = alloc.chart.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
-        let value = self.exam.stored.value(alloc.row.origin);
+        let earliest = alloc.tracked.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
+        let value = self.cluster.stored.value(alloc.row.origin);
         let used = value.read::<AllocDetails<'_>>().reschedules.events.iter().filter(|e| e.time > earliest).count();
         Some(policy.int("Attempts")).filter(|attempts| used as i64 >= *attempts)
     }
 
-    pub fn is_in_failed_deployment(&self, alloc: AllocExam<'e>) -> bool {
-        self.exam.state.deployment(&alloc.row.deployment_id).is_some_and(|deployment| deployment.status == "failed")
+    pub fn is_in_failed_deployment(&self, alloc: AllocView<'e>) -> bool {
+        self.cluster.state.deployment(&alloc.row.deployment_id).is_some_and(|deployment| deployment.status == "failed")
     }
 
     pub fn pending_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
-        self.exam.state.evals_of(&self.row.key).map(|eval| &**eval).filter(|eval| eval.status == "pending")
+        self.cluster.state.evals_of(&self.row.key).map(|eval| &**eval).filter(|eval| eval.status == "pending")
     }
 
     /// Oldest first.
     pub fn deployments(&self) -> Vec<&'e Deployment> {
-        let all = self.exam.state.deployments_of(&self.row.key).map(|deployment| &**deployment);
+        let all = self.cluster.state.deployments_of(&self.row.key).map(|deployment| &**deployment);
         let mut own: Vec<_> = all.filter(|d| !self.row.stop && d.indexes.create >= self.row.indexes.create).collect();
         own.sort_unstable_by_key(|deployment| deployment.indexes.create);
         own

@@ -1,9 +1,9 @@
-//! Runs the checks on a patient, and turns a symptom into a problem.
+//! Runs the checks on a target, and turns a symptom into a problem.
 
 use super::checks::{CHECKS, Check, CheckRole};
-use super::exam::{Diagnosis, Exam, Symptom};
-use super::job_exam::JobExam;
-use super::patient::Patient;
+use super::job_view::JobView;
+use super::targets::CheckTarget;
+use super::view::{ClusterView, Diagnosis, Symptom};
 use super::{Problem, ProblemObject};
 use crate::acts::{job_name, short};
 use crate::entry::body::details::ServiceDetails;
@@ -20,12 +20,12 @@ impl CheckId {
     }
 }
 
-/// One check's symptom in one patient.
-pub(super) struct Sighting<'e> {
+/// One check's symptom in one target.
+pub(super) struct CheckResult<'e> {
     pub check: CheckId,
-    patient: &'e Patient,
-    exam: &'e Exam<'e>,
-    job: Option<&'e JobExam<'e>>,
+    target: &'e CheckTarget,
+    cluster: &'e ClusterView<'e>,
+    job: Option<&'e JobView<'e>>,
     symptom: Symptom<'e>,
 }
 
@@ -34,16 +34,16 @@ pub(super) struct Description {
     pub extent: usize,
 }
 
-pub(super) fn run_checks(patient: &Patient, exam: &Exam<'_>, take: &mut dyn FnMut(Sighting<'_>)) {
-    let job = match patient {
-        Patient::Job(key) => exam.state.job(key).map(|row| JobExam::new(exam, row)),
+pub(super) fn run_checks(target: &CheckTarget, cluster: &ClusterView<'_>, take: &mut dyn FnMut(CheckResult<'_>)) {
+    let job = match target {
+        CheckTarget::Job(key) => cluster.state.job(key).map(|row| JobView::new(cluster, row)),
         _ => None,
     };
-    let ask = |check: &dyn Check| match patient {
-        Patient::Job(_) => check.job(job.as_ref()?),
-        Patient::Node(id) => check.node(exam.node(id)?),
-        Patient::Scheduler => check.scheduler(exam),
-        Patient::Row(table, key) => check.row(key, exam.state.row(*table, key)?, exam),
+    let ask = |check: &dyn Check| match target {
+        CheckTarget::Job(_) => check.job(job.as_ref()?),
+        CheckTarget::Node(id) => check.node(cluster.node(id)?),
+        CheckTarget::Scheduler => check.scheduler(cluster),
+        CheckTarget::Row(table, key) => check.row(key, cluster.state.row(*table, key)?, cluster),
     };
     let mut is_explained = false;
     for (position, check) in CHECKS.iter().enumerate() {
@@ -51,22 +51,24 @@ pub(super) fn run_checks(patient: &Patient, exam: &Exam<'_>, take: &mut dyn FnMu
             && let Some(symptom) = ask(*check)
         {
             is_explained |= check.role() == CheckRole::ExplainsShortfall;
-            take(Sighting { check: CheckId(position), patient, exam, job: job.as_ref(), symptom });
+            take(CheckResult { check: CheckId(position), target, cluster, job: job.as_ref(), symptom });
         }
     }
 }
 
-impl Sighting<'_> {
+impl CheckResult<'_> {
     /// The namespace and the name under which the problem is listed.
     pub fn object(&self) -> RowKey {
-        match self.patient {
-            Patient::Scheduler => global("scheduler"),
-            Patient::Node(id) => global(self.exam.charts.nodes.get(id).map_or("", |node| &node.name)),
-            Patient::Job(key) => self.job.and_then(|job| job.row.parent()).unwrap_or_else(|| key.clone()),
-            Patient::Row(table, key) => {
-                let Some(row) = self.exam.state.row(*table, key) else { return key.clone() };
+        match self.target {
+            CheckTarget::Scheduler => global("scheduler"),
+            CheckTarget::Node(id) => global(self.cluster.tracker.nodes.get(id).map_or("", |node| &node.name)),
+            CheckTarget::Job(key) => self.job.and_then(|job| job.row.parent()).unwrap_or_else(|| key.clone()),
+            CheckTarget::Row(table, key) => {
+                let Some(row) = self.cluster.state.row(*table, key) else { return key.clone() };
                 let name = match &row.detail {
-                    Detail::Service(_) => self.exam.stored.value(row.origin).read::<ServiceDetails<'_>>().name.into(),
+                    Detail::Service(_) => {
+                        self.cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().name.into()
+                    }
                     Detail::VolumeClaim(claim) => claim.volume_name.clone(),
                     _ => key.id.clone(),
                 };
@@ -77,11 +79,11 @@ impl Sighting<'_> {
 
     /// Finding the cause takes time, so only a problem that opens gets one.
     pub fn describe(self, is_new: bool) -> Description {
-        let (object, object_kind) = (self.object(), self.patient.kind());
+        let (object, object_kind) = (self.object(), self.target.kind());
         let Diagnosis { severity, since, text, extent, cause, next, mut evidence } = (self.symptom)();
-        let (subject, history_of) = match (self.patient, object_kind) {
-            (Patient::Job(key), _) => (job_name(key), object.to_string()),
-            (Patient::Node(id), _) => {
+        let (subject, history_of) = match (self.target, object_kind) {
+            (CheckTarget::Job(key), _) => (job_name(key), object.to_string()),
+            (CheckTarget::Node(id), _) => {
                 evidence.nodes.push(id.to_string());
                 (format!("node {}", object.id), short(id))
             }
@@ -106,7 +108,7 @@ impl Sighting<'_> {
             since,
             until: None,
             seconds: None,
-            outage: job.is_some_and(JobExam::is_down),
+            outage: job.is_some_and(JobView::is_down),
             text: format!("{subject} {text}"),
             cause: is_new.then(cause).flatten(),
             next: if next.is_empty() { format!("raftscope history {}", shell::quote(&history_of)) } else { next },

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::Charts;
+use super::Tracker;
 use crate::acts::job_key;
 use crate::doctor::Mark;
 use crate::doctor::problem::MINUTE;
@@ -20,7 +20,7 @@ const FLOOD: usize = 50;
 pub const FLOOD_WINDOW: i64 = MINUTE;
 
 #[derive(Debug, Default)]
-pub struct JobChart {
+pub struct TrackedJob {
     pub unplaced: Option<Unplaced>,
     pub evals: Option<Box<EvalRate>>,
     pub failed_runs: Option<Box<FailedRuns>>,
@@ -76,7 +76,7 @@ pub struct FailedRun {
     pub words: String,
 }
 
-impl JobChart {
+impl TrackedJob {
     fn note_placement(&mut self, id: Id, status: &str, at: Mark) {
         self.unplaced.take_if(|unplaced| unplaced.is_superseded);
         let (latest, blocked) = Default::default();
@@ -111,8 +111,8 @@ impl JobChart {
     }
 }
 
-impl Charts {
-    fn job_mut(&mut self, key: &JobKey) -> &mut JobChart {
+impl Tracker {
+    fn job_mut(&mut self, key: &JobKey) -> &mut TrackedJob {
         self.jobs.entry(key.clone()).or_default()
     }
 
@@ -120,7 +120,7 @@ impl Charts {
         let (key, now) = (|| job_key(&eval.namespace, &eval.job_id), self.now);
         match (&*eval.status, eval.failed_groups.0) {
             ("blocked" | "complete", true) => self.job_mut(&key()).note_placement(Id::new(&eval.id), &eval.status, now),
-            ("complete", false) => self.jobs.get_mut(&key()).into_iter().for_each(|chart| chart.note_success()),
+            ("complete", false) => self.jobs.get_mut(&key()).into_iter().for_each(|tracked| tracked.note_success()),
             _ => {}
         }
     }
@@ -168,16 +168,16 @@ impl Charts {
         let failed = last_attempts().filter(|alloc| alloc.client_status == "failed" && !alloc.is_server_terminal());
         let Some(alloc) = failed.min_by_key(|alloc| &alloc.id) else {
             if last_attempts().any(|alloc| alloc.client_status == "complete") {
-                let chart = self.job_mut(parent);
-                chart.last_success = chart.last_success.max(launch);
-                chart.failed_runs.take_if(|runs| runs.last.launch <= launch);
+                let tracked = self.job_mut(parent);
+                tracked.last_success = tracked.last_success.max(launch);
+                tracked.failed_runs.take_if(|runs| runs.last.launch <= launch);
             }
             return;
         };
-        let chart = self.alloc(&alloc.id);
-        let task = chart.tasks.iter().find(|task| task.run.is_some());
+        let tracked = self.alloc(&alloc.id);
+        let task = tracked.tasks.iter().find(|task| task.run.is_some());
         let run = task.and_then(|task| task.run.as_ref());
-        let since = run.map_or(chart.changed, |run| run.first);
+        let since = run.map_or(tracked.changed, |run| run.first);
         let last = FailedRun {
             child: child.key.clone(),
             launch,
@@ -186,22 +186,22 @@ impl Charts {
             task: task.map(|task| task.name.clone()).unwrap_or_default(),
             words: run.map(|run| run.words.clone()).unwrap_or_default(),
         };
-        let chart = self.job_mut(parent);
-        match &mut chart.failed_runs {
-            _ if launch < chart.last_success => {}
+        let tracked = self.job_mut(parent);
+        match &mut tracked.failed_runs {
+            _ if launch < tracked.last_success => {}
             Some(runs) => {
                 runs.count += usize::from(runs.last.launch != launch);
                 if runs.last.launch <= launch {
                     runs.last = last;
                 }
             }
-            None => chart.failed_runs = Some(Box::new(FailedRuns { since, first_launch: launch, count: 1, last })),
+            None => tracked.failed_runs = Some(Box::new(FailedRuns { since, first_launch: launch, count: 1, last })),
         }
     }
 
     pub(super) fn load_jobs(&mut self, state: &State, stored: &StoredValues<'_>) {
         self.jobs.retain(|key, _| state.job(key).is_some());
-        self.jobs.values_mut().for_each(|chart| (chart.live_launch, chart.evals) = (None, None));
+        self.jobs.values_mut().for_each(|tracked| (tracked.live_launch, tracked.evals) = (None, None));
         let mut jobs: Vec<_> = state.jobs().collect();
         jobs.sort_unstable_by_key(|job| job.indexes.create);
         for job in jobs {
@@ -221,7 +221,7 @@ impl Charts {
     fn load_evals(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
         let mut evals: Vec<_> = state.evals_of(&job.key).filter(|e| e.indexes.create >= job.indexes.create).collect();
         evals.sort_unstable_by_key(|eval| (eval.indexes.modify, &eval.id));
-        let mut chart = JobChart::default();
+        let mut tracked = TrackedJob::default();
         for eval in evals.iter().filter(|eval| eval.status == "blocked" || eval.status == "complete") {
             let value = stored.value(eval.origin);
             let body: EvalBody<'_> = value.read();
@@ -230,12 +230,12 @@ impl Charts {
                 false => Mark::at(eval.indexes.modify, body.modify_time),
             };
             match body.failed_groups.0 {
-                true => chart.note_placement(eval.id.clone(), eval.status.as_str(), at),
-                false if eval.status == "complete" => chart.note_success(),
+                true => tracked.note_placement(eval.id.clone(), eval.status.as_str(), at),
+                false if eval.status == "complete" => tracked.note_success(),
                 false => {}
             }
         }
-        if let Some(mut found) = chart.unplaced {
+        if let Some(mut found) = tracked.unplaced {
             // Garbage collection may have removed earlier ones, unless the job's first evaluation is still there.
             found.since.or_earlier = evals.iter().all(|eval| eval.indexes.create > job.indexes.create);
             let known = &mut self.job_mut(&job.key).unplaced;

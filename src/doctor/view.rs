@@ -2,10 +2,10 @@
 
 use std::cell::Cell;
 
-use super::charts::Charts;
-use super::charts::acts::{ActTarget, RecentAct};
-use super::charts::nodes::NodeChart;
 use super::stored::StoredValues;
+use super::tracker::Tracker;
+use super::tracker::acts::{ActTarget, RecentAct};
+use super::tracker::nodes::TrackedNode;
 use super::{Mark, ProblemCause, ProblemEvidence, ProblemSeverity};
 use crate::acts::senders::Senders;
 use crate::acts::short;
@@ -28,50 +28,50 @@ pub(super) enum Occasion {
 }
 
 /// The cluster at one moment.
-pub(super) struct Exam<'e> {
+pub(super) struct ClusterView<'e> {
     pub state: &'e State,
-    pub charts: &'e Charts,
+    pub tracker: &'e Tracker,
     pub stored: &'e StoredValues<'e>,
     pub senders: &'e Senders<'e>,
     pub now: Mark,
     pub occasion: Occasion,
-    pub appointment: Cell<Option<i64>>,
+    pub recheck: Cell<Option<i64>>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct NodeExam<'e> {
-    pub exam: &'e Exam<'e>,
+pub(super) struct NodeView<'e> {
+    pub cluster: &'e ClusterView<'e>,
     pub row: &'e Node,
-    pub chart: &'e NodeChart,
+    pub tracked: &'e TrackedNode,
 }
 
-impl<'e> Exam<'e> {
+impl<'e> ClusterView<'e> {
     pub fn new(
         state: &'e State,
-        charts: &'e Charts,
+        tracker: &'e Tracker,
         stored: &'e StoredValues<'e>,
         senders: &'e Senders<'e>,
         now: Mark,
         occasion: Occasion,
     ) -> Self {
-        Exam { state, charts, stored, senders, now, occasion, appointment: Cell::new(None) }
+        ClusterView { state, tracker, stored, senders, now, occasion, recheck: Cell::new(None) }
     }
 
-    /// Whether the log's time is `nanos` past the mark. If not yet, the patient is examined again when it is.
+    /// Whether the log's time is `nanos` past the mark. If not yet, the target is examined again when it is.
     pub fn has_passed(&self, nanos: i64, mark: Mark) -> bool {
         let Some(due) = mark.nanos().map(|time| time.saturating_add(nanos)) else { return false };
         let has_passed = self.now.nanos().is_some_and(|now| now >= due);
         if !has_passed {
-            self.appointment.set(Some(self.appointment.get().map_or(due, |earlier| earlier.min(due))));
+            self.recheck.set(Some(self.recheck.get().map_or(due, |earlier| earlier.min(due))));
         }
         has_passed
     }
 
-    pub fn take_appointment(&self) -> Option<i64> {
-        self.appointment.take()
+    pub fn take_recheck(&self) -> Option<i64> {
+        self.recheck.take()
     }
 
-    /// When a problem that is new to this exam began: now, or in a snapshot, by the last change of its row.
+    /// When a problem that is new to this cluster began: now, or in a snapshot, by the last change of its row.
     pub fn onset(&self, changed: Index, nanos: i64) -> Mark {
         match self.occasion {
             Occasion::Snapshot => Mark::at(changed, nanos).at_the_latest(),
@@ -90,22 +90,22 @@ impl<'e> Exam<'e> {
 
     /// The request that gave a deployment its status.
     pub fn status_change(&self, deployment: &Deployment) -> RecentAct {
-        let logged = self.charts.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
+        let logged = self.tracker.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
         let at = self.onset(deployment.indexes.modify, deployment.modify_time);
         logged.unwrap_or(RecentAct { at, by: None, is_deletion: false, is_certain: true, reason: None })
     }
 
-    pub fn node(&'e self, id: &Id) -> Option<NodeExam<'e>> {
-        Some(NodeExam { exam: self, row: self.state.node(id)?, chart: self.charts.nodes.get(id)? })
+    pub fn node(&'e self, id: &Id) -> Option<NodeView<'e>> {
+        Some(NodeView { cluster: self, row: self.state.node(id)?, tracked: self.tracker.nodes.get(id)? })
     }
 
-    pub fn nodes(&'e self) -> impl Iterator<Item = NodeExam<'e>> {
+    pub fn nodes(&'e self) -> impl Iterator<Item = NodeView<'e>> {
         self.state.nodes().filter_map(|node| self.node(&node.id))
     }
 
     /// The name of the allocation's node, which may be gone.
     pub fn host_of(&self, alloc: &Alloc) -> String {
-        let name = match self.charts.nodes.get(&alloc.node_id) {
+        let name = match self.tracker.nodes.get(&alloc.node_id) {
             Some(node) => node.name.clone(),
             None => self.stored.value(alloc.origin).read::<AllocDetails<'_>>().node_name.into(),
         };
@@ -113,7 +113,7 @@ impl<'e> Exam<'e> {
     }
 }
 
-impl NodeExam<'_> {
+impl NodeView<'_> {
     pub fn is_down(&self) -> bool {
         self.row.status == "down" || self.row.status == "disconnected"
     }
