@@ -6,7 +6,7 @@ use crate::types::text::cut;
 const LONGEST: usize = 300;
 
 /// One line without credentials; `None` if it is empty.
-pub(super) fn message(text: &str) -> Option<String> {
+pub(crate) fn message(text: &str) -> Option<String> {
     let line = Redactor::hiding().without_credentials(text).split_whitespace().collect::<Vec<_>>().join(" ");
     (!line.is_empty()).then(|| cut(&line, LONGEST).into_owned())
 }

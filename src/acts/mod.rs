@@ -28,6 +28,7 @@ pub(crate) mod versions;
 pub(crate) use act::*;
 pub use act::{Act, ActStanding, Scope};
 pub use facts::{EntryType, Facts, JobFact};
+pub(crate) use message::message;
 pub(crate) use names::{job_key, job_name, short};
 pub(crate) use read::{ActReader, carried_evals, decode, is_placement};
 pub use subject::Subject;

@@ -116,6 +116,14 @@ fn differing<'r>(before: &'r Row, after: &'r Row, map: &str) -> Vec<(&'r str, [O
     pairs
 }
 
+/// A meta value as output may show it.
+pub(crate) fn shown_meta(key: &str, value: &str) -> Option<String> {
+    match meta_value(key, Some(&Row::Text(value.to_owned().into()))) {
+        NodeValue::Text(text) => Some(text),
+        NodeValue::Hidden | NodeValue::Unset => None,
+    }
+}
+
 fn meta_value(key: &str, value: Option<&Row>) -> NodeValue {
     match value.and_then(Row::as_text) {
         Some(text) if text.chars().count() > LONGEST_META => NodeValue::Hidden,

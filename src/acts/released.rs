@@ -2,9 +2,10 @@
 //!
 //! Nothing else reads our own sentences. The words here are those of the releases that wrote them, so they never change.
 
+use super::job_changes::JobChange;
 use super::object::ObjectKind;
 use super::senders::{Sender, TokenOwner};
-use super::{Scope, Target, TargetKind, job_key};
+use super::{GroupCount, JobAction, JobEdit, Scope, Target, TargetKind, job_key};
 
 /// An act of which only the rendered form is known.
 #[derive(Clone, Debug, PartialEq)]
@@ -103,6 +104,35 @@ impl ReleasedEvent {
     pub fn placement_failure(&self) -> Option<&str> {
         let (_, outcome) = self.text.strip_prefix("evaluation ")?.split_once(' ')?;
         outcome.contains(" not placed: ").then_some(outcome)
+    }
+
+    /// What it did to its job, if it registered, changed, stopped or purged the job.
+    pub fn job_action(&self) -> Option<JobAction> {
+        let details = self.text.split_once(": ").map(|(_, details)| details.split(", "));
+        let count = |phrase: &str| {
+            let (name, count) = phrase.rsplit_once(" ×")?;
+            Some(GroupCount { name: name.to_owned(), count: count.parse().ok()? })
+        };
+        let change = |phrase: &str| {
+            let (rest, to) = phrase.rsplit_once(" → ")?;
+            let (group, from) = rest.rsplit_once(' ')?;
+            Some(JobChange::Count { group: group.to_owned(), from: from.parse().ok()?, to: to.parse().ok()? })
+        };
+        let is_own = self.target.kind == TargetKind::Job && ["", &*self.target.job].contains(&&*self.target.object);
+        Some(match &*self.kind {
+            _ if !is_own => return None,
+            "registered" => {
+                JobAction::Registered(details.and_then(|list| list.map(count).collect()).unwrap_or_default())
+            }
+            "scaled" if self.text.contains(" ×") => JobAction::ScaledTo(details?.map(count).collect::<Option<_>>()?),
+            "scaled" => JobAction::Changed(JobEdit::Scaled, details.map(|list| list.filter_map(change).collect())),
+            // There, a change of memory reads like one of a count.
+            "updated" | "started" | "reverted" => JobAction::Changed(JobEdit::Updated, None),
+            "stopped" => JobAction::Stopped,
+            "purged" => JobAction::Purged,
+            "collected" => JobAction::Collected,
+            _ => return None,
+        })
     }
 
     /// That of a refused request.

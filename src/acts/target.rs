@@ -1,9 +1,11 @@
 //! What an act is about, in one shape for all kinds of acts.
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Serialize};
 
 use super::object::{ClusterObject, ObjectKind};
-use super::{Act, ActSummary, Action, JobPart, ObjectAction, ShortfallCause};
+use super::{Act, ActSummary, Action, JobAction, JobPart, ObjectAction, ShortfallCause, job_key};
 use crate::fsm::id::Id;
 use crate::types::JobKey;
 
@@ -125,6 +127,19 @@ impl ObjectAction {
             | ObjectAction::NotServing { alloc }
             | ObjectAction::Releasing { alloc, .. }
             | ObjectAction::Claimed { alloc, .. } => alloc.job.as_ref(),
+            _ => None,
+        }
+    }
+}
+
+impl Act {
+    /// What it did to this job itself, also if an earlier release recorded it.
+    pub(crate) fn on_job(&self, job: &JobKey) -> Option<Cow<'_, JobAction>> {
+        match &self.action {
+            Action::Job(target, action) if target.key == *job => Some(Cow::Borrowed(action)),
+            Action::Released(event) if job_key(&event.target.namespace, &event.target.job) == *job => {
+                event.job_action().map(Cow::Owned)
+            }
             _ => None,
         }
     }

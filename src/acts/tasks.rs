@@ -34,6 +34,9 @@ pub(crate) enum TaskFailure {
 }
 
 impl TaskFailure {
+    /// A failure only for a task that should keep running.
+    pub const CLEAN_EXIT: TaskFailure = TaskFailure::Exit { code: 0, signal: 0 };
+
     fn of_exit(event: &TaskEvent<'_>) -> Self {
         match event.details.oom_killed == "true" {
             true => TaskFailure::OutOfMemory,
@@ -125,6 +128,41 @@ pub(crate) enum TaskStep {
     Waiting(ClientMessage),
     /// The templates are rendered, and the driver works on the task.
     Preparing,
+    /// A user or a template had the client send the task a signal.
+    Signalled,
+}
+
+/// What a pending task waits for, by its last event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum TaskWait {
+    /// The client has not begun with the task.
+    Turn,
+    Restart {
+        /// The client's clock, unix nanoseconds.
+        due: i64,
+        /// The task exited with 0, and the restart policy has attempts left.
+        is_routine: bool,
+    },
+    /// Such as `Downloading image`.
+    Step(ClientMessage),
+}
+
+impl TaskWait {
+    /// `None` unless the task is pending.
+    pub fn of(task: &TaskState<'_>) -> Option<Self> {
+        let wait = match &task.events[..] {
+            _ if task.state != "pending" => return None,
+            [.., exit, last] if last.kind == "Restarting" => TaskWait::Restart {
+                due: last.time.saturating_add(last.start_delay),
+                is_routine: exit.kind == "Terminated"
+                    && TaskFailure::of_exit(exit) == TaskFailure::CLEAN_EXIT
+                    && !last.reason().starts_with("Exceeded"),
+            },
+            [.., last] if last.kind != "Received" => TaskWait::Step(ClientMessage::of(last)),
+            _ => TaskWait::Turn,
+        };
+        Some(wait)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,6 +170,8 @@ pub(crate) struct TaskNews {
     /// The client's clock, unix nanoseconds.
     pub time: i64,
     pub step: TaskStep,
+    /// The client will not start the task again.
+    pub is_final: bool,
 }
 
 /// Follows one task through the reports of its client, each of which repeats the last ten events.
@@ -151,14 +191,15 @@ impl TaskReader {
         let known = task.events.iter().rposition(|event| Some(event.time) == self.last_event);
         if let Some(first) = task.events.first().filter(|first| known.is_none() && first.kind != "Received") {
             *self = TaskReader::default();
-            news.push(TaskNews { time: first.time, step: TaskStep::Missed });
+            news.push(TaskNews { time: first.time, step: TaskStep::Missed, is_final: false });
         }
         for event in task.events.iter().skip(known.map_or(0, |known| known + 1)) {
-            news.extend(self.step(event).map(|step| TaskNews { time: event.time, step }));
+            let is_final = event.kind == "Not Restarting";
+            news.extend(self.step(event).map(|step| TaskNews { time: event.time, step, is_final }));
             self.last_event = Some(event.time);
         }
-        if task.state == "dead" && self.doubtful_exit.take() == Some(TaskFailure::Exit { code: 0, signal: 0 }) {
-            news.extend(self.last_event.map(|time| TaskNews { time, step: TaskStep::Finished }));
+        if task.state == "dead" && self.doubtful_exit.take() == Some(TaskFailure::CLEAN_EXIT) {
+            news.extend(self.last_event.map(|time| TaskNews { time, step: TaskStep::Finished, is_final: true }));
         }
         news
     }
@@ -181,7 +222,7 @@ impl TaskReader {
             }
             "Terminated" if self.is_asked_to_end != Some(true) => {
                 let exit = TaskFailure::of_exit(event);
-                if self.is_asked_to_end.is_some() && exit != (TaskFailure::Exit { code: 0, signal: 0 }) {
+                if self.is_asked_to_end.is_some() && exit != TaskFailure::CLEAN_EXIT {
                     return Some(TaskStep::Failed(exit));
                 }
                 self.doubtful_exit = Some(exit);
@@ -198,6 +239,7 @@ impl TaskReader {
             | "Task hook failed" => cannot_start(event.kind.to_lowercase()),
             "Template" if event.message.starts_with("Missing") => Some(TaskStep::Waiting(message())),
             "Driver" => Some(TaskStep::Preparing),
+            "Signaling" => Some(TaskStep::Signalled),
             _ => None,
         }
     }
@@ -246,6 +288,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::acts::trouble::Trouble;
 
     /// Each event is `Type`, `Type:exit code` or `Type:restart reason`.
     fn failures(events: &[&'static str]) -> Vec<String> {
@@ -258,7 +301,7 @@ mod tests {
         let news = reader.read(&task);
         assert_eq!(reader.read(&task), []);
         let words = |news: TaskNews| match news.step {
-            TaskStep::Failed(failure) => Some(failure.words(|| None::<Row>)),
+            TaskStep::Failed(failure) => Some(Trouble::of_failure(&failure, || None::<Row>).words()),
             _ => None,
         };
         news.into_iter().filter_map(words).collect()

@@ -39,10 +39,11 @@ pub struct FrontPage {
 }
 
 #[derive(Serialize)]
-struct FrontDocument<'d> {
+struct FrontDocument<'d, I> {
     #[serde(flatten)]
     report: &'d AuditReport,
     problems: &'d [Problem],
+    incidents: I,
 }
 
 impl FrontPage {
@@ -74,7 +75,11 @@ impl FrontPage {
         found.problems.retain(|problem| problem.open);
         found.filter(&rows.filter, Some(&replay))?;
         if self.output.style.format != Format::Table {
-            self.output.document(&FrontDocument { report: &report, problems: &found.problems })?;
+            self.output.document(&FrontDocument {
+                report: &report,
+                problems: &found.problems,
+                incidents: found.listed_incidents(),
+            })?;
         } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
             let end = replay.last();
             let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));

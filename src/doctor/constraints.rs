@@ -1,21 +1,12 @@
-//! Holds a task group's constraints against nodes, to name what an evaluation leaves unnamed.
+//! Judges a job's constraints as the scheduler would, where the node's properties are enough for that.
 
 use std::fmt;
 
 use regex_lite::Regex;
 
-use super::stored::named;
-use super::view::NodeView;
-use crate::rows::Row;
+use crate::entry::body::details::ConstraintDetails;
 
-/// Where a task group may run, whatever room it needs.
-pub(super) struct Requirements {
-    pub datacenters: Vec<String>,
-    pub pool: String,
-    pub constraints: Vec<Constraint>,
-    pub drivers: Vec<String>,
-}
-
+#[derive(Debug)]
 pub(super) struct Constraint {
     left: String,
     operator: String,
@@ -23,39 +14,7 @@ pub(super) struct Constraint {
     pattern: Option<Regex>,
 }
 
-impl Requirements {
-    pub fn of(job: &Row, group: &str) -> Self {
-        let group = named(job, "TaskGroups", group);
-        let constraints = [job, group].into_iter().chain(group.list("Tasks")).flat_map(|row| row.list("Constraints"));
-        Requirements {
-            datacenters: job.list("Datacenters").iter().filter_map(Row::as_text).map(Into::into).collect(),
-            pool: job.text("NodePool").into(),
-            constraints: constraints.map(Constraint::of).collect(),
-            drivers: group.list("Tasks").iter().map(|task| task.text("Driver").into()).collect(),
-        }
-    }
-
-    /// Whether the node is in the job's datacenters and pool.
-    pub fn reaches(&self, node: NodeView<'_>) -> bool {
-        let is_in_pool = ["", "all", &node.row.node_pool].contains(&&*self.pool) || node.row.node_pool.is_empty();
-        is_in_pool && self.datacenters.iter().any(|pattern| is_glob_match(pattern, &node.tracked.datacenter))
-    }
-
-    /// `None` if a constraint is one that only Nomad can judge.
-    pub fn admits(&self, node: NodeView<'_>) -> Option<bool> {
-        let verdicts = || self.constraints.iter().map(|constraint| constraint.admits(node));
-        if !self.reaches(node) || self.missing_drivers(node).next().is_some() || verdicts().any(|v| v == Some(false)) {
-            return Some(false);
-        }
-        verdicts().all(|verdict| verdict.is_some()).then_some(true)
-    }
-
-    pub fn missing_drivers<'s>(&'s self, node: NodeView<'s>) -> impl Iterator<Item = &'s String> {
-        self.drivers.iter().filter(move |driver| node.tracked.property(&format!("attr.driver.{driver}")).is_none())
-    }
-}
-
-fn is_glob_match(pattern: &str, text: &str) -> bool {
+pub(super) fn is_glob_match(pattern: &str, text: &str) -> bool {
     if pattern == "*" || !pattern.contains('*') {
         return pattern == "*" || pattern == text;
     }
@@ -64,16 +23,17 @@ fn is_glob_match(pattern: &str, text: &str) -> bool {
 }
 
 impl Constraint {
-    fn of(row: &Row) -> Self {
-        let [left, operator, right] = ["LTarget", "Operand", "RTarget"].map(|key| row.text(key).to_owned());
+    pub fn of(details: &ConstraintDetails<'_>) -> Self {
+        let [left, operator, right] = [&details.left, &details.operator, &details.right].map(ToString::to_string);
         let pattern = (operator == "regexp").then(|| Regex::new(&right).ok()).flatten();
         Constraint { left, operator, right, pattern }
     }
 
-    pub fn admits(&self, node: NodeView<'_>) -> Option<bool> {
+    /// `property` looks up a name such as `meta.rack`. `None` if only Nomad can judge the constraint.
+    pub fn admits<'v>(&'v self, property: impl Fn(&str) -> Option<&'v str>) -> Option<bool> {
         let [left, right] = [&self.left, &self.right].map(|side| {
-            let property = side.strip_prefix("${").and_then(|name| name.strip_suffix('}'));
-            property.map_or(Some(side.as_str()), |name| node.tracked.property(name))
+            let name = side.strip_prefix("${").and_then(|name| name.strip_suffix('}'));
+            name.map_or(Some(side.as_str()), &property)
         });
         let has = |set: &str, item: &str| set.split(',').any(|member| member.trim() == item.trim());
         Some(match (&*self.operator, left.zip(right)) {

@@ -1,18 +1,20 @@
-//! Opens a problem when a check finds its symptom, and closes it when the symptom is gone.
+//! Opens a problem when a check finds its symptom, and closes it when the symptom is gone. A problem of a job's
+//! allocations stays open until the job has what it asks for, or another problem says why it does not.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use foldhash::{HashMap, HashSet};
+use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
-use super::checks::CheckRole;
-use super::job_view::JobView;
-use super::results::{CheckId, CheckResult, Description, run_checks};
+use super::checked_job::CheckedJob;
+use super::checks::{self, CheckRole};
+use super::episode::Episode;
+use super::results::{CheckId, CheckResult, OpenProblems, run_checks, supply};
 use super::targets::CheckTarget;
-use super::view::{ClusterView, Occasion, counted};
+use super::view::{ClusterView, Occasion};
 use super::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::fsm::table::RowKey;
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 #[derive(Default)]
 pub(super) struct Episodes {
@@ -30,6 +32,7 @@ pub(super) struct Episodes {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ProblemRevision {
     pub at: Index,
+    #[serde(serialize_with = "Problem::serialize_stored")]
     pub problem: Problem,
 }
 
@@ -48,139 +51,184 @@ struct EpisodeKey {
     object: RowKey,
 }
 
-struct Episode {
-    /// At its worst.
-    problem: Problem,
-    extent: usize,
-    /// The children of a job share an episode, and so do the instances of a service.
-    targets: HashSet<CheckTarget>,
-    /// The one that the problem describes.
-    example: Option<CheckTarget>,
-    /// The garbage collection that removed its symptom.
-    collected: Option<Index>,
-}
+impl EpisodeKey {
+    fn is_of_shortfall(&self) -> bool {
+        self.check.role() != CheckRole::Other
+    }
 
-/// The newer description, with the start and the cause of the older.
-fn updated(old: &Problem, new: Problem) -> Problem {
-    Problem { since: old.since, cause: old.cause.clone(), ..new }
-}
-
-impl Episode {
-    /// The problem as it is now.
-    fn describe(&self, key: &EpisodeKey, cluster: &ClusterView<'_>) -> Problem {
-        let mut problem = self.problem.clone();
-        if let Some(example) = self.example.as_ref().or_else(|| self.targets.iter().min()) {
-            run_checks(example, cluster, &mut |result| {
-                if result.check == key.check {
-                    problem = updated(&problem, result.describe(false).problem);
-                }
-            });
-            if let others @ 1.. = self.targets.len().saturating_sub(1) {
-                let noun = if matches!(example, CheckTarget::Job(_)) { "other run" } else { "other" };
-                problem.text += &format!("; the same goes for {}", counted(others, noun));
-            }
-        }
-        problem
+    fn explains_shortfall(&self) -> bool {
+        self.check.role() == CheckRole::ExplainsShortfall
     }
 }
 
 impl Episodes {
-    pub fn has_problem(&self, target: &CheckTarget) -> bool {
-        self.of_target.contains_key(target)
-    }
-
     pub fn targets(&self) -> BTreeSet<CheckTarget> {
         self.of_target.keys().cloned().collect()
     }
 
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let mut before = self.of_target.remove(target).unwrap_or_default();
-        let mut now = Vec::new();
+        let (mut now, mut opened) = (Vec::new(), Vec::new());
         self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(before.iter().cloned()));
-        run_checks(target, cluster, &mut |result| {
-            let is_held = |key: &EpisodeKey| {
-                key.check.role() == CheckRole::ExplainsShortfall && self.is_held(key, target, cluster)
-            };
-            if result.check.role() == CheckRole::LastResort && before.iter().any(is_held) {
-                return;
-            }
-            let key = EpisodeKey { check: result.check, object: result.object() };
+        let open = OpenProblems {
+            is_short: before.iter().any(EpisodeKey::is_of_shortfall),
+            is_explained: before.iter().any(|key| key.explains_shortfall() && self.is_held(key, target, cluster)),
+        };
+        run_checks(target, cluster, open, &mut |result| {
+            let own = EpisodeKey { check: result.check, object: result.object() };
+            let is_unexplained =
+                result.check.role() == CheckRole::LastResort && !result.is_explained && !open.is_explained;
+            let key = self.outlasted(&before).filter(|_| is_unexplained && !before.contains(&own)).unwrap_or(own);
             before.retain(|known| *known != key);
-            self.note(&key, target, result, cluster);
+            opened.extend(self.note(&key, target, result, cluster).then(|| key.clone()));
             now.push(key);
         });
         for key in before {
-            if !self.is_held(&key, target, cluster) {
-                self.close(&key, target, cluster.by_now());
-            } else if let Some(episode) = self.open.get_mut(&key) {
-                episode.collected.get_or_insert(cluster.now.index);
+            if self.is_held(&key, target, cluster) {
+                self.open
+                    .get_mut(&key)
+                    .into_iter()
+                    .for_each(|episode| _ = episode.collected.get_or_insert(cluster.now.index));
                 self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
                 now.push(key);
+                continue;
             }
+            if let Some(successor) =
+                opened.iter().position(EpisodeKey::explains_shortfall).filter(|_| self.is_prelude(&key))
+            {
+                self.hand_over(&key, &opened.remove(successor));
+            }
+            self.close(&key, target, cluster.by_now());
         }
         self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(now.iter().cloned()));
         if !now.is_empty() {
             now.shrink_to_fit();
             self.of_target.insert(target.clone(), now);
+            self.count(target, cluster);
         }
     }
 
-    fn note(&mut self, key: &EpisodeKey, target: &CheckTarget, result: CheckResult<'_>, cluster: &ClusterView<'_>) {
-        let Some(episode) = self.open.get_mut(key) else {
-            let Description { mut problem, extent } = result.describe(true);
-            if cluster.occasion == Occasion::Restore {
-                problem.since = cluster.now;
-                problem.cause = Some(ProblemCause::event(cluster.now, "a backup was restored"));
-            }
-            let (targets, example) = (HashSet::from_iter([target.clone()]), Some(target.clone()));
-            let mut episode = Episode { problem, extent, targets, example, collected: None };
-            self.resume(&mut episode.problem);
-            self.open.insert(key.clone(), episode);
-            return;
-        };
-        episode.targets.insert(target.clone());
-        episode.collected = None;
-        if episode.example.get_or_insert_with(|| target.clone()) == target {
-            let Description { problem, extent } = result.describe(false);
-            let was_outage = episode.problem.outage || problem.outage;
-            if (problem.is_open_error(), extent) > (episode.problem.is_open_error(), episode.extent) {
-                (episode.problem, episode.extent) = (updated(&episode.problem, problem), extent);
-            }
-            episode.problem.outage = was_outage;
+    /// Notes how much of a job runs, which takes no time.
+    pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.is_of_shortfall()) {
+            self.open.get_mut(key).into_iter().for_each(|episode| episode.count(supply(target, cluster)));
         }
+    }
+
+    /// Of the problems whose symptoms are gone, the one that goes on while the job is short: the worst, then the oldest.
+    fn outlasted(&self, keys: &[EpisodeKey]) -> Option<EpisodeKey> {
+        let episodes =
+            keys.iter().filter(|key| key.explains_shortfall()).filter_map(|key| Some((key, self.open.get(key)?)));
+        episodes.min_by_key(|(_, episode)| (!episode.was_error(), episode.since.index)).map(|(key, _)| key.clone())
+    }
+
+    /// Returns whether the episode is new.
+    fn note(
+        &mut self,
+        key: &EpisodeKey,
+        target: &CheckTarget,
+        result: CheckResult<'_>,
+        cluster: &ClusterView<'_>,
+    ) -> bool {
+        let is_own_symptom = result.check == key.check;
+        let is_back =
+            |episode: &Episode| is_own_symptom && episode.outlasted.is_some() && episode.targets.contains(target);
+        if let Some(episode) = self.open.get_mut(key).filter(|episode| !is_back(episode)) {
+            episode.targets.insert(target.clone());
+            episode.collected = None;
+            if !is_own_symptom && episode.targets.len() > 1 {
+                // Another run still has the symptom.
+                episode.example.take_if(|example| example == target);
+                return false;
+            }
+            if !is_own_symptom {
+                episode.outlasted.get_or_insert(cluster.now.index);
+            } else if episode.outlasted.take().is_some() {
+                episode.example = None;
+            }
+            if episode.example.get_or_insert_with(|| target.clone()) == target {
+                episode.update(result.describe(false));
+            }
+            return false;
+        }
+        let mut description = result.describe(true);
+        // The symptom is back. It is a new problem if it began after the old one had gone.
+        if let Some(episode) = self.open.get_mut(key) {
+            if episode.outlasted.take_if(|gone| description.problem.since.index < *gone).is_some() {
+                episode.update(description);
+                return false;
+            }
+            self.close(key, target, cluster.by_now());
+        }
+        if cluster.occasion == Occasion::Restore {
+            description.problem.since = cluster.now;
+            description.problem.cause = Some(ProblemCause::event(cluster.now, "a backup was restored"));
+        }
+        let mut episode = Episode::new(target, description);
+        self.resume(&mut episode);
+        self.open.insert(key.clone(), episode);
+        true
     }
 
     /// A problem that comes back with the same start had not ended after all.
-    fn resume(&mut self, problem: &mut Problem) {
-        let mut recent = self.resolved.iter().enumerate().rev();
+    fn resume(&mut self, episode: &mut Episode) {
+        let problem = &episode.latest.problem;
         let is_same = |old: &Problem| {
-            (old.since, &old.check, &old.namespace, &old.object)
-                == (problem.since, &problem.check, &problem.namespace, &problem.object)
+            (old.since.index, checks::family(&old.check), &old.namespace, &old.object)
+                == (problem.since.index, checks::family(&problem.check), &problem.namespace, &problem.object)
         };
         let ended_before = |old: &Problem| old.until.is_some_and(|until| until.index < problem.since.index);
-        if let Some((at, _)) = recent.find(|(_, old)| is_same(old) || ended_before(old)).filter(|(_, old)| is_same(old))
+        let mut recent = self.resolved.iter().enumerate().rev();
+        if let Some((at, old)) =
+            recent.find(|(_, old)| is_same(old) || ended_before(old)).filter(|(_, old)| is_same(old))
         {
-            problem.cause = self.resolved.remove(at).cause;
+            (episode.id, episode.cause) = (old.id.clone(), old.cause.clone().or(episode.cause.take()));
+            if old.check == problem.check {
+                self.resolved.remove(at);
+            }
+        }
+    }
+
+    /// Whether it only said that the job lacks allocations, or that a task failed once.
+    fn is_prelude(&self, key: &EpisodeKey) -> bool {
+        checks::is_vague(key.check.get().name()) && self.open.get(key).is_some_and(|episode| episode.targets.len() == 1)
+    }
+
+    /// A check that says more takes over the problem.
+    fn hand_over(&mut self, old: &EpisodeKey, new: &EpisodeKey) {
+        let Some((id, since, cause)) = self.open.get(old).map(|old| (old.id.clone(), old.since, old.cause.clone()))
+        else {
+            return;
+        };
+        let Some(episode) = self.open.get_mut(new) else { return };
+        episode.id = id;
+        if old.check.role() == CheckRole::LastResort && since.index < episode.since.index {
+            episode.since = since;
+        }
+        if episode.cause.is_none() && episode.since.index == since.index {
+            episode.cause = cause;
         }
     }
 
     /// Whether an error stays open although its symptom is gone: only garbage collection removed it.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
-        let Some(episode) = self.open.get(key).filter(|episode| episode.problem.is_open_error()) else { return false };
+        let Some(episode) = self.open.get(key).filter(|episode| episode.was_error() && episode.outlasted.is_none())
+        else {
+            return false;
+        };
         let collected = episode.collected.or((cluster.occasion == Occasion::Collection).then_some(cluster.now.index));
         let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
         match target {
             CheckTarget::Node(id) => cluster.state.node(id).is_none(),
-            CheckTarget::Job(job) if key.check.role() == CheckRole::ExplainsShortfall => {
+            CheckTarget::Job(job) if key.explains_shortfall() => {
                 let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
                 row.is_some_and(|row| {
-                    let job = JobView::new(cluster, row);
-                    let is_short = job.short_groups().next().is_some();
-                    let is_down = !job.is_service() && job.allocs.iter().all(|alloc| alloc.row.is_terminal());
-                    let is_about_version = !episode.problem.evidence.deployments.is_empty();
-                    job.allocs.iter().all(|alloc| alloc.row.indexes.create < collected)
+                    let job = CheckedJob::new(cluster, row);
+                    let is_down = !job.is_service() && job.rows().all(|alloc| alloc.is_terminal());
+                    let is_about_version = !episode.latest.problem.evidence.deployments.is_empty();
+                    job.tracked.allocs.last_placed < collected
                         && row.job_modify_index < collected
-                        && (is_short || is_down || is_about_version)
+                        && (job.short_since().is_some() || is_down || is_about_version)
                 })
             }
             _ => false,
@@ -194,7 +242,7 @@ impl Episodes {
             let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
             let shares_cause = |own: &&Episode| {
                 let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(CheckTarget::Job(_))));
-                own.problem.cause.is_some() && jobs.any(|other| other.problem.cause == own.problem.cause)
+                own.cause.is_some() && jobs.any(|other| other.cause == own.cause)
             };
             if held.iter().any(shares_cause) {
                 self.collected_nodes.insert(node);
@@ -211,7 +259,7 @@ impl Episodes {
         if episode.targets.is_empty()
             && let Some(episode) = self.open.remove(key)
         {
-            let problem = Problem { open: false, until: Some(now), ..episode.problem };
+            let problem = episode.ended_problem(now);
             if let Some(revisions) = &mut self.revisions {
                 revisions.latest.remove(key);
                 revisions.list.push(ProblemRevision { at: now.index, problem: problem.clone() });
@@ -220,8 +268,28 @@ impl Episodes {
         }
     }
 
-    pub fn problems(&self, cluster: &ClusterView<'_>) -> Vec<Problem> {
-        let open = self.open.iter().map(|(key, episode)| episode.describe(key, cluster));
+    /// The problem as it is now. What it quotes can have changed since its target was examined.
+    fn describe(key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
+        let target = episode.example.as_ref().or(episode.targets.last())?;
+        let open = OpenProblems { is_short: key.is_of_shortfall(), is_explained: false };
+        let mut current = None;
+        run_checks(target, cluster, open, &mut |result| {
+            if episode.outlasted.is_none() && result.check == key.check {
+                current = Some(result.describe(false));
+            }
+        });
+        Some(episode.open_problem(current.as_ref().unwrap_or(&episode.latest)))
+    }
+
+    /// `postponed` are the jobs that have changed since they were examined.
+    pub fn problems(&self, cluster: &ClusterView<'_>, postponed: &[&JobKey]) -> Vec<Problem> {
+        if !postponed.is_empty() {
+            let (open, of_target, resolved) = (self.open.clone(), self.of_target.clone(), self.resolved.clone());
+            let mut current = Episodes { open, of_target, resolved, ..Episodes::default() };
+            postponed.iter().for_each(|job| current.examine(&CheckTarget::Job((*job).clone()), cluster));
+            return current.problems(cluster, &[]);
+        }
+        let open = self.open.iter().filter_map(|(key, episode)| Self::describe(key, episode, cluster));
         let mut problems: Vec<Problem> = self.resolved.iter().cloned().chain(open).collect();
         problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
         problems
@@ -234,21 +302,24 @@ impl Episodes {
     /// Notes each description that has changed with the `targets` of an entry.
     pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
         let Some(Revisions { list, latest, examined }) = &mut self.revisions else { return };
-        // The problem of a node quotes its allocations.
-        let has_node_problem = self.open.values().any(|episode| episode.problem.object_kind == ProblemObject::Node);
-        for target in targets.iter().filter(|_| has_node_problem) {
-            let CheckTarget::Job(job) = target else { continue };
-            let nodes = cluster.state.allocs_of(job).map(|alloc| CheckTarget::Node(alloc.node_id.clone()));
-            examined.extend(nodes.filter_map(|node| self.of_target.get(&node)).flatten().cloned());
+        let mut quoting = BTreeSet::new();
+        if targets.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
+            let have_traits_changed = cluster.tracker.traits_changed == cluster.now.index;
+            let is_affected = |(key, episode): &(&EpisodeKey, &Episode)| {
+                key.check.get().quotes_nodes()
+                    || (have_traits_changed && episode.latest.problem.object_kind == ProblemObject::Node)
+            };
+            quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
         }
-        // The problems of jobs quote nodes, so a change of one can reword all.
-        let has_node_changed = targets.iter().any(|target| matches!(target, CheckTarget::Node(_)));
-        examined.extend(self.open.keys().take(if has_node_changed { usize::MAX } else { 0 }).cloned());
-        for key in std::mem::take(examined) {
-            let Some(problem) = self.open.get(&key).map(|episode| episode.describe(&key, cluster)) else { continue };
-            if latest.get(&key) != Some(&problem) {
+        for key in std::mem::take(examined).union(&quoting) {
+            let Some(episode) = self.open.get(key) else { continue };
+            let problem = match episode.example.as_ref().filter(|_| !quoting.contains(key)) {
+                Some(_) => Some(episode.open_problem(&episode.latest)),
+                None => Self::describe(key, episode, cluster),
+            };
+            if let Some(problem) = problem.filter(|problem| latest.get(key) != Some(problem)) {
                 list.push(ProblemRevision { at: cluster.now.index, problem: problem.clone() });
-                latest.insert(key, problem);
+                latest.insert(key.clone(), problem);
             }
         }
     }

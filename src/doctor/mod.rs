@@ -1,22 +1,34 @@
 //! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! [`Doctor`] subscribes to a replay. It notes in `tracker/` what the state forgets. After each entry it runs the
-//! `checks/` on what the entry touched, and `episodes.rs` opens and closes problems by their answers.
+//! [`Doctor`] subscribes to a replay. It notes in `tracker/` what the state forgets, and what each job wants against
+//! what works. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
+//! problems by their answers. A [`DoctorReport`] groups the problems into `incidents/`.
 
 mod causes;
+mod checked_job;
 mod checks;
 mod constraints;
+mod diagnosis;
+mod episode;
 mod episodes;
-mod job_view;
+mod failures;
+mod health;
+mod incidents;
+mod links;
+mod needs;
+mod obstacles;
+mod places;
 mod problem;
 mod report;
 mod results;
+mod schedule;
 mod stored;
+mod supply;
 mod targets;
 mod tracker;
 mod view;
+mod waits;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::acts::{ActReader, Scope, decode};
@@ -30,8 +42,12 @@ use crate::types::{Index, Term};
 pub(crate) use checks::wrong_count;
 use episodes::Episodes;
 pub(crate) use episodes::ProblemRevision;
+#[doc(hidden)]
+pub use health::Health;
+pub use incidents::Incident;
 pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
-pub use report::{DoctorReport, Incident};
+pub use report::DoctorReport;
+use schedule::{Agenda, Schedule};
 use stored::StoredValues;
 use targets::CheckTarget;
 use tracker::{TrackedRequest, Tracker};
@@ -49,8 +65,7 @@ pub struct Doctor<'b> {
     now: Mark,
     /// When each snapshot of the evidence was taken.
     snapshots: Vec<Mark>,
-    /// Who to examine again when the log's time has passed so many unix nanoseconds.
-    rechecks: BTreeSet<(i64, CheckTarget)>,
+    schedule: Schedule,
     has_base: bool,
 }
 
@@ -62,14 +77,17 @@ impl<'b> Doctor<'b> {
             time: clock::taken_at(info).map(|at| at.time),
             or_earlier: false,
         });
+        // The entries before the base can use tokens that are older than the log.
+        let (stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
+        tracker.load_tokens(replay.state(), &stored);
         Doctor {
-            stored: StoredValues::new(bodies),
+            stored,
             reader: ActReader::of_log(replay, bodies, Scope::Cluster),
-            tracker: Tracker::default(),
+            tracker,
             episodes: Episodes::default(),
             now: Mark::default(),
             snapshots: snapshots.collect(),
-            rechecks: BTreeSet::new(),
+            schedule: Schedule::default(),
             has_base: false,
         }
     }
@@ -83,7 +101,7 @@ impl<'b> Doctor<'b> {
     pub fn problems(&self, state: &State) -> Vec<Problem> {
         let cluster =
             ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        self.episodes.problems(&cluster)
+        self.episodes.problems(&cluster, &Vec::from_iter(self.schedule.postponed()))
     }
 
     /// From now on, notes each change in the description of a problem.
@@ -108,14 +126,22 @@ impl<'b> Doctor<'b> {
         self.now = Mark { index, time: time.map(|at| at.time).or(self.now.time), or_earlier: false };
     }
 
-    fn examine(&mut self, targets: Vec<CheckTarget>, state: &State, occasion: Occasion) {
-        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
-        for target in &targets {
-            self.episodes.examine(target, &cluster);
-            self.rechecks.extend(cluster.take_recheck().map(|time| (time, target.clone())));
+    fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, occasion: Occasion) {
+        for target in &due {
+            if let CheckTarget::Job(key) = target {
+                self.tracker.compare(key, state);
+                self.tracker.settle(key, state);
+            }
         }
+        postponed.iter().for_each(|key| self.tracker.compare(key, state));
+        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
+        for target in &due {
+            self.episodes.examine(target, &cluster);
+            cluster.take_recheck().into_iter().for_each(|time| self.schedule.recheck(time, target));
+        }
+        postponed.into_iter().for_each(|key| self.episodes.count(&CheckTarget::Job(key), &cluster));
         self.episodes.release_nodes(self.now);
-        self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &targets);
+        self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
     }
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {
@@ -125,9 +151,11 @@ impl<'b> Doctor<'b> {
         let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
         self.now = Mark { index, time, or_earlier: false };
         self.tracker.load(state, &self.stored, self.now);
-        let mut targets = targets::all(state);
-        targets.extend(self.episodes.targets());
-        self.examine(targets, state, occasion);
+        self.tracker.restored = (occasion == Occasion::Restore).then_some(self.now).or(self.tracker.restored);
+        let mut due = targets::all(state, &self.tracker);
+        due.extend(self.episodes.targets());
+        self.schedule.all_examined();
+        self.examine(Agenda { due, postponed: Vec::new() }, state, occasion);
     }
 }
 
@@ -153,12 +181,13 @@ impl Subscriber for Doctor<'_> {
         if self.has_base && self.snapshots.iter().all(|taken| taken.index < record.index) {
             return;
         }
-        let time = EntryTime::of_record(record).map(|at| at.time).or(self.tracker.last_entry().time);
+        let own_time = EntryTime::of_record(record).map(|at| at.time);
+        let time = own_time.or(self.tracker.last_entry().time);
         self.tracker.advance(Mark { index: record.index, time, or_earlier: false });
         let message = decode(record);
         self.reader.scope = scope_for(message.as_ref());
         self.reader.unreplayed(record);
-        self.tracker.note_acts(self.reader.acts.drain(..));
+        self.tracker.note_acts(self.reader.acts.drain(..), own_time.is_some());
         if let Some(message) = &message {
             let (stored, senders) = (&self.stored, &self.reader.senders);
             self.tracker.request(TrackedRequest { message, data: record.data, state: None, stored, senders });
@@ -183,25 +212,23 @@ impl Subscriber for Doctor<'_> {
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
-        self.advance(entry.record.index, EntryTime::of(&entry));
+        let time = EntryTime::of(&entry);
+        self.advance(entry.record.index, time);
         self.reader.scope = scope_for(entry.message.and_then(|message| message.as_ref().ok()));
         self.reader.entry(entry);
         self.tracker.entry(&entry, self.now, &self.stored, &self.reader.senders);
-        self.tracker.note_acts(self.reader.acts.drain(..));
+        self.tracker.note_acts(self.reader.acts.drain(..), time.is_some());
         if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {
             self.reader.forget_unused(entry.state, self.now.index, |_| false);
+            self.tracker.forget_old();
         }
-        let mut targets = targets::touched(&entry, &self.tracker, &self.episodes);
-        while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= self.now.nanos()) {
-            targets.extend(self.rechecks.pop_first().map(|(_, target)| target));
-        }
-        targets.sort_unstable();
-        targets.dedup();
+        let touched = targets::touched(&entry, &mut self.tracker);
+        let agenda = self.schedule.agenda(touched, &self.tracker, self.now);
         let occasion = match entry.message {
             Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
             Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,
             _ => Occasion::Entry,
         };
-        self.examine(targets, entry.state, occasion);
+        self.examine(agenda, entry.state, occasion);
     }
 }

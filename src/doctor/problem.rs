@@ -1,8 +1,12 @@
 //! A problem as outputs and ledgers have it.
 
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
+use sha2::{Digest, Sha256};
 
+use super::checks;
+use super::links::ProblemLinks;
+use crate::evidence::time::GoTime;
 use crate::types::Index;
 use crate::words::time_span;
 
@@ -27,6 +31,10 @@ impl Mark {
         Mark { index, time, or_earlier: false }
     }
 
+    pub(super) fn of_go_time(index: Index, time: GoTime) -> Self {
+        Mark::at(index, if time.is_zero() { 0 } else { time.unix_nanos() })
+    }
+
     pub(super) fn at_the_latest(self) -> Self {
         Mark { or_earlier: true, ..self }
     }
@@ -38,6 +46,10 @@ impl Mark {
     /// The time from `earlier` to this mark.
     pub(super) fn since(self, earlier: Mark) -> Option<i64> {
         Some(self.nanos()?.saturating_sub(earlier.nanos()?))
+    }
+
+    pub(super) fn max_by_entry(self, other: Mark) -> Mark {
+        if other.index > self.index { other } else { self }
     }
 
     pub(super) fn is_after(self, other: Mark) -> bool {
@@ -56,7 +68,7 @@ pub enum ProblemSeverity {
     Warning,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ProblemObject {
@@ -66,6 +78,11 @@ pub enum ProblemObject {
     Service,
     Variable,
     Volume,
+    /// A CSI plugin.
+    Plugin,
+    /// An ACL token.
+    Token,
+    Servers,
 }
 
 /// One check, one object, and one unbroken stretch of the log.
@@ -92,6 +109,15 @@ pub struct Problem {
     /// A command to type.
     pub next: String,
     pub evidence: ProblemEvidence,
+    /// It stays the same when the wording, the severity or the check changes. A [`DoctorReport`](super::DoctorReport)
+    /// sets it for a problem that has none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub id: String,
+    /// The ID of its incident. Only the problems of a report have one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub incident: String,
+    #[serde(default, skip_serializing)]
+    pub(crate) links: ProblemLinks,
 }
 
 /// The act or event that led to a problem.
@@ -105,6 +131,12 @@ pub struct ProblemCause {
     pub accessor: Option<String>,
     /// A clause that includes the sender: `ci updated prod/web to version 3`.
     pub text: String,
+    /// The job version that the act made, if it did no more than submit the job.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u64>,
+    /// The job whose outage passed the effect on, as `prod/db`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub through: Option<String>,
 }
 
 /// The IDs of the rows that show a problem.
@@ -152,8 +184,35 @@ impl Problem {
         self.seconds.map(|seconds| time_span(seconds.saturating_mul(SECOND)))
     }
 
+    /// Whether `text` describes it as something that has ended. One that a ledger closed can lack such a text.
+    #[doc(hidden)]
+    pub fn is_in_past_tense(&self) -> bool {
+        self.links.is_in_past_tense || self.check == Problem::WRONG_COUNT
+    }
+
+    /// The ID of a problem that takes over from no other. It is the same on every server that shows the start.
+    pub(super) fn own_id(&self) -> String {
+        short_hash(&[checks::family(&self.check), &self.object_name(), &self.since.index.to_string()])
+    }
+
+    /// As a ledger keeps it: with the facts that group it.
+    pub(crate) fn serialize_stored<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct StoredProblem<'p> {
+            #[serde(flatten)]
+            problem: &'p Problem,
+            links: &'p ProblemLinks,
+        }
+        StoredProblem { problem: self, links: &self.links }.serialize(serializer)
+    }
+
     /// Sets the duration; an open problem lasts until `now`.
     pub(crate) fn measure(&mut self, now: Mark) {
         self.seconds = self.until.unwrap_or(now).since(self.since).map(|nanos| nanos.max(0) / SECOND);
     }
+}
+
+/// Twelve hexadecimal digits.
+pub(super) fn short_hash(parts: &[&str]) -> String {
+    Sha256::digest(parts.join("\0")).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
 }

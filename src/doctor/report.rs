@@ -1,13 +1,18 @@
 //! The problems that somebody asked for, in the order in which to read them.
 
-use std::collections::{BTreeSet, HashMap};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::checks::is_vague;
 use super::checks::wrong_count;
+use super::incidents::{self, Incident, IncidentSummary};
+use super::problem::short_hash;
 use super::{Mark, Problem, ProblemCause, ProblemObject};
+use crate::acts::Subject;
+use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
 use crate::evidence::EvidenceError;
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
@@ -15,7 +20,7 @@ use crate::replay::Replay;
 use crate::shell;
 use crate::types::{Index, JobKey, Term};
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DoctorReport {
     /// No problem can hide in missing or unreadable entries.
@@ -24,15 +29,28 @@ pub struct DoctorReport {
     pub at: Mark,
     /// Open ones first: outages, other errors, warnings.
     pub problems: Vec<Problem>,
+    /// What is true of the job or node that was asked about, if it has no open problem.
+    #[doc(hidden)]
+    pub summary: Option<String>,
+    /// Those of all problems, also of the ones that were removed since.
+    incidents: Vec<IncidentSummary>,
 }
 
-/// Problems with one cause, or one problem whose cause is unknown.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Incident<'p> {
-    pub cause: Option<&'p ProblemCause>,
-    /// Not empty. Those of nodes and the scheduler are first.
-    pub problems: Vec<&'p Problem>,
+impl Serialize for DoctorReport {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct Document<'r, I> {
+            complete: bool,
+            at: Mark,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            summary: Option<&'r str>,
+            problems: &'r [Problem],
+            incidents: I,
+        }
+        let (DoctorReport { complete, at, problems, .. }, summary) = (self, self.summary.as_deref());
+        Document { complete: *complete, at: *at, summary, problems, incidents: self.listed_incidents() }
+            .serialize(serializer)
+    }
 }
 
 impl DoctorReport {
@@ -40,6 +58,7 @@ impl DoctorReport {
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
         drop_preludes(&mut problems);
+        make_ids_unique(&mut problems);
         let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);
@@ -51,25 +70,45 @@ impl DoctorReport {
             let urgency = p.open.then_some((p.severity, !p.outage));
             (!p.open, urgency, p.since.index, p.object_name(), p.check.clone())
         });
-        DoctorReport { complete, at, problems }
+        let incidents = incidents::find(&mut problems);
+        DoctorReport { complete, at, problems, summary: None, incidents }
     }
 
-    /// The open problems, or the resolved ones, by cause. The incident with the most urgent problem is first.
+    /// The open problems, or the resolved ones, by incident. Open incidents are ranked by what is down.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
-        let mut incidents: Vec<Incident<'_>> = Vec::new();
-        let mut by_cause = HashMap::new();
-        for problem in self.problems.iter().filter(|problem| problem.open == open) {
-            let cause = problem.cause.as_ref();
-            let at = cause.map_or(incidents.len(), |cause| {
-                *by_cause.entry((cause.index, &cause.text)).or_insert(incidents.len())
-            });
-            match incidents.get_mut(at) {
-                Some(incident) => incident.problems.push(problem),
-                None => incidents.push(Incident { cause, problems: vec![problem] }),
-            }
+        let mut members = self.by_incident(|problem| problem.open == open);
+        let mut incidents =
+            Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
+        incidents.extend(members.into_values().flatten().map(Incident::alone));
+        if !open {
+            incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
         }
-        incidents.iter_mut().for_each(|incident| incident.problems.sort_by_key(|problem| problem.object_kind));
         incidents
+    }
+
+    /// The `incidents` of the JSON document: each that has a listed problem.
+    #[doc(hidden)]
+    pub fn listed_incidents(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct ListedIncident<'r> {
+            #[serde(flatten)]
+            summary: &'r IncidentSummary,
+            problems: Vec<&'r str>,
+        }
+        let members = self.by_incident(|_| true);
+        let ids = |id: &str| Some(members.get(id)?.iter().map(|problem| &*problem.id).collect());
+        Vec::from_iter(
+            self.incidents.iter().filter_map(|summary| Some(ListedIncident { summary, problems: ids(&summary.id)? })),
+        )
+    }
+
+    fn by_incident(&self, is_wanted: impl Fn(&Problem) -> bool) -> BTreeMap<&str, Vec<&Problem>> {
+        let mut members: BTreeMap<&str, Vec<&Problem>> = BTreeMap::new();
+        self.problems
+            .iter()
+            .filter(|problem| is_wanted(problem))
+            .for_each(|problem| members.entry(&problem.incident).or_default().push(problem));
+        members
     }
 
     /// Keeps the problems that match. `index`, `term` and `type` are those of a problem's first entry, and `by` is the
@@ -82,7 +121,9 @@ impl DoctorReport {
             if let Some(ProblemCause { by: Some(name), accessor, .. }) = &problem.cause {
                 filter.learn_sender(name, accessor.as_deref());
             }
-            if filter.matches(&facts(&problem, replay)?, replay.map_or(self.at.index, Replay::last)) {
+            let (facts, last) = (facts(&problem, replay)?, replay.map_or(self.at.index, Replay::last));
+            let is_subject = filter.subject().is_some_and(|subject| is_about(&problem, subject));
+            if filter.matches(&facts, last) || is_subject {
                 self.problems.push(problem);
             }
         }
@@ -101,6 +142,44 @@ fn drop_preludes(problems: &mut Vec<Problem>) {
         let next = || starts.get(&job(problem))?.range(problem.since.index..).next();
         !is_vague(&problem.check) || problem.until.zip(next()).is_none_or(|(until, next)| *next > until.index)
     });
+}
+
+/// Of the stages of one problem, the last stands for all.
+fn make_ids_unique(problems: &mut Vec<Problem>) {
+    problems.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
+    problems.sort_by_cached_key(|problem| {
+        (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
+    });
+    let mut taken = HashSet::new();
+    problems.retain_mut(|problem| {
+        if problem.open && taken.contains(&problem.id) {
+            problem.id = short_hash(&[&problem.id, &problem.check]);
+        }
+        taken.insert(problem.id.clone())
+    });
+}
+
+/// Whether it is a problem of this token, volume or the like. A filter knows those of jobs and nodes.
+fn is_about(problem: &Problem, subject: &Subject) -> bool {
+    match subject {
+        Subject::Token(accessor, name) => {
+            problem.object_kind == ProblemObject::Token && [accessor, name].contains(&&problem.object)
+        }
+        Subject::Object(object) => {
+            let kind = match object.kind {
+                ObjectKind::CsiVolume | ObjectKind::HostVolume => ProblemObject::Volume,
+                ObjectKind::CsiPlugin => ProblemObject::Plugin,
+                ObjectKind::Service => ProblemObject::Service,
+                ObjectKind::Variable => ProblemObject::Variable,
+                ObjectKind::Token => ProblemObject::Token,
+                _ => return false,
+            };
+            problem.object_kind == kind
+                && problem.namespace.as_deref().unwrap_or_default() == &*object.key.namespace
+                && [&*object.name, &*object.key.id].contains(&&*problem.object)
+        }
+        _ => false,
+    }
 }
 
 fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'p>, EvidenceError> {

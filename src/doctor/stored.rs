@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
 
+use super::needs::JobNeeds;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::Origin;
@@ -51,6 +52,10 @@ impl<'b> StoredValues<'b> {
         let job = Rc::new(canonical::job_of(origin, None, self).ok()?);
         jobs.insert(origin, job.clone());
         Some(job)
+    }
+
+    pub fn needs(&self, job: Origin) -> Rc<JobNeeds> {
+        Rc::new(JobNeeds::of(&self.value(job).read()))
     }
 
     pub fn was_all_readable(&self) -> bool {

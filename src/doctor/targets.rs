@@ -1,11 +1,11 @@
 //! What the checks look at, and when.
 
+use std::sync::Arc;
+
 use super::ProblemObject;
-use super::episodes::Episodes;
 use super::tracker::Tracker;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
-use crate::fsm::row::Node;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
@@ -16,13 +16,22 @@ pub(super) enum CheckTarget {
     Scheduler,
     Node(Id),
     Job(JobKey),
-    /// A row of one of the [`REFERRERS`].
+    /// A row of one of the [`TABLES`].
     Row(TableName, RowKey),
+    /// By its accessor.
+    Token(Arc<str>),
+    Servers,
 }
 
-/// The tables whose rows can outlive what they refer to.
-const REFERRERS: [TableName; 3] =
-    [TableName::ServiceRegistrations, TableName::Variables, TableName::TaskGroupHostVolumeClaims];
+/// The smaller tables whose rows can have a problem.
+const TABLES: [TableName; 6] = [
+    TableName::ServiceRegistrations,
+    TableName::Variables,
+    TableName::TaskGroupHostVolumeClaims,
+    TableName::HostVolumes,
+    TableName::CsiVolumes,
+    TableName::CsiPlugins,
+];
 
 impl CheckTarget {
     pub fn kind(&self) -> ProblemObject {
@@ -32,7 +41,10 @@ impl CheckTarget {
             CheckTarget::Job(_) => ProblemObject::Job,
             CheckTarget::Row(TableName::ServiceRegistrations, _) => ProblemObject::Service,
             CheckTarget::Row(TableName::Variables, _) => ProblemObject::Variable,
+            CheckTarget::Row(TableName::CsiPlugins, _) => ProblemObject::Plugin,
             CheckTarget::Row(..) => ProblemObject::Volume,
+            CheckTarget::Token(_) => ProblemObject::Token,
+            CheckTarget::Servers => ProblemObject::Servers,
         }
     }
 }
@@ -42,26 +54,34 @@ fn rows(table: TableName, state: &State) -> impl Iterator<Item = CheckTarget> {
 }
 
 /// The oldest job or node first, so that a problem that several share begins with the first of them.
-pub(super) fn all(state: &State) -> Vec<CheckTarget> {
+pub(super) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
     let jobs = state.jobs().map(|job| (job.indexes.create, CheckTarget::Job(job.key.clone())));
     let nodes = state.nodes().map(|node| (node.indexes.create, CheckTarget::Node(node.id.clone())));
     let mut by_age: Vec<_> = jobs.chain(nodes).collect();
     by_age.sort_unstable();
-    let others = REFERRERS.into_iter().flat_map(|table| rows(table, state)).chain([CheckTarget::Scheduler]);
-    by_age.into_iter().map(|(_, target)| target).chain(others).collect()
+    let mut tokens = Vec::from_iter(tracker.tokens.used().cloned().map(CheckTarget::Token));
+    tokens.sort_unstable();
+    let others = TABLES.into_iter().flat_map(|table| rows(table, state)).chain(tokens);
+    by_age
+        .into_iter()
+        .map(|(_, target)| target)
+        .chain(others)
+        .chain([CheckTarget::Scheduler, CheckTarget::Servers])
+        .collect()
 }
 
-/// Every report of a client rewrites its node, mostly without news.
-pub(super) fn is_node_changed(before: Option<&Node>, after: Option<&Node>) -> bool {
-    let Some((a, b)) = before.zip(after) else { return true };
-    (&a.status, &a.eligibility, a.drain, a.origin, &a.events)
-        != (&b.status, &b.eligibility, b.drain, b.origin, &b.events)
-}
-
-/// Those whose diagnosis an entry can have changed, some of them more than once.
-pub(super) fn touched(entry: &Replayed<'_>, tracker: &Tracker, episodes: &Episodes) -> Vec<CheckTarget> {
+/// Those whose diagnosis an entry can have changed; a job once for each of its rows.
+pub(super) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckTarget> {
     let Replayed { net, state, .. } = entry;
-    let mut targets = Vec::new();
+    let mut targets = std::mem::take(&mut tracker.touched);
+    for node in Vec::from_iter(
+        targets.iter().filter_map(|target| if let CheckTarget::Node(id) = target { Some(id.clone()) } else { None }),
+    ) {
+        let volumes = state
+            .rows(TableName::HostVolumes)
+            .filter(|(_, row)| row.host_volume().is_some_and(|volume| volume.node_id == node));
+        targets.extend(volumes.map(|(key, _)| CheckTarget::Row(TableName::HostVolumes, key.clone())));
+    }
     for row in &net.jobs {
         targets.push(CheckTarget::Job(row.key.clone()));
         let launched_or_ended = row.after.or(row.before).filter(|job| !job.dispatched || job.status == "dead");
@@ -69,13 +89,8 @@ pub(super) fn touched(entry: &Replayed<'_>, tracker: &Tracker, episodes: &Episod
     }
     for row in &net.allocs {
         let Some(alloc) = row.after.or(row.before) else { continue };
-        let job = CheckTarget::Job(alloc.job_key.clone());
-        // A large healthy job is not examined again for each allocation that comes up.
-        let is_fine = row.after.is_some_and(|alloc| alloc.client_status == "running" && !alloc.is_terminal())
-            && row.before.is_some_and(|before| before.alloc_modify_index == alloc.alloc_modify_index)
-            && !tracker.alloc(row.key).has_trouble();
-        if !is_fine || episodes.has_problem(&job) {
-            targets.push(job);
+        targets.push(CheckTarget::Job(alloc.job_key.clone()));
+        if row.after.is_none() || [row.before, row.after].iter().flatten().any(|alloc| alloc.is_client_terminal()) {
             let services = state.services_of(row.key);
             targets.extend(services.map(|key| CheckTarget::Row(TableName::ServiceRegistrations, key.clone())));
         }
@@ -86,18 +101,20 @@ pub(super) fn touched(entry: &Replayed<'_>, tracker: &Tracker, episodes: &Episod
     let deployments = net.deployments.iter().filter_map(|row| row.after.or(row.before));
     targets.extend(deployments.map(|deployment| CheckTarget::Job(deployment.job.clone())));
     for change in &entry.step.changes {
-        match change {
-            RowChange::Node { id, before } if is_node_changed(before.as_deref(), state.node(id).map(|n| &**n)) => {
-                targets.push(CheckTarget::Node(id.clone()));
-            }
-            RowChange::Row { table, key, .. } if REFERRERS.contains(table) => {
-                targets.push(CheckTarget::Row(*table, key.clone()));
-            }
-            RowChange::Row { table: TableName::RootKeys, .. } => targets.extend(rows(TableName::Variables, state)),
-            RowChange::Row { table: TableName::HostVolumes, .. } => {
-                targets.extend(rows(TableName::TaskGroupHostVolumeClaims, state));
-            }
-            RowChange::Row { table: TableName::SchedulerConfig, .. } => {
+        let RowChange::Row { table, key, .. } = change else { continue };
+        targets.extend(TABLES.contains(table).then(|| CheckTarget::Row(*table, key.clone())));
+        match table {
+            TableName::RootKeys => targets.extend(rows(TableName::Variables, state)),
+            TableName::HostVolumes => targets.extend(rows(TableName::TaskGroupHostVolumeClaims, state)),
+            TableName::CsiVolumes => targets.extend(
+                tracker
+                    .storage
+                    .unhealthy_plugins
+                    .keys()
+                    .map(|key| CheckTarget::Row(TableName::CsiPlugins, key.clone())),
+            ),
+            TableName::PeriodicLaunches => targets.push(CheckTarget::Job(key.clone())),
+            TableName::SchedulerConfig => {
                 let pending = state.evals().filter(|eval| eval.status == "pending");
                 targets.extend(pending.map(|eval| CheckTarget::Job(eval.job.clone())).chain([CheckTarget::Scheduler]));
             }

@@ -20,11 +20,21 @@ impl Filter {
         self.conditions.push(Condition { must_exist: is_token, ..condition });
     }
 
+    /// For a command that can say something about a token, a volume or the like.
+    #[doc(hidden)]
+    pub fn take_objects(&mut self) {
+        self.takes_objects = true;
+    }
+
     /// Only rows about `subject` match from now on; for a job, also those about its children.
     #[doc(hidden)]
     pub fn require_subject(&self, subject: Subject) -> Result<(), Error> {
         let history = "`raftscope history` shows what happened to it";
         match subject {
+            Subject::Token(..) | Subject::Object(_) if self.takes_objects => {
+                self.subject.get_or_init(|| subject);
+                Ok(())
+            }
             Subject::Token(..) => Err(Error::Usage(format!("that is {subject}; write --by for what a token did"))),
             Subject::Object(_) => Err(Error::Usage(format!("that is {subject}, not a job or a node; {history}"))),
             _ => {
@@ -37,6 +47,14 @@ impl Filter {
     #[doc(hidden)]
     pub fn subject(&self) -> Option<&Subject> {
         self.subject.get()
+    }
+
+    /// Whether it lets through every row of the job, node or object that it names.
+    #[doc(hidden)]
+    pub fn has_only_names(&self) -> bool {
+        self.conditions
+            .iter()
+            .all(|condition| !condition.negated && [Key::Job, Key::Namespace].contains(&condition.key))
     }
 
     /// The value of `job=`, if there is just one, without a wildcard.

@@ -194,6 +194,8 @@ pub struct Filter {
     conditions: Vec<Condition>,
     /// What the name before PATH means, once it was looked up.
     subject: OnceCell<Subject>,
+    /// The subject can be a token, a volume or the like.
+    takes_objects: bool,
 }
 
 impl Filter {

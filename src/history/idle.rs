@@ -5,7 +5,7 @@ use std::fmt;
 
 use crate::acts::job_changes::JobChange;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, ActStanding, Action, Effect, JobAction, JobEdit, job_name};
+use crate::acts::{Act, ActStanding, Effect, JobAction, JobEdit, VersionSource, job_name};
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::replay::{Rebased, Replayed, Subscriber};
@@ -16,6 +16,8 @@ use crate::words::times;
 enum IdleReason {
     Stopped,
     ScaledToZero,
+    /// The counts of its other groups, if it has any, are unknown.
+    GroupScaledToZero,
     Purged,
     Collected,
     /// One of those two, or a restore removed it.
@@ -60,10 +62,14 @@ impl IdleWatch {
         let reason = self.reason?;
         let last = IdleJob::of_acts(&self.job, acts);
         let is_gone = |idle: &IdleJob| matches!(idle.reason, IdleReason::Purged | IdleReason::Collected);
+        let last = last.map(|idle| match idle.reason {
+            IdleReason::GroupScaledToZero => IdleJob { reason: IdleReason::ScaledToZero, ..idle },
+            _ => idle,
+        });
         if let Some(idle) = last.filter(|idle| idle.reason == reason || reason == IdleReason::Gone && is_gone(idle)) {
             return Some(idle);
         }
-        let act = acts.iter().find(|act| Some(act.index()) == self.since && action_on(act, &self.job).is_some());
+        let act = acts.iter().find(|act| Some(act.index()) == self.since && act.on_job(&self.job).is_some());
         self.has_existed.then(|| IdleJob { job: self.job, reason, act: act.cloned() })
     }
 }
@@ -100,9 +106,14 @@ impl IdleJob {
         let (mut idle, mut counts) = (None, None);
         for act in acts.iter().filter(|act| act.effect != Effect::Nothing && act.standing <= ActStanding::Unproven) {
             let was_zero = is_zero(counts.as_ref());
-            action_on(act, job).into_iter().for_each(|action| follow_counts(&mut counts, action));
-            let reason = match action_on(act, job) {
-                Some(JobAction::Stopped | JobAction::Changed(JobEdit::Stopped, ..)) => IdleReason::Stopped,
+            let action = act.on_job(job);
+            action.iter().for_each(|action| follow_counts(&mut counts, action));
+            let reason = match action.as_deref() {
+                Some(
+                    JobAction::Stopped
+                    | JobAction::Changed(JobEdit::Stopped, ..)
+                    | JobAction::Version { made_by: VersionSource::Stop, .. },
+                ) => IdleReason::Stopped,
                 Some(JobAction::Purged) => IdleReason::Purged,
                 Some(JobAction::Collected) => IdleReason::Collected,
                 Some(JobAction::Changed(..))
@@ -112,6 +123,11 @@ impl IdleJob {
                 }
                 Some(JobAction::Changed(..) | JobAction::ScaledTo(_)) if is_zero(counts.as_ref()) => {
                     IdleReason::ScaledToZero
+                }
+                Some(JobAction::Changed(_, Some(changes)) | JobAction::Version { changes: Some(changes), .. })
+                    if counts.is_none() && is_scaling_to_zero(changes) =>
+                {
+                    IdleReason::GroupScaledToZero
                 }
                 Some(
                     JobAction::Registered(..)
@@ -146,7 +162,8 @@ fn is_zero(counts: Option<&GroupCounts>) -> bool {
 fn follow_counts(counts: &mut Option<GroupCounts>, action: &JobAction) {
     match action {
         JobAction::Registered(groups) | JobAction::RegisteredOrUpdated(groups) | JobAction::ScaledTo(groups) => {
-            *counts = Some(groups.iter().map(|group| (group.name.clone(), group.count)).collect());
+            *counts =
+                (!groups.is_empty()).then(|| groups.iter().map(|group| (group.name.clone(), group.count)).collect());
         }
         JobAction::Changed(_, Some(changes)) => {
             for change in changes {
@@ -162,11 +179,10 @@ fn follow_counts(counts: &mut Option<GroupCounts>, action: &JobAction) {
     }
 }
 
-fn action_on<'a>(act: &'a Act, job: &JobKey) -> Option<&'a JobAction> {
-    match &act.action {
-        Action::Job(target, action) if target.key == *job => Some(action),
-        _ => None,
-    }
+fn is_scaling_to_zero(changes: &[JobChange]) -> bool {
+    let counts =
+        changes.iter().filter_map(|change| if let JobChange::Count { to, .. } = change { Some(*to) } else { None });
+    counts.max() == Some(0)
 }
 
 impl fmt::Display for IdleJob {
@@ -174,6 +190,7 @@ impl fmt::Display for IdleJob {
         let what = match self.reason {
             IdleReason::Stopped => "was stopped",
             IdleReason::ScaledToZero => "was scaled to 0",
+            IdleReason::GroupScaledToZero => "had a group scaled to 0",
             IdleReason::Purged => "was purged",
             IdleReason::Collected => "was garbage-collected",
             IdleReason::Gone => "was removed",

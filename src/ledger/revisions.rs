@@ -75,7 +75,7 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
     let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem);
     Ok(then.map(|then| match then.since == *since {
         true => then,
-        false => Problem { since: *since, cause: problem.cause.clone(), ..then },
+        false => Problem { since: *since, cause: problem.cause.clone(), id: problem.id.clone(), ..then },
     }))
 }
 

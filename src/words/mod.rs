@@ -7,6 +7,7 @@ mod placement;
 mod storage;
 mod summaries;
 mod tasks;
+mod tense;
 pub mod times;
 
 pub(crate) use acts::repeats;
@@ -14,6 +15,7 @@ pub(crate) use changes::{job_changes, node_changes, object_change};
 pub use event::Event;
 pub(crate) use event::kind;
 pub(crate) use summaries::run_change;
+pub(crate) use tense::Tense;
 
 /// `1 restart`, `11 restarts`.
 pub fn counted(number: impl ToString, noun: &str) -> String {
@@ -23,8 +25,12 @@ pub fn counted(number: impl ToString, noun: &str) -> String {
 
 /// `a, b, c and 4 more`.
 pub(crate) fn first_few(items: &[String]) -> String {
-    const SHOWN: usize = 8;
-    match items.split_at_checked(SHOWN) {
+    first_of(items, 8)
+}
+
+/// The same with at most `shown` items.
+pub fn first_of(items: &[String], shown: usize) -> String {
+    match items.split_at_checked(shown) {
         Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),
         _ => items.join(", "),
     }

@@ -1,17 +1,13 @@
 //! The words for what happened to a task.
 
-use std::borrow::Borrow;
-
 use super::colon;
 use crate::acts::TaskTrouble;
-use crate::acts::tasks::TaskFailure;
 use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts, Trouble};
-use crate::rows::Row;
 
-impl TaskFailure {
-    /// What follows "task main". `job` is called only if there is a message to show.
-    pub(crate) fn words<R: Borrow<Row>>(&self, job: impl FnOnce() -> Option<R>) -> String {
-        trouble(&Trouble::of_failure(self, job))
+impl Trouble {
+    /// What follows "task main".
+    pub(crate) fn words(&self) -> String {
+        trouble(self)
     }
 }
 

@@ -230,3 +230,11 @@ fn odd_names_lose_nothing_at_any_width() {
         }
     }
 }
+
+#[test]
+#[ignore = "needs script from util-linux"]
+fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
+    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("fleet-100/raft.tar.zst")]));
+    assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
+    assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 5, "{text}");
+}

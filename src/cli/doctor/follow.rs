@@ -1,4 +1,4 @@
-//! `doctor --follow` prints a problem when it opens, when its severity changes, and when it ends.
+//! `doctor --follow` prints a problem when it opens, when its severity or its check changes, and when it ends.
 
 use std::path::Path;
 
@@ -37,9 +37,11 @@ impl DoctorCommand {
                     faults = audit.so_far(replay.state()).faults;
                     audit.forget_settled(replay.state());
                 }
-                let (problems, is_sure) = (doctor.problems(replay.state()), replay.reached.is_sure());
+                let (mut problems, is_sure) = (doctor.problems(replay.state()), replay.reached.is_sure());
+                problems.extend_from_slice(feed.earlier());
                 let mut report = DoctorReport::new(problems, &faults, doctor.now(), is_sure, path);
                 doctor.forget_resolved();
+                feed.remember(&report);
                 report.filter(&rows.filter, Some(&replay))?;
                 report.problems = feed.news(report.problems, report.at);
                 self.print_news(&report)?;
@@ -54,7 +56,7 @@ impl DoctorCommand {
             Format::Table => {
                 let mut words = ProblemText::new(news, &self.output.style).with_full_times();
                 words.resolved();
-                words.open(true);
+                words.news();
                 self.output.ready_text(&words.text)
             }
             _ => self.output.records(COLUMNS, &news.problems),

@@ -1,7 +1,7 @@
 //! `doctor`: what is wrong with jobs, nodes and the cluster, since when, and what led to it?
 
 mod follow;
-mod idle;
+mod subject;
 pub(super) mod text;
 
 use std::path::Path;
@@ -23,10 +23,11 @@ use super::audit::audit_replay;
 use super::exit::Exit;
 use super::flags::{Output, Query};
 use super::terminal::Reporter;
+use subject::SubjectState;
 use text::ProblemText;
 
 /// The columns of a problem in CSV.
-const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next";
+const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next id incident";
 
 /// What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 #[derive(Args, Debug)]
@@ -40,7 +41,7 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
 pub struct DoctorCommand {
     #[command(flatten)]
     ask: AskFlags,
-    /// Also list the problems that ended, and every problem under a cause.
+    /// Also list the problems that ended, and every problem of an incident.
     #[arg(long)]
     all: bool,
     /// Keep printing problems as they open and end on a running server.
@@ -54,15 +55,13 @@ pub struct DoctorCommand {
 
 impl DoctorCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.query.rows.filter.take_objects();
         let path = self.ask.narrow(&mut self.query, "doctor")?;
         match LedgerFile::open(&path)? {
             Some(_) if self.follow => {
                 return Err(Error::Usage("--follow needs a server's directory, not a ledger".into()));
             }
-            Some(ledger) => {
-                self.print_idle(self.idle_in_ledger(&ledger)?, reporter)?;
-                return self.of_ledger(&ledger, &path, reporter);
-            }
+            Some(ledger) => return self.of_ledger(&ledger, &path, reporter),
             None if self.follow => {
                 self.query.look_up_name(&path, reporter)?;
                 return self.follow_log(&path, reporter);
@@ -70,24 +69,34 @@ impl DoctorCommand {
             None => {}
         }
         let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
-            return self.print(DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path), None, None, reporter);
+            return self.print(
+                DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path),
+                None,
+                None,
+                None,
+                reporter,
+            );
         };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut doctor = Doctor::new(&replay, &bodies);
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
-        let mut watched = self.watch_job(&replay, &bodies);
+        let subject = self.subject_in_log(&replay);
+        let mut watched = subject::watch_job(subject.as_ref(), &replay, &bodies);
         let mut subscribers: Vec<&mut dyn Subscriber> = vec![&mut doctor];
         if let Some((watch, history)) = &mut watched {
             subscribers.extend([watch as &mut dyn Subscriber, history]);
         }
         let audit = audit_replay(&plan, &mut replay, AuditOptions::default(), &mut subscribers, reporter)?;
-        self.print_idle(watched.and_then(|(watch, history)| watch.finish(&history.acts)), reporter)?;
+        let idle = watched
+            .and_then(|(watch, history)| watch.finish(&history.acts))
+            .map(|idle| SubjectState::Idle(Box::new(idle)));
+        let state = idle.or_else(|| doctor.health(subject.as_ref()?, replay.state()).map(SubjectState::Health));
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
             reporter.note(format!("problems that ended before entry {} are not listed", replay.base.index()));
         }
-        let exit = self.print(report(&doctor, &audit, &replay, &path), Some(&replay), replay.since(), reporter);
+        let exit = self.print(report(&doctor, &audit, &replay, &path), state, Some(&replay), replay.since(), reporter);
         // To free a large state takes a while, and the program ends now.
         std::mem::forget((replay, doctor));
         exit
@@ -95,12 +104,14 @@ impl DoctorCommand {
 
     fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         let stored = super::ledger::diagnosis(ledger, path, &self.query, self.all, reporter)?;
-        self.print(stored.report, None, stored.span.entries.map(|(first, _)| first), reporter)
+        let state = self.state_in_ledger(ledger, &stored)?;
+        self.print(stored.report, state, None, stored.span.entries.map(|(first, _)| first), reporter)
     }
 
     fn print(
         &self,
         mut report: DoctorReport,
+        state: Option<SubjectState>,
         replay: Option<&Replay>,
         since: Option<Index>,
         reporter: &Reporter,
@@ -108,6 +119,15 @@ impl DoctorCommand {
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let (all_open, is_table) = (open(&report), self.output.style.format == Format::Table);
         report.filter(&self.query.rows.filter, replay)?;
+        // A narrower filter can hide the problems of a job.
+        let is_certain =
+            |state: &SubjectState| matches!(state, SubjectState::Idle(_)) || self.query.rows.filter.has_only_names();
+        report.summary = state.filter(is_certain).and_then(|state| state.sentence(&report));
+        match report.summary.as_ref().filter(|_| !reporter.is_quiet()) {
+            Some(summary) if is_table => self.output.text(&format!("{summary}.\n\n"))?,
+            Some(summary) => reporter.note(summary),
+            None => {}
+        }
         let verdict = match report.problems.iter().any(Problem::is_open_error) {
             true => AuditVerdict::Findings,
             false if report.complete => AuditVerdict::Clean,

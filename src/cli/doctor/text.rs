@@ -1,20 +1,32 @@
-//! Problems in words, on as few lines as they allow.
+//! Incidents and their problems in words, on as few lines as they allow.
 
 use jiff::Timestamp;
 use raftscope::doctor::{DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
+use raftscope::words::times::{self, TimeStyle};
+use raftscope::words::{self, counted};
 
 use crate::cli::terminal;
-use raftscope::words::times::{self, TimeStyle};
 
 /// Longer lines are hard to read.
 const LONGEST: usize = 110;
-/// Without `--all`, so many problems are listed under one cause.
-const PER_CAUSE: usize = 4;
-/// On a terminal that is too short, so many incidents stay in full, and so many more get a headline.
+/// Without `--all`, an incident lists its problems if it has at most so many. Otherwise it lists a few names.
+const PER_INCIDENT: usize = 4;
+const NAMES: usize = 3;
+/// On a terminal that is too short, so many incidents keep their causes, and so many more get a headline.
 const IN_FULL: usize = 3;
 const HEADLINES: usize = 12;
+
+/// How much is said of an incident.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Detail {
+    /// No suggested command, no further problems, and no empty line.
+    Short,
+    Usual,
+    /// Every problem.
+    All,
+}
 
 pub struct ProblemText<'t> {
     report: &'t DoctorReport,
@@ -35,23 +47,29 @@ impl<'t> ProblemText<'t> {
     }
 
     pub fn open(&mut self, all: bool) {
+        const TOTALS_AND_PROMPT: usize = 3;
         let incidents = self.report.incidents(true);
         let height = terminal::height().filter(|_| !all && self.style.width.is_some());
         let start = self.text.len();
-        for in_full in (0..=incidents.len().min(height.unwrap_or(usize::MAX))).rev() {
+        let fits = |text: &str| height.is_none_or(|height| text.lines().count() + TOTALS_AND_PROMPT <= height);
+        incidents.iter().for_each(|incident| self.incident(incident, if all { Detail::All } else { Detail::Usual }));
+        for in_full in (IN_FULL.min(incidents.len())..=incidents.len().min(height.unwrap_or(0))).rev() {
+            if fits(&self.text) {
+                break;
+            }
             self.text.truncate(start);
             let (first, rest) = incidents.split_at(in_full);
-            first.iter().for_each(|incident| self.incident(incident, if all { usize::MAX } else { PER_CAUSE }));
+            first.iter().for_each(|incident| self.incident(incident, Detail::Short));
             if !rest.is_empty() {
                 self.heading("Also open (--all has the causes):");
             }
             self.headlines(rest, "--all");
-            const TOTALS_AND_PROMPT: usize = 3;
-            if in_full <= IN_FULL || height.is_none_or(|height| self.text.lines().count() + TOTALS_AND_PROMPT <= height)
-            {
-                break;
-            }
         }
+    }
+
+    /// The open problems of a report that has only those that have changed.
+    pub fn news(&mut self) {
+        self.report.incidents(true).iter().for_each(|incident| self.incident(incident, Detail::Usual));
     }
 
     fn heading(&mut self, words: &str) {
@@ -62,9 +80,9 @@ impl<'t> ProblemText<'t> {
     /// One line for each incident; `more` is what to type for the rest.
     pub fn headlines(&mut self, incidents: &[Incident<'_>], more: &str) {
         for incident in incidents.iter().take(HEADLINES) {
-            let Some((first, others)) = incident.problems.split_first() else { continue };
-            let others = if others.is_empty() { String::new() } else { format!("; also {}", summary(others)) };
-            self.signed(0, worst(incident).unwrap_or(first), &format!("{}{others}", first.text));
+            let Some(first) = incident.problems.first() else { continue };
+            let text = if incident.is_whole { incident.text } else { &first.text };
+            self.signed(0, worst(incident).unwrap_or(first), text);
         }
         let rest: Vec<&Problem> = incidents.iter().skip(HEADLINES).flat_map(|i| i.problems.iter().copied()).collect();
         if !rest.is_empty() {
@@ -80,34 +98,84 @@ impl<'t> ProblemText<'t> {
         if !incidents.is_empty() {
             self.heading("Ended:");
         }
-        incidents.iter().for_each(|incident| self.incident(incident, usize::MAX));
+        incidents.iter().for_each(|incident| self.incident(incident, Detail::All));
     }
 
-    fn incident(&mut self, incident: &Incident<'_>, most: usize) {
-        let Some(worst) = worst(incident) else { return };
-        let Some(cause) = incident.cause.filter(|_| incident.problems.len() > 1) else { return self.problem(worst) };
-        self.signed(0, worst, &self.cause(cause));
-        let (shown, rest) = incident.problems.split_at(incident.problems.len().min(most));
-        for problem in shown {
-            self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
+    fn incident(&mut self, incident: &Incident<'_>, detail: Detail) {
+        let (Some(worst), Some((first, others))) = (worst(incident), incident.problems.split_first()) else { return };
+        let is_one_object =
+            others.iter().all(|other| (&other.namespace, &other.object) == (&first.namespace, &first.object));
+        if is_one_object || (!incident.is_whole && others.len() < PER_INCIDENT) {
+            self.signed(
+                0,
+                worst,
+                &if incident.is_whole && incident.objects == 1 && first.open {
+                    incident.text.to_owned()
+                } else {
+                    headline(first)
+                },
+            );
+            self.line(2, &self.span(first));
+            self.line(2, &self.cause_of(first.cause.as_ref(), first));
+            others
+                .iter()
+                .filter(|_| detail != Detail::Short)
+                .for_each(|other| self.member(other, first.cause.as_ref()));
+            if incident.objects > 1 && !incident.is_whole && first.open {
+                self.line(2, &format!("Part of an incident: {}.", incident.text));
+            }
+        } else {
+            self.shared(incident, worst, detail);
         }
-        if !rest.is_empty() {
-            self.line(4, &format!("and {}; see --all", summary(rest)));
+        if detail != Detail::Short {
+            self.next(if first.severity == worst.severity { first } else { worst });
         }
-        self.next(worst);
     }
 
-    fn problem(&mut self, problem: &Problem) {
-        self.signed(0, problem, &headline(problem));
-        let cause = match &problem.cause {
+    /// An incident of several objects.
+    fn shared(&mut self, incident: &Incident<'_>, worst: &Problem, detail: Detail) {
+        let is_listed = detail == Detail::All || (detail == Detail::Usual && incident.problems.len() <= PER_INCIDENT);
+        let is_over = !worst.open && !incident.is_whole;
+        self.signed(
+            0,
+            worst,
+            &if is_over {
+                format!("Earlier problems of an open incident: {}", incident.text)
+            } else {
+                incident.text.to_owned()
+            },
+        );
+        let names = if is_listed { String::new() } else { format!(": {}", words::first_of(incident.names, NAMES)) };
+        let since = incident.cause.filter(|_| incident.names_cause).map_or(incident.since, ProblemCause::at);
+        self.line(2, &format!("{} {}{names}", if incident.names_cause { "at" } else { "since" }, self.mark(since)));
+        if incident.cause.is_some() && !incident.names_cause {
+            self.line(2, &self.cause_of(incident.cause, worst));
+        }
+        // The heading can be the sentence of the first problem.
+        let members = incident
+            .problems
+            .iter()
+            .filter(|problem| is_listed && (!problem.open || !incident.text.starts_with(&problem.text)));
+        members.for_each(|problem| self.member(problem, incident.cause));
+    }
+
+    /// A problem under a heading that has said the cause `known`.
+    fn member(&mut self, problem: &Problem, known: Option<&ProblemCause>) {
+        self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
+        if problem.cause.as_ref().is_some_and(|own| {
+            known.is_none_or(|known| known.index != own.index || (own.through.is_some() && own != known))
+        }) {
+            self.line(4, &self.cause_of(problem.cause.as_ref(), problem));
+        }
+    }
+
+    fn cause_of(&self, cause: Option<&ProblemCause>, problem: &Problem) -> String {
+        match cause {
             Some(cause) if problem.check == Problem::WRONG_COUNT => format!("The cause: {}.", cause.text),
             Some(cause) if cause.index == problem.since.index => format!("It began when {}.", cause.text),
-            Some(cause) => format!("Before that, {}.", self.cause(cause)),
+            Some(cause) => format!("Before that, {} ({}).", cause.text, self.mark(cause.at())),
             None => "The cause is unknown.".to_owned(),
-        };
-        self.line(2, &self.span(problem));
-        self.line(2, &cause);
-        self.next(problem);
+        }
     }
 
     /// Commands are copied, so they are not wrapped.
@@ -120,15 +188,17 @@ impl<'t> ProblemText<'t> {
         self.text.push('\n');
     }
 
-    /// `2 errors and 1 warning`; `None` if no problem is open.
+    /// `2 incidents with 3 errors and 1 warning`; `None` if no problem is open.
     pub fn open_count(&self) -> Option<String> {
         let open = self.report.problems.iter().filter(|problem| problem.open).count();
-        match self.report.problems.iter().filter(|problem| problem.is_open_error()).count() {
-            _ if open == 0 => None,
-            0 => Some(counted(open, "warning")),
-            errors if errors == open => Some(counted(open, "error")),
-            errors => Some(format!("{} and {}", counted(errors, "error"), counted(open - errors, "warning"))),
-        }
+        let problems = match self.report.problems.iter().filter(|problem| problem.is_open_error()).count() {
+            _ if open == 0 => return None,
+            0 => counted(open, "warning"),
+            errors if errors == open => counted(open, "error"),
+            errors => format!("{} and {}", counted(errors, "error"), counted(open - errors, "warning")),
+        };
+        let incidents = self.report.incidents(true).len();
+        Some(if incidents < open { format!("{} with {problems}", counted(incidents, "incident")) } else { problems })
     }
 
     /// `unlisted` open problems do not match the filter or exceed the limit.
@@ -153,10 +223,6 @@ impl<'t> ProblemText<'t> {
             words += " Part of the evidence is missing or unreadable, so a problem could hide there.";
         }
         self.line(0, &words);
-    }
-
-    fn cause(&self, cause: &ProblemCause) -> String {
-        format!("{} ({})", cause.text, self.mark(cause.at()))
     }
 
     /// `for 2 min, since 00:41:07, entry 232`.
@@ -198,9 +264,13 @@ impl<'t> ProblemText<'t> {
     }
 }
 
-/// A problem is worded while it is open. The mark keeps one that has ended from reading as the present.
+/// The mark keeps an ended problem that is worded in the present tense from reading as open.
 fn headline(problem: &Problem) -> String {
-    if problem.open { problem.text.clone() } else { format!("[resolved] {}", problem.text) }
+    if problem.open || problem.is_in_past_tense() {
+        problem.text.clone()
+    } else {
+        format!("[resolved] {}", problem.text)
+    }
 }
 
 fn worst<'p>(incident: &Incident<'p>) -> Option<&'p Problem> {
@@ -215,8 +285,4 @@ fn summary(problems: &[&Problem]) -> String {
     let noun = if problems.iter().all(|problem| problem.object_kind == ProblemObject::Job) { "job" } else { "object" };
     let owners = if names.len() <= 3 { names.join(", ") } else { counted(names.len(), noun) };
     format!("{} of {owners}", counted(problems.len(), "problem"))
-}
-
-fn counted(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }

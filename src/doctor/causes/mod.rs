@@ -1,7 +1,10 @@
-//! Links a problem to an act through a relation in the evidence: a version of its job, a variable it reads, its node.
+//! Links a problem to an act through a relation in the evidence: a version of its job, a variable or a service
+//! that it reads, its node, its volume.
 
 pub mod nodes;
 pub mod placement;
+pub mod services;
+pub mod storage;
 pub mod tasks;
 pub mod versions;
 
@@ -9,7 +12,9 @@ use super::tracker::acts::ActTarget;
 use super::tracker::scheduler::SwitchedOn;
 use super::view::ClusterView;
 use super::{Mark, ProblemCause};
+use crate::acts::job_name;
 use crate::acts::senders::Sender;
+use crate::types::JobKey;
 
 /// An act in words that work with and without a sender.
 pub(super) struct ActWords<'d> {
@@ -23,7 +28,15 @@ pub(super) struct ActWords<'d> {
 impl ProblemCause {
     /// Something that nobody is known to have done.
     pub(super) fn event(at: Mark, text: impl Into<String>) -> Self {
-        ProblemCause { index: at.index, time: at.time, by: None, accessor: None, text: text.into() }
+        ProblemCause {
+            index: at.index,
+            time: at.time,
+            by: None,
+            accessor: None,
+            text: text.into(),
+            version: None,
+            through: None,
+        }
     }
 }
 
@@ -44,6 +57,24 @@ impl ClusterView<'_> {
     /// The act that deleted `target`, if the log has it.
     pub(super) fn deletion(&self, target: &ActTarget, words: ActWords<'_>) -> Option<ProblemCause> {
         self.tracker.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), words))
+    }
+
+    /// The act that purged or stopped a job, if it is not running for one of these reasons.
+    pub(super) fn job_removal(&self, key: &JobKey) -> Option<ProblemCause> {
+        let (target, object) = (ActTarget::Job(key.clone()), &job_name(key));
+        let Some(job) = self.state.job(key) else {
+            return self.deletion(&target, ActWords { verb: "purged", object, rest: "" });
+        };
+        let words = ActWords { verb: "stopped", object, rest: "" };
+        match self.tracker.acts.at(&target, job.job_modify_index) {
+            _ if !job.stop => None,
+            Some(act) => Some(self.act(act.at, act.by.as_ref(), words)),
+            None => Some(self.act(
+                Mark::at(job.job_modify_index, self.tracker.job(key).submitted.nanos().unwrap_or(0)),
+                None,
+                words,
+            )),
+        }
     }
 
     /// `setting` is the name of the switch in the scheduler's configuration.

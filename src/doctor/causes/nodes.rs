@@ -1,18 +1,30 @@
-//! Why a node takes no work.
+//! Why a node takes no work, or no longer fits a job.
 
 use super::ActWords;
+use crate::acts::node_changes::{DriverState, NodeChange};
 use crate::acts::senders::Sender;
+use crate::doctor::needs::GroupNeeds;
 use crate::doctor::tracker::acts::{ActReason, ActTarget, RecentAct};
-use crate::doctor::tracker::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible};
-use crate::doctor::view::{ClusterView, NodeView};
+use crate::doctor::tracker::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
+use crate::doctor::view::{CheckedNode, ClusterView};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Alloc;
 use crate::types::Index;
+use crate::words::{first_few, node_changes};
 
-/// The last missed heartbeat up to an entry.
-pub fn silence(node: NodeView<'_>, by: Index) -> Option<ProblemCause> {
-    let at = node.tracked.silences().filter(|at| at.index <= by).last()?;
-    Some(ProblemCause::event(at, format!("node {} stopped sending heartbeats", node.tracked.name)))
+/// The last missed heartbeat up to an entry, or else the entry that marked the node as down.
+pub fn silence(node: CheckedNode<'_>, by: Index) -> Option<ProblemCause> {
+    let name = &node.tracked.name;
+    let missed = node.tracked.silences().filter(|at| at.index <= by).last();
+    let is_back =
+        |at: Mark| node.tracked.last(&[Returned]).is_some_and(|turn| (at.index..=by).contains(&turn.at.index));
+    let acts = node.cluster.tracker.acts.on(&ActTarget::NodeLoss(node.row.id.clone()));
+    match (missed, acts.iter().rfind(|act| act.at.index <= by)) {
+        (missed, Some(down)) if missed.is_none_or(|missed| missed.index < down.at.index && is_back(missed)) => {
+            Some(ProblemCause::event(down.at, format!("node {name} was marked as down")))
+        }
+        (missed, _) => Some(ProblemCause::event(missed?, format!("node {name} stopped sending heartbeats"))),
+    }
 }
 
 /// What became of the node of an allocation that was lost by that entry.
@@ -26,25 +38,25 @@ pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Optio
     }
 }
 
-fn act_at<'e>(node: NodeView<'e>, at: Mark) -> Option<&'e RecentAct> {
+fn act_at<'e>(node: CheckedNode<'e>, at: Mark) -> Option<&'e RecentAct> {
     node.cluster.tracker.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)
 }
 
-fn sender(node: NodeView<'_>, at: Mark) -> Option<Sender> {
+fn sender(node: CheckedNode<'_>, at: Mark) -> Option<Sender> {
     act_at(node, at)?.by.clone()
 }
 
 /// The reason that an entry gives, to follow the act.
-fn reason(node: NodeView<'_>, at: Mark) -> String {
+fn reason(node: CheckedNode<'_>, at: Mark) -> String {
     match act_at(node, at).and_then(|act| act.reason.as_ref()) {
         Some(ActReason::Message(message)) => format!(" with the message \"{message}\""),
         Some(ActReason::PlansRejected) => ", because the leader rejected too many plans for it".to_owned(),
-        None => String::new(),
+        _ => String::new(),
     }
 }
 
 /// The start of the node's last drain.
-pub fn drain(node: NodeView<'_>) -> Option<ProblemCause> {
+pub fn drain(node: CheckedNode<'_>) -> Option<ProblemCause> {
     let at = node.tracked.last(&[DrainStarted])?.at;
     // The node remembers who changed the drain last.
     let is_unchanged = node.tracked.last(&[DrainStarted, DrainChanged])?.kind == DrainStarted;
@@ -61,7 +73,7 @@ fn is_uuid(text: &str) -> bool {
 }
 
 /// What made the node ineligible, which a drain does too.
-pub fn ineligibility(node: NodeView<'_>) -> Option<ProblemCause> {
+pub fn ineligibility(node: CheckedNode<'_>) -> Option<ProblemCause> {
     let turn = node.tracked.last(&[DrainStarted, MadeIneligible, MadeEligible])?;
     let rest = &format!(" as ineligible{}", reason(node, turn.at));
     let words = ActWords { verb: "marked", object: &format!("node {}", node.tracked.name), rest };
@@ -76,7 +88,30 @@ pub fn ineligibility(node: NodeView<'_>) -> Option<ProblemCause> {
 }
 
 /// The first reason for which the node takes no work now.
-pub fn absence(node: NodeView<'_>) -> Option<ProblemCause> {
+pub fn absence(node: CheckedNode<'_>) -> Option<ProblemCause> {
     let silence = silence(node, node.cluster.now.index).filter(|_| node.is_down());
     silence.into_iter().chain(ineligibility(node)).min_by_key(|cause| cause.index)
+}
+
+/// The last registration of the node with such a change.
+pub fn last_change(node: CheckedNode<'_>, bears: impl Fn(&NodeChange) -> bool) -> Option<ProblemCause> {
+    let acts = node.cluster.tracker.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));
+    let act = acts.iter().rfind(|act| act.node_changes().iter().any(&bears))?;
+    let changes = first_few(&node_changes(act.node_changes()));
+    Some(ProblemCause::event(act.at, format!("node {} changed: {changes}", node.tracked.name)))
+}
+
+pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<ProblemCause> {
+    last_change(
+        node,
+        |change| matches!(change, NodeChange::Driver { name, state } if name == driver && *state != DriverState::Healthy),
+    )
+}
+
+/// The first of the changes by which a node that fitted a group no longer does.
+pub fn unfitness(node: CheckedNode<'_>, needs: &GroupNeeds) -> Option<ProblemCause> {
+    let causes = needs
+        .objections(node.tracked)
+        .map(|objection| last_change(node, |change| needs.is_due_to(objection, change, node.tracked)));
+    causes.collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|cause| cause.index)
 }

@@ -1,16 +1,21 @@
-//! What changed for a task between its last good run and its trouble: its job, or a variable that it reads.
+//! What changed for a task between its last good run and its trouble: its job, its node, or a variable or a service
+//! that it reads.
 
 use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use super::ActWords;
 use super::versions::{self, Aspect, EXECUTION};
-use crate::doctor::job_view::{AllocView, FailingTask, JobView};
+use super::{ActWords, nodes, services};
+use crate::acts::job_name;
+use crate::acts::node_changes::NodeChange;
+use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
+use crate::doctor::failures::FailingTask;
+use crate::doctor::needs::property_name;
 use crate::doctor::problem::MINUTE;
 use crate::doctor::stored::named;
 use crate::doctor::tracker::acts::{ActTarget, RecentAct};
-use crate::doctor::tracker::allocs::{STEADY, TaskRun, TrackedTask};
+use crate::doctor::tracker::tasks::{STEADY, TaskRun, TrackedTask};
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
 use crate::entry::body::details::VariableDetails;
@@ -21,11 +26,16 @@ use crate::types::{Index, JobKey};
 /// Within this time, garbage collection and the clients' short lists of events hide little.
 pub const RECENT: i64 = 30 * MINUTE;
 
+/// A task that works for so long without a service does not need it.
+const SURVIVAL: i64 = 5 * MINUTE;
+/// How a client begins to name a variable: `nomad.var.block(path@namespace.region)`.
+pub const VARIABLE: &str = "nomad.var.block(";
+
 pub fn template_variable(key: &RowKey) -> String {
     format!("the template's variable {}", key.id)
 }
 
-pub fn of_failure<'e>(job: &JobView<'e>, failing: FailingTask<'e>) -> Option<ProblemCause> {
+pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<ProblemCause> {
     let FailingTask { alloc, task, run } = failing;
     let version = untried_version(job, alloc, task, run.first);
     let good = last_good_run(job, task);
@@ -35,21 +45,96 @@ pub fn of_failure<'e>(job: &JobView<'e>, failing: FailingTask<'e>) -> Option<Pro
         (Some(good), _) => write.is_after(good.started) && run.first.since(write).is_some_and(|time| time < RECENT),
         (None, None) => false,
     };
-    let spec = job.spec_of(alloc).unwrap_or_default();
-    let read = variables_read(&job.row.key, &spec, &alloc.row.task_group, &task.name);
-    last_write(job.cluster, read, |write| run.first.is_after(write) && is_suspect(write)).or(version)
+    let is_cause = |at: Mark| run.first.is_after(at) && is_suspect(at);
+    let (spec, group) = (job.spec_of(alloc).unwrap_or_default(), &alloc.row.task_group);
+    let node = job.cluster.node(&alloc.row.node_id);
+    // A client can report that a driver is broken after the first failure that it caused.
+    let driver = || {
+        nodes::driver_failure(node?, &job.broken_driver(node?, failing)?)
+            .filter(|cause| cause.at().since(run.first) < Some(MINUTE))
+    };
+    let property = || {
+        let task = named(named(&spec, "TaskGroups", group), "Tasks", &task.name);
+        let is_read = |change: &NodeChange| matches!(change, NodeChange::Value { field, .. } if mentions(task, &property_name(field)));
+        nodes::last_change(node?, is_read).filter(|cause| is_cause(cause.at()))
+    };
+    let variable = last_write(job.cluster, variables_read(&job.row.key, &spec, group, &task.name), is_cause);
+    let service = services::outage(job, &services::services_read(&spec, group, &task.name), run.first, |down| {
+        could_miss(good, down, run.first)
+    });
+    let signal = || {
+        Some(ProblemCause::event(
+            run.signalled?,
+            format!("task {} of {} was sent a signal", task.name, job_name(&job.row.key)),
+        ))
+    };
+    let dependency = [variable, service, property()].into_iter().flatten().max_by_key(|cause| cause.index);
+    driver().or(dependency).or_else(signal).or(version)
+}
+
+/// Whether the task has not shown that it works while a service is down.
+fn could_miss(good: Option<TaskRun>, down: Mark, trouble: Mark) -> bool {
+    match good {
+        Some(TaskRun { started, lasted: Some(lasted), .. }) => {
+            down.since(started).is_some_and(|before| before >= 0 && lasted - before < SURVIVAL)
+        }
+        Some(good) => down.is_after(good.started) && trouble.since(down) < Some(RECENT),
+        None => true,
+    }
+}
+
+/// Whether a task interpolates a property of its node, such as `meta.zone`.
+fn mentions(value: &Row, property: &str) -> bool {
+    match value {
+        Row::Text(text) => text.split(property).skip(1).any(|rest| rest.starts_with(['}', '"', '`'])),
+        Row::List(items) => items.iter().any(|item| mentions(item, property)),
+        Row::Object(fields) => {
+            fields.iter().any(|(key, field)| key != "Constraints" && key != "Affinities" && mentions(field, property))
+        }
+        Row::Null | Row::Bool(_) | Row::Number(_) => false,
+    }
+}
+
+/// Why a template of the task lacks a value.
+pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, task: &TrackedTask) -> Option<ProblemCause> {
+    let wait = task.waiting.as_deref()?;
+    let deletion = |variable: &str| {
+        let key = variable_key(variable.split(')').next()?, &job.row.key);
+        let words = ActWords { verb: "deleted", object: &template_variable(&key), rest: "" };
+        job.cluster.deletion(&ActTarget::Variable(key), words).filter(|cause| cause.index < wait.since.index)
+    };
+    let deleted = wait.message.unredacted().split(VARIABLE).skip(1).find_map(deletion);
+    deleted.or_else(|| untried_version(job, alloc, task, wait.since))
+}
+
+/// Why an allocation does not start, or does not become healthy, although none of its tasks fails.
+pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) -> Option<ProblemCause> {
+    let (spec, tasks) = (job.spec_of(alloc)?, &alloc.tracked.tasks);
+    let read =
+        Vec::from_iter(tasks.iter().flat_map(|task| services::services_read(&spec, &alloc.row.task_group, &task.name)));
+    let good = tasks.iter().filter_map(|task| task.good).max_by_key(|good| good.started.index);
+    services::outage(job, &read, since, |down| could_miss(good, down, since))
+        .or_else(|| untried_version(job, alloc, tasks.iter().find(|task| task.pending.is_some())?, since))
+        .or_else(|| {
+            // The update that replaces an allocation which does not end.
+            let previous =
+                job.cluster.state.alloc(&alloc.row.previous).filter(|previous| !previous.is_client_terminal())?;
+            let is_update =
+                previous.job.as_ref().is_some_and(|old| old.version < alloc.version()) && !alloc.tracked.has_run;
+            versions::current_at(job.cluster, &job.row.key, alloc.row.indexes.create).filter(|_| is_update)
+        })
 }
 
 /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
-fn last_good_run(job: &JobView<'_>, task: &TrackedTask) -> Option<TaskRun> {
+fn last_good_run(job: &CheckedJob<'_>, task: &TrackedTask) -> Option<TaskRun> {
     let run = task.run.as_ref().filter(|_| job.row.kind == "service" || job.row.kind == "system");
     run.and_then(|run| run.first_attempt.filter(|first| first.lasted > Some(run.steady_after()))).or(task.good)
 }
 
 /// The version that last changed what the task runs, if the task has never worked since.
 pub fn untried_version<'e>(
-    job: &JobView<'e>,
-    alloc: AllocView<'e>,
+    job: &CheckedJob<'e>,
+    alloc: CheckedAlloc<'e>,
     task: &TrackedTask,
     trouble: Mark,
 ) -> Option<ProblemCause> {
@@ -60,7 +145,7 @@ pub fn untried_version<'e>(
     let placed = alloc.row.indexes.create.min(trouble.index);
     let version = versions::last_change(job.cluster, &job.row.key, group, &EXECUTION, placed)?;
     let was_never_healthy = !version.was_stable && !alloc.row.deployment_id.is_empty();
-    let has_worked = |other: AllocView<'e>| {
+    let has_worked = |other: CheckedAlloc<'e>| {
         other.tracked.tasks.iter().filter(|other| other.name == task.name).any(|task| {
             let good = last_good_run(job, task).filter(|good| good.lasted.is_some() || !was_never_healthy);
             let running = task.running_since.filter(|_| task.run.is_none() && other.version() >= version.number);
@@ -70,7 +155,10 @@ pub fn untried_version<'e>(
     };
     // Garbage collection can have removed the allocations in which it worked.
     let is_all_known = was_never_healthy || trouble.since(version.at).is_some_and(|time| time < RECENT);
-    let is_untried = alloc.version() >= version.number && is_all_known && !job.allocs_of(group).any(has_worked);
+    let is_untried = !version.at.is_after(trouble)
+        && alloc.version() >= version.number
+        && is_all_known
+        && !job.all_allocs(group).into_iter().any(has_worked);
     is_untried.then_some(version.cause)
 }
 
@@ -85,7 +173,7 @@ pub fn untried_parent(
     let version = versions::last_change(cluster, parent, group, aspect, launch)?;
     let children = || cluster.state.children(parent);
     let launched = cluster.state.summary(parent).and_then(|summary| summary.children).map(|counts| counts.as_array());
-    let is_all_known = version.at.index > cluster.tracker.replayed_from
+    let is_all_known = version.at.index > cluster.tracker.replayed_from.index
         || children().any(|child| child.indexes.create < version.at.index && child.status == "dead")
         || launched.is_some_and(|counts| counts.into_iter().fold(0, i64::saturating_add) == children().count() as i64);
     (is_all_known && cluster.tracker.job(parent).last_success < version.at.index).then_some(version.cause)
@@ -119,13 +207,7 @@ pub fn last_write(
         let row = cluster.state.row(TableName::Variables, &key);
         let stored = row.map(|row| {
             let time = cluster.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
-            RecentAct {
-                at: Mark::at(row.indexes.modify, time),
-                by: None,
-                is_deletion: false,
-                is_certain: true,
-                reason: None,
-            }
+            RecentAct::anonymous(Mark::at(row.indexes.modify, time))
         });
         let took_effect =
             |act: &&RecentAct| act.is_certain || row.is_some_and(|row| row.indexes.modify == act.at.index);

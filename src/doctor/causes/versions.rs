@@ -1,10 +1,11 @@
 //! The version of a job that a problem goes back to. A later scaling, or a change to another group, is not to blame.
 
 use super::ActWords;
+use crate::acts::job_changes::JobChange;
 use crate::acts::job_name;
 use crate::acts::versions::{KeptVersion, is_same};
 use crate::doctor::stored::named;
-use crate::doctor::tracker::acts::ActTarget;
+use crate::doctor::tracker::acts::{ActReason, ActTarget};
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Deployment;
@@ -108,12 +109,18 @@ fn cause(cluster: &ClusterView<'_>, version: &KeptVersion, older: &[KeptVersion]
             (Mark::at(index, version.time(older).unwrap_or(0)), by)
         }
     };
-    let changes = version.changes(older).filter(|changes| !changes.is_empty());
-    let changes = changes.map(|changes| format!(": {}", first_few(&job_changes(&changes)))).unwrap_or_default();
+    let changes = version.changes(older).unwrap_or_default();
+    let is_scaling = !changes.is_empty() && changes.iter().all(|change| matches!(change, JobChange::Count { .. }));
+    let changes = if changes.is_empty() { String::new() } else { format!(": {}", first_few(&job_changes(&changes))) };
     let object = &job_name(&job.key);
-    let words = match job.version {
-        0 => ActWords { verb: "registered", object, rest: "" },
-        number => ActWords { verb: "updated", object, rest: &format!(" to version {number}{changes}") },
+    let reason = cluster.tracker.acts.at(&ActTarget::Job(job.key.clone()), index).and_then(|act| act.reason.as_ref());
+    let words = match (job.version, reason) {
+        (0, _) => ActWords { verb: "registered", object, rest: "" },
+        (_, Some(ActReason::RevertedTo(old))) => {
+            ActWords { verb: "reverted", object, rest: &format!(" to version {old}{changes}") }
+        }
+        _ if is_scaling => ActWords { verb: "scaled", object, rest: &changes },
+        (number, _) => ActWords { verb: "updated", object, rest: &format!(" to version {number}{changes}") },
     };
-    cluster.act(at, by.as_ref(), words)
+    ProblemCause { version: Some(job.version), ..cluster.act(at, by.as_ref(), words) }
 }

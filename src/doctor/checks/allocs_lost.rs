@@ -13,19 +13,25 @@ impl Check for AllocsLost {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn of_several(&self, _: Tense) -> Option<&'static str> {
+        Some("lost allocations")
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         // A system job belongs only on the nodes that are there.
         let is_lost = |status: &str| (status == "lost" || status == "unknown") && !job.is_on_every_node();
-        let lost = job.allocs.iter().copied().filter(|alloc| is_lost(alloc.row.client_status.as_str()));
+        let lost = job.unsettled.iter().copied().filter(|alloc| is_lost(alloc.row.client_status.as_str()));
         let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;
         symptom(move || {
             let verb = if first.row.client_status == "lost" { "lost" } else { "lost contact with" };
             let nodes = listed(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
-            Diagnosis::error(first.tracked.changed, format!("{verb} {} on {nodes}", counted(lost.len(), "allocation")))
+            let text = format!("{verb} {} on {nodes}", counted(lost.len(), "allocation"));
+            Diagnosis::error(first.tracked.changed, move |_| text.clone())
                 .extent(lost.len())
                 .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
                 .because(move || causes::nodes::loss(job.cluster, first.row, first.tracked.changed.index))
+                .needing(ProblemObject::Node, Some(job.cluster.host_of(first.row)))
                 .in_allocs(lost.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)
         })

@@ -9,7 +9,7 @@ impl Check for AwaitingPromotion {
         "awaiting_promotion"
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let last = job.deployments().pop().filter(|last| last.status == "running")?;
         let groups =
             last.groups.iter().map(|(_, group)| group).filter(|group| group.desired_canaries > 0 && !group.promoted);
@@ -18,11 +18,19 @@ impl Check for AwaitingPromotion {
             return None;
         }
         symptom(move || {
-            let own = job.allocs.iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());
+            let own =
+                job.unsettled.iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());
             let canaries: Vec<_> = own.filter(|alloc| alloc.row.health.is_some_and(|health| health.canary)).collect();
             let since = canaries.iter().filter_map(|alloc| alloc.tracked.healthy).max_by_key(|at| at.index);
             let healthy = counted(canaries.len(), "healthy canary allocation");
-            let text = format!("waits for promotion: version {} has {healthy}", last.job_version);
+            let text = move |t: Tense| {
+                format!(
+                    "{} for promotion: version {} {} {healthy}",
+                    t.pick("waits", "waited"),
+                    last.job_version,
+                    t.has()
+                )
+            };
             Diagnosis::warning(since.unwrap_or(job.cluster.by_now()), text)
                 .because(|| causes::versions::deployed(job.cluster, last))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))

@@ -13,14 +13,16 @@ impl Check for CannotStart {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
-        let mut tasks = job.failing_tasks();
-        tasks.retain(|failing| failing.run.failure.is_at_start());
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("cannot start", "could not start"))
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+        let tasks =
+            Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| failing.run.failure.is_at_start()));
         let first = *tasks.first()?;
         symptom(move || {
-            let nodes = listed(tasks.iter().map(|failing| job.cluster.host_of(failing.alloc.row)));
-            job.diagnose_failure(first, format!("fails on {nodes}: {first}"))
-                .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
+            job.diagnose_failures(first, &tasks, move |t| format!("{}: {first}", t.pick("fails", "failed")))
         })
     }
 }

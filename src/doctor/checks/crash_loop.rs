@@ -1,6 +1,7 @@
 //! A task fails again and again, whether its client restarts it or the scheduler replaces it.
 
 use super::*;
+use crate::doctor::failures::FailingTask;
 
 pub struct CrashLoop;
 
@@ -13,20 +14,25 @@ impl Check for CrashLoop {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
-        let mut tasks = job.failing_tasks();
-        tasks.retain(|failing| {
-            failing.run.count > 1 && !failing.run.failure.is_at_start() && job.will_retry(failing.alloc)
-        });
-        let first = *tasks.first()?;
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("are crash-looping", "were crash-looping"))
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+        let tasks =
+            Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| !failing.run.failure.is_at_start()));
+        let first = *tasks.iter().find(|failing| is_looping(job, failing))?;
         symptom(move || {
             let often = match first.task.restarts {
                 restarts if restarts.saturating_add(1) >= first.run.count as u64 => counted(restarts, "restart"),
                 _ => format!("{} failures in a row", first.run.count),
             };
-            job.diagnose_failure(first, format!("is crash-looping: {first}, {often}"))
+            job.diagnose_failures(first, &tasks, move |t| format!("{} crash-looping: {first}, {often}", t.is()))
                 .extent(first.run.count)
-                .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
         })
     }
+}
+
+pub fn is_looping<'e>(job: &CheckedJob<'e>, failing: &FailingTask<'e>) -> bool {
+    failing.run.count > 1 && !failing.run.failure.is_at_start() && job.will_retry(failing.alloc)
 }

@@ -15,28 +15,36 @@ impl Check for DeploymentFailed {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn rank(&self) -> CheckRank {
+        CheckRank::Result
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let last =
             job.deployments().pop().filter(|last| last.status == "failed" && last.job_version == job.row.version)?;
-        symptom(move || {
-            let mut diagnosis = diagnose(job, last, "has a failed deployment");
-            diagnosis.text += &job.partial_service();
-            diagnosis.extent(job.scarcity())
-        })
+        symptom(move || diagnose(job, last, |t| format!("{} a failed deployment", t.has())).with_counts())
     }
 }
 
 /// `lead` is followed by the version and the reason.
-pub fn diagnose<'e>(job: &'e JobView<'e>, failed: &'e Deployment, lead: &str) -> Diagnosis<'e> {
+pub fn diagnose<'e>(
+    job: &'e CheckedJob<'e>,
+    failed: &'e Deployment,
+    lead: impl Fn(Tense) -> String + 'e,
+) -> Diagnosis<'e> {
     let cluster = job.cluster;
-    let allocs = job.allocs.iter().filter(|alloc| alloc.row.deployment_id == failed.id);
-    let failing = allocs.flat_map(|alloc| alloc.failures()).find(|failing| failing.task.has_failed_here);
+    let first = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id);
+    let alloc = first.and_then(|first| {
+        Some(CheckedAlloc { row: cluster.state.alloc(&first.alloc)?, tracked: cluster.tracker.alloc(&first.alloc) })
+    });
+    let failing = alloc.and_then(|alloc| alloc.failures().find(|failing| failing.task.has_failed_here));
     let is_marked = failed.description.starts_with("Deployment marked");
     let reason = failed.description.split(" - ").next().unwrap_or_default();
     let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ");
     let failure = failing.map(|failing| format!(": {failing}")).unwrap_or_default();
     let status = cluster.status_change(failed);
-    Diagnosis::error(status.at, format!("{lead} of version {} ({reason}){failure}", failed.job_version))
+    Diagnosis::error(status.at, move |t| format!("{} of version {} ({reason}){failure}", lead(t), failed.job_version))
+        .with_error(failing.map(|failing| job.error_of(failing)))
         .because(move || {
             let words =
                 ActWords { verb: "marked", object: &format!("deployment {}", short(&failed.id)), rest: " as failed" };

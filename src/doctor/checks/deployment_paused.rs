@@ -10,16 +10,18 @@ impl Check for DeploymentPaused {
         "deployment_paused"
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let paused = job.deployments().pop().filter(|last| last.status == "paused")?;
         symptom(move || {
             let (status, id) = (job.cluster.status_change(paused), short(&paused.id));
             let words = ActWords { verb: "paused", object: &format!("deployment {id}"), rest: "" };
             let cause = (!status.at.or_earlier).then(|| job.cluster.act(status.at, status.by.as_ref(), words));
-            Diagnosis::warning(status.at, format!("has a paused deployment of version {}", paused.job_version))
-                .because(|| cause)
-                .in_deployment(paused)
-                .next_nomad("deployment resume", &job.row.key.namespace, &id)
+            Diagnosis::warning(status.at, |t| {
+                format!("{} a paused deployment of version {}", t.has(), paused.job_version)
+            })
+            .because(|| cause)
+            .in_deployment(paused)
+            .next_nomad("deployment resume", &job.row.key.namespace, &id)
         })
     }
 }

@@ -9,7 +9,15 @@ impl Check for DeploymentReverted {
         "deployment_reverted"
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn role(&self) -> CheckRole {
+        CheckRole::ExplainsShortfall
+    }
+
+    fn rank(&self) -> CheckRank {
+        CheckRank::Result
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let deployments = job.deployments();
         let is_just_before = |version: u64| version.checked_add(1) == Some(job.row.version);
         let failed = *deployments.iter().rfind(|d| d.status == "failed" && is_just_before(d.job_version))?;
@@ -22,8 +30,8 @@ impl Check for DeploymentReverted {
             return None;
         }
         symptom(move || {
-            let lead = format!("was reverted to {stable} after the failed deployment");
-            deployment_failed::diagnose(job, failed, &lead).warning_if(true)
+            let lead = move |_| format!("was reverted to {stable} after the failed deployment");
+            deployment_failed::diagnose(job, failed, lead).warning_if(true)
         })
     }
 }

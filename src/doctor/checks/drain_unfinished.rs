@@ -13,19 +13,18 @@ impl Check for DrainUnfinished {
         "drain_unfinished"
     }
 
-    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("are draining", "were draining"))
+    }
+
+    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
         let (cluster, drain) = (node.cluster, node.row.drain?);
         symptom(move || {
-            let mut left: Vec<&Alloc> = cluster
-                .state
-                .allocs()
-                .map(|alloc| &**alloc)
-                .filter(|alloc| alloc.node_id == node.row.id && !alloc.is_client_terminal())
-                .collect();
+            let mut left: Vec<&Alloc> =
+                cluster.tracker.allocs_on(&node.row.id).filter_map(|id| Some(&**cluster.state.alloc(id)?)).collect();
             // System jobs are stopped last, so they hold up nothing.
             left.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
             let holders = listed(left.iter().map(|alloc| holder(cluster, alloc)));
-            let holders = if left.is_empty() { holders } else { format!(": it still runs {holders}") };
             let deadline = cluster.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
             let deadline = match Mark::at(cluster.now.index, deadline.unix_nanos()).time.filter(|_| !deadline.is_zero())
             {
@@ -35,9 +34,15 @@ impl Check for DrainUnfinished {
             let cause = causes::nodes::drain(node);
             let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
             let since = cause.as_ref().map_or_else(unknown, |cause| cause.at());
-            Diagnosis::warning(since, format!("has not finished draining ({deadline}){holders}"))
-                .because(|| cause)
-                .in_allocs(left)
+            let text = move |t: Tense| {
+                let left = if holders.is_empty() {
+                    String::new()
+                } else {
+                    format!(": it still {} {holders}", t.pick("runs", "ran"))
+                };
+                format!("{} ({deadline}){left}", t.pick("has not finished draining", "was draining"))
+            };
+            Diagnosis::warning(since, text).because(|| cause).in_allocs(left)
         })
     }
 }

@@ -1,7 +1,7 @@
 //! One job gets evaluations at a high rate, or very many wait for the scheduler.
 
 use super::*;
-use crate::doctor::tracker::jobs::FLOOD_WINDOW;
+use crate::doctor::tracker::evals::FLOOD_WINDOW;
 use crate::words::time_span;
 
 /// So many pending evaluations are a flood, whichever jobs they are for.
@@ -14,7 +14,15 @@ impl Check for EvalFlood {
         "eval_flood"
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn rank(&self) -> CheckRank {
+        CheckRank::SideEffect
+    }
+
+    fn blocks_others(&self) -> bool {
+        true
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let rate = job.tracked.evals.as_ref()?;
         let (flood, oldest, newest) = (rate.flood.as_ref()?, *rate.recent.front()?, *rate.recent.back()?);
         if job.cluster.has_passed(FLOOD_WINDOW, oldest) {
@@ -22,8 +30,14 @@ impl Check for EvalFlood {
         }
         symptom(move || {
             let within = time_span(newest.since(flood.since).unwrap_or(0));
-            let text =
-                format!("has a flood of {} evaluations in {within}, the last for {}", flood.count, flood.trigger);
+            let text = move |t: Tense| {
+                format!(
+                    "{} a flood of {} evaluations in {within}, the last for {}",
+                    t.has(),
+                    flood.count,
+                    flood.trigger
+                )
+            };
             Diagnosis::warning(flood.since, text).extent(flood.count).next_nomad(
                 "job status -evals",
                 &job.row.key.namespace,
@@ -38,10 +52,9 @@ impl Check for EvalFlood {
             return None;
         }
         symptom(move || {
-            Diagnosis::error(
-                cluster.by_now(),
-                format!("has a flood of {} pending evaluations", scheduler.pending_evals),
-            )
+            Diagnosis::error(cluster.by_now(), |t| {
+                format!("{} a flood of {} pending evaluations", t.has(), scheduler.pending_evals)
+            })
             .extent(scheduler.pending_evals)
             .because(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
             .next("raftscope info --types")

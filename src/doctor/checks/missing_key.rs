@@ -13,6 +13,10 @@ impl Check for MissingKey {
         "missing_key"
     }
 
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("cannot be decrypted", "could not be decrypted"))
+    }
+
     fn row<'e>(&self, _: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         row.variable()?;
         let id = cluster.stored.value(row.origin).read::<VariableDetails<'_>>().key_id.into_owned();
@@ -23,7 +27,12 @@ impl Check for MissingKey {
             let object = &format!("the root key {}", short(&id));
             let cause = cluster.deletion(&ActTarget::RootKey(id), ActWords { verb: "removed", object, rest: "" });
             let since = cause.as_ref().map_or(cluster.by_now(), |cause| cause.at());
-            Diagnosis::error(since, format!("cannot be decrypted: {object} is not in the keyring")).because(|| cause)
+            let (object, error) = (object.clone(), SharedError::exact(&format!("{object} is not in the keyring")));
+            Diagnosis::error(since, move |t| {
+                format!("{} be decrypted: {object} {} not in the keyring", t.pick("cannot", "could not"), t.is())
+            })
+            .with_error(error)
+            .because(|| cause)
         })
     }
 }

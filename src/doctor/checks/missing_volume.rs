@@ -35,9 +35,15 @@ impl Check for MissingVolume {
             let words =
                 ActWords { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
             let cause = cluster.deletion(&ActTarget::Volume(volume), words);
-            let claims = if may_be_deleted { "may still claim" } else { "still claims" };
             let (id, group) = (short(&claim.volume_id), &claim.task_group);
-            let text = format!("({id}) is gone, but group {group} of {} {claims} it", claim.job_id);
+            let text = move |t: Tense| {
+                let claims = if may_be_deleted {
+                    t.pick("may still claim", "may still have claimed")
+                } else {
+                    t.pick("still claims", "still claimed")
+                };
+                format!("({id}) {} gone, but group {group} of {} {claims} it", t.is(), claim.job_id)
+            };
             Diagnosis::error(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), text)
                 .warning_if(may_be_deleted)
                 .because(|| cause)

@@ -3,14 +3,28 @@
 use super::*;
 use crate::doctor::tracker::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
 
+pub const NAME: &str = "node_down";
+
 pub struct NodeDown;
 
 impl Check for NodeDown {
     fn name(&self) -> &'static str {
-        "node_down"
+        NAME
     }
 
-    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
+    fn rank(&self) -> CheckRank {
+        CheckRank::SideEffect
+    }
+
+    fn of_several(&self, _: Tense) -> Option<&'static str> {
+        Some("went down")
+    }
+
+    fn blocks_others(&self) -> bool {
+        true
+    }
+
+    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
         if !node.is_down() {
             return None;
         }
@@ -25,14 +39,16 @@ impl Check for NodeDown {
             return None;
         }
         symptom(move || {
-            let is_successor = |other: NodeView<'_>| {
+            let is_successor = |other: CheckedNode<'_>| {
                 other.tracked.name == node.tracked.name
                     && !other.is_down()
                     && other.row.indexes.create > node.row.indexes.create
             };
             let is_replaced = node.cluster.nodes().any(is_successor);
-            let successor = if is_replaced { ", and a newer node has its name" } else { "" };
-            Diagnosis::error(since, format!("is {}{successor}", node.row.status))
+            let successor = move |t: Tense| {
+                if is_replaced { format!(", and a newer node {} its name", t.has()) } else { String::new() }
+            };
+            Diagnosis::error(since, move |t| format!("{} {}{}", t.is(), node.row.status, successor(t)))
                 .warning_if(is_replaced)
                 .because(|| cause)
         })

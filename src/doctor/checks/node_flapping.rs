@@ -2,6 +2,8 @@
 
 use super::*;
 
+pub const NAME: &str = "node_flapping";
+
 /// So many times in a row, at most [`LONGEST_GAP`] apart.
 const TIMES: usize = 3;
 const LONGEST_GAP: i64 = 10 * MINUTE;
@@ -10,10 +12,14 @@ pub struct NodeFlapping;
 
 impl Check for NodeFlapping {
     fn name(&self) -> &'static str {
-        "node_flapping"
+        NAME
     }
 
-    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("are flapping", "were flapping"))
+    }
+
+    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
         let silences: Vec<Mark> = node.tracked.silences().collect();
         let streak = silences.chunk_by(|a, b| b.since(*a).is_some_and(|gap| gap <= LONGEST_GAP)).last()?;
         let (first, last, times) = (*streak.first()?, *streak.last()?, streak.len());
@@ -23,7 +29,7 @@ impl Check for NodeFlapping {
         }
         symptom(move || {
             let within = crate::words::time_span(last.since(first).unwrap_or(0));
-            Diagnosis::error(first, format!("is flapping: it went down {times} times in {within}"))
+            Diagnosis::error(first, move |t| format!("{} flapping: it went down {times} times in {within}", t.is()))
                 .extent(times)
                 .because(move || causes::nodes::silence(node, first.index))
         })

@@ -10,7 +10,11 @@ impl Check for NodeIneligible {
         "node_ineligible"
     }
 
-    fn node<'e>(&self, node: NodeView<'e>) -> Option<Symptom<'e>> {
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("are ineligible", "were ineligible"))
+    }
+
+    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
         if node.row.eligibility != "ineligible" || node.row.drain.is_some() || node.is_down() {
             return None;
         }
@@ -20,9 +24,11 @@ impl Check for NodeIneligible {
             let since =
                 if since.time.is_none() && since.index == node.cluster.now.index { node.cluster.now } else { since };
             let after = if turn.is_some_and(|turn| turn.kind != MadeIneligible) { " after its drain" } else { "" };
-            Diagnosis::warning(since, format!("is ineligible{after}, and gets no new allocations"))
-                .because(move || causes::nodes::ineligibility(node))
-                .next_nomad("node eligibility -enable", "", &short(&node.row.id))
+            Diagnosis::warning(since, move |t| {
+                format!("{} ineligible{after}, and {} no new allocations", t.is(), t.pick("gets", "got"))
+            })
+            .because(move || causes::nodes::ineligibility(node))
+            .next_nomad("node eligibility -enable", "", &short(&node.row.id))
         })
     }
 }

@@ -14,8 +14,12 @@ impl Check for Preempted {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
-        let evicted = job.allocs.iter().copied().filter(|alloc| !alloc.row.preempted_by.is_empty());
+    fn of_several(&self, _: Tense) -> Option<&'static str> {
+        Some("were preempted")
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+        let evicted = job.unsettled.iter().copied().filter(|alloc| !alloc.row.preempted_by.is_empty());
         let evicted: Vec<_> = evicted.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *evicted.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
         symptom(move || {
@@ -24,7 +28,7 @@ impl Check for Preempted {
                 None => format!("allocation {}", short(&alloc.row.preempted_by)),
             }));
             let text = format!("had {} preempted by {by}", counted(evicted.len(), "allocation"));
-            Diagnosis::error(first.tracked.stopped.unwrap_or(job.cluster.by_now()), text)
+            Diagnosis::error(first.tracked.stopped.unwrap_or(job.cluster.by_now()), move |_| text.clone())
                 .extent(evicted.len())
                 .warning_if(evicted.iter().all(|alloc| job.is_replaced(*alloc)))
                 .because(move || causes::placement::preemption(job.cluster, first.row))

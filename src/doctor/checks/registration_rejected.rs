@@ -12,9 +12,11 @@ impl Check for RegistrationRejected {
     fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let switch = cluster.tracker.scheduler.rejecting.as_ref()?;
         symptom(move || {
-            Diagnosis::warning(switch.at, "rejects job registration, except with a management token")
-                .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
-                .next("nomad operator scheduler set-config -reject-job-registration=false")
+            Diagnosis::warning(switch.at, |t| {
+                format!("{} job registration, except with a management token", t.pick("rejects", "rejected"))
+            })
+            .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
+            .next("nomad operator scheduler set-config -reject-job-registration=false")
         })
     }
 }

@@ -1,7 +1,6 @@
 //! An allocation failed, and its group's reschedule policy allows no further replacement.
 
 use super::*;
-use crate::doctor::job_view::AllocView;
 
 pub struct ReschedulesExhausted;
 
@@ -14,16 +13,21 @@ impl Check for ReschedulesExhausted {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
-        let (alloc, attempts) = job.allocs.iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
+    fn rank(&self) -> CheckRank {
+        CheckRank::Stage
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+        let (alloc, attempts) = job.unsettled.iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
         symptom(move || {
             let failing = alloc.failures().next();
             let failure = failing.map(|failing| format!(": {failing}")).unwrap_or_default();
-            let text = match attempts {
-                0 => format!("failed, and its policy allows no rescheduling{failure}"),
-                _ => format!("failed, and has exhausted its {}{failure}", counted(attempts, "reschedule")),
+            let text = move |t: Tense| match attempts {
+                0 => format!("failed, and its policy {} no rescheduling{failure}", t.pick("allows", "allowed")),
+                _ => format!("failed, and {} exhausted its {}{failure}", t.has(), counted(attempts, "reschedule")),
             };
             Diagnosis::error(alloc.tracked.changed, text)
+                .with_error(failing.map(|failing| job.error_of(failing)))
                 .because(move || causes::tasks::of_failure(job, failing?))
                 .in_allocs([alloc.row])
                 .next_why(&alloc.row.id)
@@ -32,7 +36,7 @@ impl Check for ReschedulesExhausted {
 }
 
 /// How often the allocation was rescheduled, if this check applies to it.
-pub fn attempts<'e>(job: &JobView<'e>, alloc: AllocView<'e>) -> Option<i64> {
+pub fn attempts<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<i64> {
     if job.is_child() || job.is_on_every_node() || !job.is_left_failed(alloc) {
         return None;
     }

@@ -11,7 +11,7 @@ impl Check for RunsFailing {
         "runs_failing"
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let runs = job.tracked.failed_runs.as_deref().filter(|_| !job.row.stop && job.row.is_parent())?;
         symptom(move || {
             let (key, last) = (&job.row.key, &runs.last);
@@ -21,8 +21,13 @@ impl Check for RunsFailing {
                 1 => format!("failed in its last run{failure}"),
                 count => format!("failed in its last {count} runs{failure}"),
             };
-            let mut diagnosis =
-                Diagnosis::error(runs.since, text).extent(runs.count).warning_if(runs.count == 1).in_child(&last.child);
+            let mut diagnosis = Diagnosis::error(runs.since, move |_| text.clone())
+                .with_error(
+                    last.message.as_ref().map(|text| SharedError::telling(text, &[&key.id, &last.group, &last.task])),
+                )
+                .extent(runs.count)
+                .warning_if(runs.count == 1)
+                .in_child(&last.child);
             diagnosis.evidence.allocations.push(last.alloc.to_string());
             diagnosis.because(move || {
                 let version = untried_parent(job.cluster, key, &last.group, &EXECUTION, runs.first_launch);

@@ -12,11 +12,15 @@ impl Check for SchedulerPaused {
         "scheduler_paused"
     }
 
+    fn blocks_others(&self) -> bool {
+        true
+    }
+
     fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let pause = cluster.tracker.scheduler.paused.as_ref()?;
         symptom(move || {
             let pending = counted(cluster.tracker.scheduler.pending_evals, "pending evaluation");
-            Diagnosis::warning(pause.at, format!("is paused, with {pending}"))
+            Diagnosis::warning(pause.at, move |t| format!("{} paused, with {pending}", t.is()))
                 .extent(cluster.tracker.scheduler.pending_evals)
                 .because(|| Some(cluster.switch(pause, SETTING)))
                 .next(REMEDY)

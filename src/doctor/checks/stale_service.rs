@@ -31,7 +31,15 @@ impl Check for StaleService {
             let purge = acts.iter().find(|act| act.is_deletion && act.at.index > row.indexes.create && alloc.is_none());
             let since = if alloc.is_some() { ended } else { purge.map_or(cluster.by_now(), |act| act.at) };
             let fate = alloc.map_or("gone", |alloc| alloc.client_status.as_str());
-            let text = format!("still points to {address}:{port}, but its allocation {} is {fate}", short(id));
+            let address = format!("{address}:{port}");
+            let text = move |t: Tense| {
+                format!(
+                    "still {} to {address}, but its allocation {} {} {fate}",
+                    t.pick("points", "pointed"),
+                    short(id),
+                    t.is()
+                )
+            };
             let mut diagnosis =
                 Diagnosis::error(since, text).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());

@@ -1,6 +1,7 @@
 //! A task failed for the first time, or for good, as in a batch or system job.
 
 use super::*;
+use crate::doctor::failures::FailingTask;
 
 pub struct TaskFailed;
 
@@ -13,25 +14,32 @@ impl Check for TaskFailed {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
-        let mut tasks = job.failing_tasks();
-        tasks.retain(|failing| {
-            let is_looping = failing.run.count > 1 && job.will_retry(failing.alloc);
-            let is_down = failing.task.running_since.is_none() && !failing.run.failure.is_at_start();
+    fn rank(&self) -> CheckRank {
+        CheckRank::Stage
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+        let is_down = |failing: &FailingTask<'e>| {
             let has_own_check = || {
                 job.is_in_failed_deployment(failing.alloc)
                     || reschedules_exhausted::attempts(job, failing.alloc).is_some()
             };
-            is_down && !is_looping && !job.is_child() && !has_own_check()
-        });
+            failing.task.running_since.is_none()
+                && !failing.run.failure.is_at_start()
+                && !job.is_child()
+                && !has_own_check()
+        };
+        if job.failing_tasks().iter().any(|failing| crash_loop::is_looping(job, failing)) {
+            return None;
+        }
+        let tasks = Vec::from_iter(job.failing_tasks().iter().copied().filter(is_down));
         let first = *tasks.iter().min_by_key(|failing| job.will_retry(failing.alloc))?;
         symptom(move || {
-            let nodes = listed(tasks.iter().map(|failing| job.cluster.host_of(failing.alloc.row)));
             let will_retry = job.will_retry(first.alloc);
-            let outlook = if will_retry { "" } else { ", and is not restarted" };
-            job.diagnose_failure(first, format!("failed on {nodes}: {first}{outlook}"))
+            let outlook =
+                move |t: Tense| if will_retry { String::new() } else { format!(", and {} not restarted", t.is()) };
+            job.diagnose_failures(first, &tasks, move |t| format!("failed: {first}{}", outlook(t)))
                 .warning_if(will_retry)
-                .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
         })
     }
 }

@@ -1,12 +1,8 @@
 //! A task does not start because its template waits for a value.
 
 use super::*;
-use crate::doctor::causes::ActWords;
-use crate::doctor::causes::tasks::{template_variable, untried_version, variable_key};
-use crate::doctor::tracker::acts::ActTarget;
-
-/// How a client begins to name a variable: `nomad.var.block(path@namespace.region)`.
-const VARIABLE: &str = "nomad.var.block(";
+use crate::doctor::causes::tasks::{VARIABLE, of_template, variable_key};
+use crate::fsm::table::TableName;
 
 pub struct TemplateWaiting;
 
@@ -19,8 +15,12 @@ impl Check for TemplateWaiting {
         CheckRole::ExplainsShortfall
     }
 
-    fn job<'e>(&self, job: &'e JobView<'e>) -> Option<Symptom<'e>> {
-        let live = job.allocs.iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);
+    fn of_several(&self, tense: Tense) -> Option<&'static str> {
+        Some(tense.pick("are blocked", "were blocked"))
+    }
+
+    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+        let live = job.unsettled.iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);
         let tasks = live.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (*alloc, task)));
         let waits: Vec<_> = tasks.filter_map(|(alloc, task)| Some((alloc, task, task.waiting.as_deref()?))).collect();
         let (alloc, task, wait) = *waits.iter().min_by_key(|(.., wait)| wait.since.index)?;
@@ -28,21 +28,27 @@ impl Check for TemplateWaiting {
             let message = job.spec_of(alloc).map(|spec| wait.message.without_secrets_of(&spec));
             let missing = message.as_deref().map_or("a value", |text| text.trim_start_matches("Missing: "));
             let missing = listed(missing.split(", ").map(|value| match value.strip_prefix(VARIABLE) {
-                Some(variable) => format!("the variable {}", variable.split(['@', ')']).next().unwrap_or(variable)),
+                Some(variable) => {
+                    let key = variable_key(variable.split(')').next().unwrap_or(variable), &job.row.key);
+                    let row = job
+                        .cluster
+                        .state
+                        .row(TableName::Variables, &key)
+                        .filter(|row| row.indexes.create < alloc.row.indexes.create);
+                    let hint =
+                        if row.is_some() { " (it exists, so the task may not be allowed to read it)" } else { "" };
+                    format!("the variable {}{hint}", key.id)
+                }
                 None => value.to_owned(),
             }));
-            let deletion = move |variable: &str| {
-                let key = variable_key(variable.split(')').next()?, &job.row.key);
-                let words = ActWords { verb: "deleted", object: &template_variable(&key), rest: "" };
-                job.cluster.deletion(&ActTarget::Variable(key), words).filter(|cause| cause.index < wait.since.index)
-            };
-            Diagnosis::error(wait.since, format!("is blocked: a template of task {} is missing {missing}", task.name))
-                .because(move || {
-                    let deleted = wait.message.unredacted().split(VARIABLE).skip(1).find_map(deletion);
-                    deleted.or_else(|| untried_version(job, alloc, task, wait.since))
-                })
-                .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
-                .next_why(&alloc.row.id)
+            let error = job.telling_error(&format!("a template is missing {missing}"), alloc, &task.name);
+            Diagnosis::error(wait.since, move |t| {
+                format!("{0} blocked: a template of task {1} {0} missing {missing}", t.is(), task.name)
+            })
+            .because(move || of_template(job, alloc, task))
+            .with_error(error)
+            .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
+            .next_why(&alloc.row.id)
         })
     }
 }

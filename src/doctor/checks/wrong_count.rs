@@ -3,6 +3,7 @@
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::finding::Rule;
 use crate::audit::words::FaultWords;
+use crate::doctor::links::ProblemLinks;
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 
 pub fn problem(fault: &Fault) -> Problem {
@@ -34,6 +35,9 @@ pub fn problem(fault: &Fault) -> Problem {
         cause,
         next: format!("raftscope audit{}", if fault.wrong_now { "" } else { " --all" }),
         evidence: ProblemEvidence::default(),
+        id: String::new(),
+        incident: String::new(),
+        links: ProblemLinks::default(),
     }
 }
 

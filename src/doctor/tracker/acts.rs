@@ -2,9 +2,10 @@
 
 use foldhash::HashMap;
 
+use crate::acts::node_changes::NodeChange;
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, DeploymentAction, Effect, JobAction, NodeAction, ObjectAction};
+use crate::acts::{Act, Action, DeploymentAction, Effect, JobAction, JobEdit, NodeAction, ObjectAction};
 use crate::doctor::Mark;
 use crate::fsm::id::Id;
 use crate::fsm::table::RowKey;
@@ -20,9 +21,15 @@ pub enum ActTarget {
     Job(JobKey),
     Deployment(Id),
     Node(Id),
+    /// What a node says of itself when it registers.
+    NodeSetup(Id),
+    /// The entries that marked a node as down.
+    NodeLoss(Id),
     Variable(RowKey),
     RootKey(String),
     Volume(RowKey),
+    /// A host or CSI volume, by the name that jobs ask for.
+    NamedVolume(RowKey),
 }
 
 #[derive(Clone, Debug)]
@@ -35,11 +42,30 @@ pub struct RecentAct {
     pub reason: Option<ActReason>,
 }
 
-/// Why it was done, by the entry itself.
+/// What the entry says beside the act.
 #[derive(Clone, Debug)]
 pub enum ActReason {
     Message(String),
     PlansRejected,
+    NodeChanged(Vec<NodeChange>),
+    /// With the name of the node.
+    NodePurged(String),
+    RevertedTo(u64),
+}
+
+impl RecentAct {
+    /// One that only its effect shows.
+    pub fn anonymous(at: Mark) -> Self {
+        RecentAct { at, by: None, is_deletion: false, is_certain: true, reason: None }
+    }
+
+    pub fn node_name(&self) -> Option<&str> {
+        if let Some(ActReason::NodePurged(name)) = &self.reason { Some(name) } else { None }
+    }
+
+    pub fn node_changes(&self) -> &[NodeChange] {
+        if let Some(ActReason::NodeChanged(changes)) = &self.reason { changes } else { &[] }
+    }
 }
 
 #[derive(Default)]
@@ -61,19 +87,36 @@ impl RecentActs {
         deletions.first().filter(|act| act.is_certain || deletions.len() == 1)
     }
 
-    /// Keeps an act of the entry `at`, if it can cause a problem.
-    pub(super) fn note(&mut self, act: Act, at: Mark) {
-        if act.effect == Effect::Nothing || act.at.index != at.index {
-            return;
+    /// Keeps an act of the entry `at`, if it can cause a problem. Returns what the act changed.
+    pub(super) fn note(&mut self, act: Act, at: Mark) -> Option<ActTarget> {
+        let (by, is_certain) = (Some(act.sender).filter(Sender::is_user), act.effect != Effect::Unknown);
+        let mut recent = RecentAct { by, is_certain, ..RecentAct::anonymous(at) };
+        match &act.action {
+            Action::Node(_, NodeAction::DrainStarted { message }) => {
+                recent.reason = message.clone().map(ActReason::Message)
+            }
+            Action::Job(_, JobAction::Changed(JobEdit::Reverted { to }, _)) => {
+                recent.reason = Some(ActReason::RevertedTo(*to))
+            }
+            Action::Node(_, NodeAction::PlansRejected) => recent.reason = Some(ActReason::PlansRejected),
+            Action::Node(_, NodeAction::Rejoined { changes, .. }) => {
+                recent.reason = Some(ActReason::NodeChanged(changes.clone()))
+            }
+            Action::Node(node, NodeAction::Purged) => recent.reason = Some(ActReason::NodePurged(node.name.clone())),
+            Action::Object(object, action)
+                if [ObjectKind::HostVolume, ObjectKind::CsiVolume].contains(&object.kind) =>
+            {
+                if let ObjectAction::Created | ObjectAction::Deleted = action {
+                    let name = if object.kind == ObjectKind::HostVolume { &*object.name } else { &*object.key.id };
+                    let act = RecentAct { is_deletion: *action == ObjectAction::Deleted, ..recent.clone() };
+                    self.add(ActTarget::NamedVolume(RowKey::new(object.key.namespace.clone(), name)), act);
+                }
+            }
+            _ => {}
         }
-        let reason = match &act.action {
-            Action::Node(_, NodeAction::DrainStarted { message }) => message.clone().map(ActReason::Message),
-            Action::Node(_, NodeAction::PlansRejected) => Some(ActReason::PlansRejected),
-            _ => None,
-        };
-        let Some((target, is_deletion)) = change(act.action) else { return };
-        let by = Some(act.sender).filter(Sender::is_user);
-        self.add(target, RecentAct { at, by, is_deletion, is_certain: act.effect != Effect::Unknown, reason });
+        let (target, is_deletion) = change(act.action)?;
+        self.add(target.clone(), RecentAct { is_deletion, ..recent });
+        Some(target)
     }
 
     fn add(&mut self, target: ActTarget, act: RecentAct) {
@@ -108,6 +151,10 @@ fn change(action: Action) -> Option<(ActTarget, bool)> {
         Action::Node(node, N::DrainStarted { .. } | N::DrainDisabled { .. } | N::Eligibility(_) | N::PlansRejected) => {
             (ActTarget::Node(node.id), false)
         }
+        Action::Node(node, N::Rejoined { changes, .. }) if !changes.is_empty() => {
+            (ActTarget::NodeSetup(node.id), false)
+        }
+        Action::Node(node, N::Status(status)) if status == "down" => (ActTarget::NodeLoss(node.id), false),
         Action::Node(node, N::Purged) => (ActTarget::Node(node.id), true),
         Action::Object(object, action) => match (object.kind, action) {
             (ObjectKind::Variable, O::Created | O::Changed(_) | O::Written) => (ActTarget::Variable(object.key), false),

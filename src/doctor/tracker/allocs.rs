@@ -1,175 +1,60 @@
-//! How the tasks of each allocation have fared. A replacement takes over the record of the allocation before it.
+//! When each allocation was placed, started and stopped, and how its tasks have fared.
 
-use std::rc::Rc;
+use std::sync::Arc;
 
+use foldhash::HashMap;
+
+use super::counts::AllocPhase;
+use super::supply::is_finished_run;
+use super::tasks::{EventContext, TrackedTask, UNRELATED};
 use super::{TrackedRequest, Tracker};
-use crate::acts::tasks::{ClientMessage, TaskFailure, TaskNews, TaskReader, TaskStep};
+use crate::acts::job_key;
 use crate::doctor::Mark;
-use crate::doctor::problem::{MINUTE, SECOND};
 use crate::doctor::stored::{StoredValues, read_at};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
-use crate::entry::body::details::AllocDetails;
+use crate::entry::body::details::{AllocDetails, RescheduleTracker};
 use crate::entry::body::task_events::AllocTasks;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
-use crate::rows::Row;
-use crate::types::Index;
-
-/// No shorter run shows that a task works.
-pub const STEADY: i64 = 15 * SECOND;
-/// Failures that are further apart have nothing to do with each other.
-const UNRELATED: i64 = 10 * MINUTE;
+use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default)]
 pub struct TrackedAlloc {
-    pub name: Box<str>,
+    pub name: Arc<str>,
     /// At index 0 until a plan or a snapshot shows it.
     pub placed: Mark,
     /// The last change of its client status.
     pub changed: Mark,
     /// When the scheduler told it to stop.
     pub stopped: Option<Mark>,
+    /// When it became part of its deployment, if that was after it was placed.
+    pub updated: Option<Mark>,
     /// When its client first called it healthy.
     pub healthy: Option<Mark>,
-    pub ports: Vec<i64>,
+    pub ports: Box<[HeldPort]>,
     pub has_run: bool,
     pub tasks: Vec<TrackedTask>,
+    /// How its job counts it; `None` if its job does not.
+    pub phase: Option<AllocPhase>,
+    /// When it last stopped working; `None` if it works, or never has.
+    pub interrupted: Option<Mark>,
     status: Word,
     version: u64,
     /// For reports without a state.
     job: Option<Origin>,
 }
 
-#[derive(Clone, Debug, Default)]
-pub struct TrackedTask {
-    pub name: Box<str>,
-    /// In this allocation, for any reason.
-    pub restarts: u64,
-    pub running_since: Option<Mark>,
-    pub waiting: Option<Box<TemplateWait>>,
-    /// The last run that did not fail.
-    pub good: Option<TaskRun>,
-    pub run: Option<Box<FailureRun>>,
-    /// In this allocation, not only in those before it.
-    pub has_failed_here: bool,
-    reader: TaskReader,
-    /// By the client's clock.
-    started: i64,
-}
-
-#[derive(Clone, Debug)]
-pub struct TemplateWait {
-    pub since: Mark,
-    pub message: ClientMessage,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct TaskRun {
-    pub started: Mark,
-    /// The entry that placed its allocation.
-    pub placed: Index,
-    /// `None` for the time before the client's oldest event, in which the task may have run.
-    pub lasted: Option<i64>,
-}
-
-/// Failures of a task without a steady run between them.
-#[derive(Clone, Debug)]
-pub struct FailureRun {
-    pub first: Mark,
-    pub count: usize,
-    /// The last one, its words, and the version of the job that had it.
-    pub failure: TaskFailure,
-    pub words: String,
-    pub version: u64,
-    /// The run that ended with the first failure.
-    pub first_attempt: Option<TaskRun>,
-    /// Of the later attempts.
-    longest: i64,
-}
-
-impl FailureRun {
-    /// How long the task must run to show that it does better than in these attempts.
-    pub fn steady_after(&self) -> i64 {
-        self.longest.saturating_mul(3).clamp(STEADY, UNRELATED)
-    }
-}
-
-/// Where a task event was read.
-struct EventContext<'c> {
-    at: Mark,
-    placed: Mark,
-    version: u64,
-    job: &'c dyn Fn() -> Option<Rc<Row>>,
-}
-
-impl TrackedTask {
-    fn note(&mut self, TaskNews { time, step }: TaskNews, context: &EventContext<'_>) {
-        let (placed, lasted) = (context.placed.index, Some(time.saturating_sub(self.started)));
-        let attempt = self.running_since.map(|started| TaskRun { started, placed, lasted });
-        match step {
-            TaskStep::Missed => self.good = Some(TaskRun { started: context.placed, placed, lasted: None }),
-            TaskStep::Started => (self.running_since, self.started, self.waiting) = (Some(context.at), time, None),
-            TaskStep::Preparing => self.waiting = None,
-            TaskStep::Waiting(message) if attempt.is_none() => {
-                let since = self.waiting.as_ref().map_or(context.at, |wait| wait.since);
-                self.waiting = Some(Box::new(TemplateWait { since, message }));
-            }
-            TaskStep::Waiting(_) => {}
-            TaskStep::Finished => (self.running_since, self.run, self.good) = (None, None, attempt.or(self.good)),
-            TaskStep::Interrupted => {
-                self.running_since = None;
-                let is_over = |run: &FailureRun| {
-                    run.count == 1
-                        || run.failure.is_at_start()
-                        || !self.has_failed_here
-                        || lasted >= Some(run.steady_after())
-                };
-                if attempt.is_some() && self.run.as_deref().is_none_or(is_over) {
-                    (self.run, self.good) = (None, attempt);
-                }
-            }
-            TaskStep::Failed(failure) => self.fail(failure, attempt, context),
-        }
-    }
-
-    fn fail(&mut self, failure: TaskFailure, attempt: Option<TaskRun>, context: &EventContext<'_>) {
-        let lasted = attempt.and_then(|attempt| attempt.lasted).unwrap_or(0);
-        let goes_on = |run: &FailureRun| {
-            let is_same = failure.is_like(&run.failure);
-            lasted < if run.count == 1 && is_same { UNRELATED } else { run.steady_after() }
-                && failure.is_at_start() == run.failure.is_at_start()
-                && (is_same || run.version == context.version)
-        };
-        let earlier = self.run.take().filter(|run| goes_on(run));
-        let words = match &earlier {
-            Some(run) if run.failure == failure => run.words.clone(),
-            _ => failure.words(context.job),
-        };
-        let version = context.version;
-        self.run = Some(Box::new(match earlier {
-            Some(run) => {
-                FailureRun { count: run.count + 1, longest: run.longest.max(lasted), failure, words, version, ..*run }
-            }
-            None => {
-                FailureRun { first: context.at, count: 1, failure, words, version, first_attempt: attempt, longest: 0 }
-            }
-        }));
-        (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);
-    }
-
-    /// What the task of a replacement starts with.
-    fn handed_down(&self, placed: Index, at: Mark) -> Self {
-        let running = self.running_since.map(|started| TaskRun { started, placed, lasted: at.since(started) });
-        let steady = running.filter(|now| self.run.as_ref().is_none_or(|run| now.lasted >= Some(run.steady_after())));
-        let run = self.run.clone().filter(|_| steady.is_none());
-        TrackedTask { name: self.name.clone(), good: steady.or(self.good), run, ..TrackedTask::default() }
-    }
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HeldPort {
+    pub number: i64,
+    pub address: Box<str>,
 }
 
 impl TrackedAlloc {
-    pub fn has_trouble(&self) -> bool {
-        self.tasks.iter().any(|task| task.run.is_some() || task.waiting.is_some())
+    /// Since when it has not worked, if it does not.
+    pub fn idle_since(&self) -> Mark {
+        self.interrupted.unwrap_or(self.placed)
     }
 
     /// The 2 of `web.app[2]`.
@@ -190,29 +75,27 @@ impl TrackedAlloc {
         for (name, state) in &tasks.tasks.0 {
             if self.tasks.iter().all(|task| *task.name != **name) {
                 self.tasks.reserve_exact(1);
-                self.tasks.push(TrackedTask { name: (**name).into(), ..TrackedTask::default() });
+                self.tasks.push(TrackedTask::named(name));
             }
-            let Some(task) = self.tasks.iter_mut().find(|task| *task.name == **name) else { continue };
-            task.restarts = state.restarts;
-            for news in task.reader.read(state) {
-                self.has_run |= matches!(news.step, TaskStep::Started | TaskStep::Missed);
-                let at = if at.or_earlier { Mark::at(at.index, news.time).at_the_latest() } else { at };
-                task.note(news, &EventContext { at, placed: self.placed, version: self.version, job });
+            if let Some(task) = self.tasks.iter_mut().find(|task| *task.name == **name) {
+                self.has_run |= task.read(state, EventContext { at, placed: self.placed, version: self.version, job });
             }
         }
     }
 
-    fn describe(&mut self, details: AllocDetails<'_>) {
-        self.ports = details.resources.shared.ports.iter().map(|port| port.number).collect();
-        self.name = details.name.into();
+    fn describe(&mut self, details: &AllocDetails<'_>) {
+        let ports = details.resources.shared.ports.iter();
+        self.ports = ports.map(|port| HeldPort { number: port.number, address: (*port.address).into() }).collect();
+        self.name = (*details.name).into();
     }
 
-    /// Completes a tracked that only reports have filled.
+    /// Completes a record that only reports have filled.
     fn adopt(&mut self, placed: Mark, stored: &StoredValues<'_>) {
         self.placed = placed;
         for task in &mut self.tasks {
             if let Some(run) = &mut task.run {
-                (run.words, run.version) = (run.failure.words(|| stored.job(self.job?)), self.version);
+                run.word(|| stored.job(self.job?));
+                run.version = self.version;
                 run.first_attempt.iter_mut().for_each(|attempt| attempt.placed = placed.index);
             }
             if let Some(good) = &mut task.good {
@@ -236,6 +119,30 @@ impl Tracker {
         self.allocs.entry(id).or_insert(TrackedAlloc { placed: at, tasks, ..TrackedAlloc::default() })
     }
 
+    /// Nomad does not link a failed allocation to a replacement that had to wait for room.
+    fn predecessor(&self, linked: Id, job: &JobKey, name: &str, state: Option<&State>) -> Id {
+        let Some(state) = state.filter(|_| linked.is_empty()) else { return linked };
+        let last = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id));
+        last.filter(|last| last.client_status == "failed").map_or(linked, |last| last.id.clone())
+    }
+
+    /// A run of failures may have begun in an allocation that was collected before the evidence begins.
+    fn doubt_first_failures(&mut self, id: &Id, reschedules: &RescheduleTracker<'_>) {
+        let is_unseen = |alloc: &TrackedAlloc| {
+            alloc.placed.index == Index(0)
+                || alloc.tasks.iter().filter_map(|task| task.run.as_ref()).any(|run| run.first.or_earlier)
+        };
+        let unseen = reschedules.events.iter().filter(|event| is_unseen(self.alloc(&Id::new(&event.previous))));
+        let times: Vec<i64> = unseen.map(|event| event.time).collect();
+        let tasks = self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks);
+        for run in tasks.filter_map(|task| task.run.as_mut()) {
+            let is_just_before = |time: &i64| {
+                run.first.nanos().is_some_and(|first| (0..UNRELATED).contains(&first.saturating_sub(*time)))
+            };
+            run.first.or_earlier |= times.iter().any(is_just_before);
+        }
+    }
+
     pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>, request: TrackedRequest<'_>) {
         let now = self.now;
         for body in plan.stopped.iter().chain(&plan.preempted) {
@@ -245,15 +152,24 @@ impl Tracker {
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
             let is_new = body.alloc_modify_index == 0;
+            let details: AllocDetails<'_> = read_at(request.data, body.at);
             let tracked = match is_new {
-                true => self.place(Id::new(&body.id), &Id::new(&body.previous_allocation), now),
+                true => {
+                    let job = job_key(&body.namespace, &body.job_id);
+                    let previous =
+                        self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
+                    self.place(Id::new(&body.id), &previous, now)
+                }
                 false => self.allocs.entry(Id::new(&body.id)).or_default(),
             };
             if is_new || body.client_status == "unknown" {
                 tracked.set_status(&body.client_status, now);
             }
-            tracked.describe(read_at(request.data, body.at));
+            tracked.describe(&details);
             if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
+                if !is_new && tracked.version != job.version {
+                    tracked.updated = Some(now);
+                }
                 tracked.version = job.version;
                 tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
             }
@@ -277,8 +193,8 @@ impl Tracker {
     }
 
     pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
-        // Finished runs are most of a large state, and no check looks into them.
-        let is_done = |key| state.job(key).is_none_or(|job| job.status == "dead" && !job.parent_id.is_empty());
+        let is_done = |key| state.job(key).is_none_or(|job| is_finished_run(job));
+        let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
         let mut allocs: Vec<_> =
             state.allocs().filter(|a| a.client_status != "complete" || !is_done(&a.job_key)).collect();
         allocs.sort_unstable_by_key(|alloc| alloc.indexes.create);
@@ -287,8 +203,13 @@ impl Tracker {
             let details: AllocDetails<'_> = value.read();
             let placed = Mark::at(alloc.indexes.create, details.create_time);
             let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
-            let tracked = self.place(alloc.id.clone(), &alloc.previous, placed);
-            tracked.describe(details);
+            let slot = (&alloc.job_key, Arc::from(&*details.name));
+            let unlinked = last_failed.remove(&slot).filter(|_| alloc.previous.is_empty());
+            if alloc.client_status == "failed" && alloc.job.as_ref().is_some_and(|job| !job.system) {
+                last_failed.insert(slot, &alloc.id);
+            }
+            let tracked = self.place(alloc.id.clone(), unlinked.unwrap_or(&alloc.previous), placed);
+            tracked.describe(&details);
             tracked.job = alloc.job.as_ref().map(|job| job.origin);
             tracked.version = alloc.job.as_ref().map_or(0, |job| job.version);
             if tracked.placed.index == Index(0) {
@@ -301,6 +222,7 @@ impl Tracker {
             let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
             tracked.healthy = tracked.healthy.or(healthy);
             tracked.read(value.read(), changed, stored);
+            self.doubt_first_failures(&alloc.id, &details.reschedules);
         }
         self.allocs.retain(|id, _| state.alloc(id).is_some());
     }

@@ -45,6 +45,15 @@ impl LedgerFile {
         })
     }
 
+    /// The entry after which every problem was recorded, apart from those in gaps.
+    #[doc(hidden)]
+    pub fn first_examined(&self) -> Result<Mark, LedgerError> {
+        self.read(|conn| {
+            let base = conn.value("SELECT min(idx) FROM snapshot", [])?.map(index);
+            Ok(mark(conn, base.max(Unrecorded::Problems.through(conn)?).unwrap_or_default())?)
+        })
+    }
+
     /// An entry with its time, if the ledger has that.
     pub fn mark(&self, index: Index) -> Result<Mark, LedgerError> {
         self.read(|conn| Ok(mark(conn, index)?))

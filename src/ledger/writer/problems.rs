@@ -51,11 +51,11 @@ impl ProblemRow {
         self.found <= idx && outlasts(&self.problem, idx)
     }
 
-    /// Keeps its start and cause, and takes all else from `later`.
+    /// Keeps its ID, start and cause, and takes all else from `later`.
     fn continued(&self, later: &Problem) -> Self {
-        let Problem { since, cause, .. } = &self.problem;
+        let Problem { since, cause, id, .. } = &self.problem;
         let cause = cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= since.index));
-        ProblemRow { problem: Problem { since: *since, cause, ..later.clone() }, ..*self }
+        ProblemRow { problem: Problem { since: *since, cause, id: id.clone(), ..later.clone() }, ..*self }
     }
 }
 
@@ -94,6 +94,7 @@ impl Accounts {
                 if later.found <= start.idx {
                     // The ledger took two problems on either side of a gap for one.
                     (later.id, later.found, later.problem.since, later.problem.cause) = (None, end.idx, end.end, None);
+                    later.problem.id.clear();
                 }
                 new.push(later);
             }
@@ -193,7 +194,8 @@ impl LedgerWriter<'_> {
                           p ->> '$.cause.text', ?4, p
                      FROM (SELECT ?5 AS p)";
         // Texts and numbers always become JSON.
-        let json = serde_json::to_string(problem).unwrap_or_default();
+        let json =
+            problem.serialize_stored(serde_json::value::Serializer).map(|json| json.to_string()).unwrap_or_default();
         conn.run(sql, params![id, time, until.and_then(|until| until.time).map(time_text), found, json]).map(drop)
     }
 }

@@ -63,6 +63,8 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
             (Outlook::Error, format!("{} and {} are open", counted(errors, "error"), counted(warnings, "warning")))
         }
     };
+    let incidents = doctor.incidents(true).len();
+    let answer = if incidents < open { format!("{answer}, in {}", counted(incidents, "incident")) } else { answer };
     // The times of a log follow anyway.
     let time = doctor
         .at

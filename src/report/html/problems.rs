@@ -1,17 +1,15 @@
-//! The problems, each group beside its cause.
-
-use std::collections::HashSet;
+//! The problems, each incident beside its cause.
 
 use maud::{Markup, html};
 
 use super::text::{Moments, counted, more, visible};
-use crate::doctor::{Incident, Problem, ProblemSeverity};
+use crate::doctor::{Incident, Problem, ProblemCause, ProblemSeverity};
 use crate::report::fit::Allowance;
 use crate::report::postmortem::PostMortem;
 
 /// Further incidents, and further problems of one incident, are folded.
 const INCIDENTS: usize = 15;
-const PER_CAUSE: usize = 4;
+const PER_INCIDENT: usize = 4;
 
 /// How a problem is drawn. The sign repeats what the colour says.
 pub struct ProblemLook {
@@ -72,36 +70,40 @@ fn list(incidents: &[Incident<'_>], moments: &Moments<'_>, parts: usize) -> Mark
 }
 
 fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
-    let (shown, rest) = incident.problems.split_at(incident.problems.len().min(PER_CAUSE));
+    let (shown, rest) = incident.problems.split_at(incident.problems.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
-    // One entry can do several things.
-    let mut texts = HashSet::new();
-    let causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref());
-    let causes = causes.filter(|cause| texts.insert(&cause.text)).take(PER_CAUSE);
+    let problem = |one| problem(one, incident.cause, moments);
+    let is_unknown = incident.problems.iter().all(|problem| problem.cause.is_none());
     html! {
         article.incident {
             div {
-                @for one in shown { (problem(one, moments)) }
+                @if incident.objects > 1 && incident.is_whole && !incident.names_cause {
+                    p { strong { (visible(incident.text)) } }
+                }
+                @for one in shown { (problem(one)) }
                 @if !rest.is_empty() {
-                    (more(&format!("{} with this cause", counted(rest.len(), "more problem")), html! {
-                        @for one in folded { (problem(one, moments)) }
+                    (more(&format!("{} of this incident", counted(rest.len(), "more problem")), html! {
+                        @for one in folded { (problem(one)) }
                         (not_listed(left_out.len()))
                     }))
                 }
             }
             div.cause {
                 @if let Some(cause) = incident.cause {
-                    @for cause in causes { p { (stressed(&cause.text, cause.by.as_deref().unwrap_or_default())) } }
+                    p { (stressed(&cause.text, cause.by.as_deref().unwrap_or_default())) }
                     p.quiet { (moments.at(cause.at())) }
-                } @else {
+                } @else if is_unknown {
                     p.quiet { "The cause is unknown." }
+                } @else {
+                    p.quiet { "No cause is known that these problems share." }
                 }
             }
         }
     }
 }
 
-fn problem(problem: &Problem, moments: &Moments<'_>) -> Markup {
+/// `shared` is the cause that stands beside its incident.
+fn problem(problem: &Problem, shared: Option<&ProblemCause>, moments: &Moments<'_>) -> Markup {
     let look = look(problem);
     html! {
         div.problem.(look.class) {
@@ -115,6 +117,9 @@ fn problem(problem: &Problem, moments: &Moments<'_>) -> Markup {
                     " (" @if problem.since.or_earlier { "at least " } (duration) ")"
                 }
                 @if problem.open { ". Next: " code { (visible(&problem.next)) } }
+            }
+            @if let Some(cause) = problem.cause.as_ref().filter(|cause| Some(*cause) != shared) {
+                p.quiet { "Before that, " (visible(&cause.text)) " (" (moments.at(cause.at())) ")." }
             }
         }
     }

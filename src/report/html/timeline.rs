@@ -111,11 +111,13 @@ fn not_drawn(lanes: usize) -> Markup {
 
 fn lane_name(problem: &Problem) -> Markup {
     let kind = match problem.object_kind {
-        ProblemObject::Job | ProblemObject::Scheduler => "",
+        ProblemObject::Job | ProblemObject::Scheduler | ProblemObject::Servers => "",
         ProblemObject::Node => "node ",
         ProblemObject::Service => "service ",
         ProblemObject::Variable => "variable ",
         ProblemObject::Volume => "volume ",
+        ProblemObject::Plugin => "plugin ",
+        ProblemObject::Token => "token ",
     };
     html! { @if !kind.is_empty() { span.quiet { (kind) } } (visible(&problem.object_name())) }
 }

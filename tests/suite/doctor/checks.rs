@@ -1,10 +1,15 @@
 //! Each check fires, ends, and leaves a healthy look-alike alone.
 
-use super::{NIGHT_1, NIGHT_2, names, problems};
+use super::{DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, POST_MORTEM, names, problem, problems, says};
 use crate::common::{fixture, run_to};
 
 const CLAIM: &str = "night-2/claim/server.tar.gz";
 const DUPLICATE: &str = "night-2/duplicate-name/server.tar.gz";
+const EARLY: &str = "long-night/early.tar.gz";
+const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
+const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
+const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
+const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
 const STALLED: &str = "night-2/stalled/server.tar.gz";
 
 /// An object right after an entry.
@@ -30,18 +35,19 @@ macro_rules! checks {
     };
 }
 
-// The `truth.json` of each recording says what its look-alikes are.
+// The `truth.json` of each recording says what its look-alikes are. Where a recording ends with the problem open, `until`
+// is an entry before it.
 checks! {
-    unplaceable in NIGHT_2: "status-page" at 199 until 1160, not "node-exporter" at 199,
+    unplaceable in NIGHT_2: "status-page" at 199 until 1203, not "node-exporter" at 199,
     allocs_lost in NIGHT_2: "redis" at 379 until 1217, not "kiosk" at 463,
     preempted in NIGHT_1: "crawler" at 347 until 395, not "fraud-model" at 385,
     crash_loop in NIGHT_2: "pricing" at 486 until 1272, not "sessions" at 486,
     cannot_start in NIGHT_2: "pdf" at 284 until 1238, not "catalog" at 284,
     template_waiting in NIGHT_2: "loyalty" at 308 until 1241, not "shipping" at 308,
-    reschedules_exhausted in NIGHT_2: "webhooks" at 355 until 1195, not "webhooks" at 330,
+    reschedules_exhausted in NIGHT_2: "webhooks" at 355 until 1238, not "webhooks" at 330,
     task_failed in NIGHT_2: "export-orders" at 284 until 1214, not "seed-data" at 284,
     too_few_running in STALLED: "slow" at 51 until 52, not "prompt" at 36,
-    deployment_failed in NIGHT_2: "search" at 435 until 1196, not "reviews" at 291,
+    deployment_failed in NIGHT_2: "search" at 435 until 1241, not "reviews" at 291,
     deployment_reverted in NIGHT_1: "cart" at 224 until 234, not "checkout" at 224,
     deployment_paused in STALLED: "rolling" at 36 until 41, not "rolling" at 35,
     awaiting_promotion in NIGHT_2: "wishlist" at 310 until 1232, not "profile" at 310,
@@ -52,7 +58,7 @@ checks! {
     node_ineligible in NIGHT_1: "worker-c" at 187 until 297, not "worker-b" at 383,
     drain_unfinished in NIGHT_2: "birch" at 464 until 1109, not "fir" at 304,
     scheduler_paused in NIGHT_1: "scheduler" at 334 until 339, not "scheduler" at 413,
-    waiting_for_scheduler in NIGHT_1: "hotfix" at 335 until 339, not "thumbnailer" at 335,
+    waiting_for_scheduler in NIGHT_1: "hotfix" at 335 until 345, not "thumbnailer" at 335,
     registration_rejected in NIGHT_2: "scheduler" at 1098 until 1099, not "scheduler" at 495,
     eval_flood in NIGHT_2: "storefront" at 600 until 1284, not "proxy" at 600,
     stale_service in NIGHT_2: "banner-http" at 67 until 1236, not "storefront-http" at 284,
@@ -60,6 +66,16 @@ checks! {
     missing_volume in CLAIM: "postgres-data" at 37 until 50, not "minio-data" at 37,
     duplicate_name in DUPLICATE: "queue" at 61 until 79, not "queue" at 50,
     wrong_count in NIGHT_2: "resize" at 307 until 1259, not "settle" at 460,
+    deployment_stalled in EARLY: "mailer" at 1019 until 1028, not "reviews" at 1300,
+    evals_failing in RECONNECT: "till" at 44 until 47, not "till" at 43,
+    misplaced in POST_MORTEM: "checkout" at 170 until 321, not "cart" at 170,
+    frequent_elections in FLAPPING: "servers" at 30 until 22, not "servers" at 28,
+    claim_stuck in STUCK_CLAIM: "orders-data" at 78 until 55, not "orders-data" at 60,
+    volume_unreachable in VOLUMES: "vol-keeps" at 17 until 16, not "vol-drops" at 18,
+    driver_unhealthy in LONG_NIGHT: "dogwood" at 3432 until 3431, not "ash" at 3432,
+    token_expired in EARLY: "ci-legacy" at 1196 until 1195, not "ci-deploy" at 1196,
+    launches_missed in DEPENDENCIES: "tick" at 221 until 223, not "tick" at 100,
+    plugin_unhealthy in DEPENDENCIES: "mockdisk" at 279 until 112, not "mockdisk" at 130,
 }
 
 #[test]
@@ -88,7 +104,10 @@ fn garbage_collection_ends_no_outage() {
     let only = ["--filter", "job=invoicer"];
     let logged = problems(NIGHT_2, &[&only[..], &["--until", "1098"]].concat());
     assert_eq!(names(&logged), ["reschedules_exhausted invoicer"]);
-    assert_eq!(names(&problems("night-2/backup.snap", &only)), ["too_few_running invoicer"]);
+    let saved = problems("night-2/backup.snap", &only);
+    assert_eq!(names(&saved), ["too_few_running invoicer"]);
+    // It ran until 61. Without its allocations, the backup shows only that it was down by then.
+    assert_eq!((&saved[0]["since"]["index"], &saved[0]["since"]["or_earlier"]), (&1098.into(), &true.into()));
 }
 
 #[test]
@@ -108,4 +127,48 @@ fn a_backlog_of_evaluations_is_a_flood_until_it_shrinks() {
     let flood = found.iter().find(|problem| problem["check"] == "eval_flood").unwrap();
     assert_eq!(["since", "until", "cause"].map(|key| &flood[key]["index"]), [1012, 1045, 11]);
     assert_eq!([&flood["object"], &flood["cause"]["by"]], ["scheduler", "oncall"]);
+}
+
+#[test]
+fn a_system_job_is_missing_from_a_node_that_no_evaluation_looks_at() {
+    let missing = problem("reports/system-not-restored/raft.tar.gz", "too_few_running shipper");
+    says(&missing, "is missing from cedar");
+    says(&missing, "runs on 1 of 2 nodes");
+    assert_eq!([&missing["since"]["index"], &missing["cause"]["index"]], [36, 30]);
+}
+
+#[test]
+fn a_run_that_is_started_again_blocks_no_launch_that_took_place() {
+    let skipped = problem("reports/sysbatch-rerun/raft.tar.gz", "launches_blocked logtrim");
+    says(&skipped, "skipped 1 launch");
+    assert_eq!(skipped["since"]["index"], 49);
+}
+
+#[test]
+fn runs_fail_although_nomad_does_not_link_their_allocations() {
+    let log = "reports/reschedule-limit-ignored/raft.tar.gz";
+    says(&problem(log, "crash_loop render"), "exit code 3, 5 failures in a row");
+    says(&problem(log, "unplaceable render"), "3698d7f1 (since entry 165, and other runs before it)");
+}
+
+#[test]
+fn a_reason_that_a_later_act_has_outdated_is_marked() {
+    let old = problem("post-mortem/noacl.tar.xz", "unplaceable 1234");
+    says(&old, "no node was available (datacenter *); that reason is old");
+    says(&old, "entry 39, before node nœud-1 joined (entry 64)");
+}
+
+#[test]
+fn a_problem_lasts_until_its_job_runs_again() {
+    let log = "post-mortem/acl.tar.xz";
+    // The scheduler places the allocation at 269.
+    let placed = problems(log, &["--until", "269", "--filter", "job=orders-db"]);
+    says(&placed[0], "has not started");
+    let ended = problem(log, "unplaceable orders-db");
+    assert_eq!((&ended["id"], &ended["until"]["index"]), (&placed[0]["id"], &281.into()));
+}
+
+#[test]
+fn a_crash_loop_goes_on_while_the_server_is_down() {
+    assert_eq!(problem(DEPENDENCIES, "crash_loop api")["since"]["index"], 157);
 }

@@ -1,10 +1,10 @@
 //! Options, grouping, and the same facts in other commands.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use super::{NIGHT_1, names, problems};
+use super::{NIGHT_1, names, problems, report};
 use crate::common::{fixture, refused, run, run_to};
 
 #[test]
@@ -68,9 +68,10 @@ fn history_and_why_give_the_reasons_without_all() {
 #[test]
 fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
     let page = run_to(0, &[&fixture(NIGHT_1)]).stdout;
-    assert!(page.lines().nth(2).unwrap().starts_with("✗ data/analytics cannot be placed"), "{page}");
+    assert_eq!(page.lines().nth(2), Some("✗ node worker-c stopped sending heartbeats; prod/cache has nothing running"));
     let document = run_to(0, &[&fixture(NIGHT_1), "--format", "json"]).json();
     assert_eq!(document["problems"].as_array().unwrap(), &problems(NIGHT_1, &[]));
+    assert_eq!(document["incidents"], report(NIGHT_1, &[])["incidents"]);
 }
 
 #[test]
@@ -121,11 +122,17 @@ fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
     assert_eq!(names(&lines), ["unplaceable analytics", "unplaceable trainer"]);
     playback.play(usize::MAX, &mut server, u64::MAX);
     lines.extend(following.terminate());
-    let mut open = BTreeSet::new();
+    let mut open = BTreeMap::new();
     for (name, line) in names(&lines).into_iter().zip(&lines) {
-        _ = if line["open"] == true { open.insert(name) } else { open.remove(&name) };
+        let id = line["id"].as_str().unwrap().to_owned();
+        _ = if line["open"] == true { open.insert(id, (name, line["incident"].clone())) } else { open.remove(&id) };
     }
-    assert_eq!(open, BTreeSet::from_iter(names(&problems(NIGHT_1, &[]))));
+    let at_end = problems(NIGHT_1, &[]);
+    let at_end = names(&at_end)
+        .into_iter()
+        .zip(&at_end)
+        .map(|(name, p)| (p["id"].as_str().unwrap().to_owned(), (name, p["incident"].clone())));
+    assert_eq!(open, BTreeMap::from_iter(at_end));
     let trainer = lines.iter().filter(|line| line["object"] == "trainer");
-    assert_eq!(Vec::from_iter(trainer.map(|line| line["until"]["index"].as_u64())), [None, Some(289)]);
+    assert_eq!(Vec::from_iter(trainer.map(|line| line["until"]["index"].as_u64())), [None, Some(296)]);
 }

@@ -1,8 +1,12 @@
 //! `doctor`, without options, on recordings of real servers.
 
+mod causes;
 mod checks;
 mod command;
+mod incidents;
+mod long_night;
 mod nights;
+mod subjects;
 
 use serde_json::Value;
 
@@ -11,15 +15,36 @@ use crate::common::{check_schema, fixture, run};
 const NIGHT_1: &str = "night-1/server.tar.gz";
 const NIGHT_2: &str = "night-2/server.tar.gz";
 
-/// The problems in complete evidence. The exit code must fit them.
-fn problems(evidence: &str, options: &[&str]) -> Vec<Value> {
+const LONG_NIGHT: &str = "long-night/server.tar.gz";
+const DEPENDENCIES: &str = "dependencies/server.tar.xz";
+const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
+
+/// The document for complete evidence. The exit code must fit it.
+fn report(evidence: &str, options: &[&str]) -> Value {
     let ran = run(&[&["doctor", "--format", "json", &fixture(evidence)], options].concat());
     let report = ran.json();
     check_schema("doctor", &report);
     assert_eq!(report["complete"], true, "{evidence}");
-    let problems = report["problems"].as_array().unwrap().clone();
+    let problems = report["problems"].as_array().unwrap();
     ran.expect_code(problems.iter().any(|p| p["open"] == true && p["severity"] == "error").into());
-    problems
+    report
+}
+
+fn problems(evidence: &str, options: &[&str]) -> Vec<Value> {
+    report(evidence, options)["problems"].as_array().unwrap().clone()
+}
+
+/// The only problem of a check and an object, open or ended.
+fn problem(evidence: &str, name: &str) -> Value {
+    let all = problems(evidence, &["--all"]);
+    let found = Vec::from_iter(names(&all).into_iter().zip(&all).filter(|(own, _)| own == name));
+    assert_eq!(found.len(), 1, "{name} in {:?}", names(&all));
+    found[0].1.clone()
+}
+
+#[track_caller]
+fn says(problem: &Value, words: &str) {
+    assert!(problem["text"].as_str().unwrap().contains(words), "no {words:?} in {problem}");
 }
 
 /// `check object` of each.

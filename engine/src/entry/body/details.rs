@@ -1,6 +1,6 @@
 //! Fields that the state machine skips, but that explain why a job or a node is in trouble.
 
-use crate::entry::wire::{Pairs, WireText, wire_struct};
+use crate::entry::wire::{NotEmpty, Pairs, WireText, wire_struct};
 use crate::evidence::time::GoTime;
 
 wire_struct! {
@@ -8,6 +8,9 @@ wire_struct! {
         failed_groups: Pairs<WireText<'a>, PlacementMetric<'a>> = "FailedTGAllocs",
         /// Unix nanoseconds.
         create_time: i64 = "CreateTime",
+        /// Zero unless the evaluation is delayed.
+        wait_until: GoTime = "WaitUntil",
+        description: WireText<'a> = "StatusDescription",
     }
     /// Why the scheduler found no node for a task group. The maps count nodes.
     PlacementMetric {
@@ -29,6 +32,7 @@ wire_struct! {
     RescheduleEvent {
         /// Unix nanoseconds.
         time: i64 = "RescheduleTime",
+        previous: WireText<'a> = "PrevAllocID",
     }
     AllocResources {
         shared: SharedResources<'a> = "Shared",
@@ -38,6 +42,9 @@ wire_struct! {
     }
     AllocPort {
         number: i64 = "Value",
+        address: WireText<'a> = "HostIP",
+        /// Only in a job.
+        host_network: WireText<'a> = "HostNetwork",
     }
     NodeDetails {
         name: WireText<'a> = "Name",
@@ -45,6 +52,124 @@ wire_struct! {
         class: WireText<'a> = "NodeClass",
         attributes: Pairs<WireText<'a>, WireText<'a>> = "Attributes",
         meta: Pairs<WireText<'a>, WireText<'a>> = "Meta",
+        drivers: Pairs<WireText<'a>, DriverDetails<'a>> = "Drivers",
+        reserved: ReservedDetails<'a> = "ReservedResources",
+        resources: NodeResourceDetails<'a> = "NodeResources",
+    }
+    #[doc(hidden)]
+    NodeResourceDetails {
+        networks: Vec<NodeNetwork<'a>> = "NodeNetworks",
+    }
+    #[doc(hidden)]
+    NodeNetwork {
+        mode: WireText<'a> = "Mode",
+        addresses: Vec<NodeAddress<'a>> = "Addresses",
+    }
+    #[doc(hidden)]
+    NodeAddress {
+        /// The name of its host network.
+        alias: WireText<'a> = "Alias",
+    }
+    #[doc(hidden)]
+    DriverDetails {
+        is_detected: bool = "Detected",
+        is_healthy: bool = "Healthy",
+        description: WireText<'a> = "HealthDescription",
+        updated: GoTime = "UpdateTime",
+    }
+    #[doc(hidden)]
+    ReservedDetails {
+        networks: ReservedNetworks<'a> = "Networks",
+    }
+    #[doc(hidden)]
+    ReservedNetworks {
+        /// Such as `22,8000-8100`.
+        ports: WireText<'a> = "ReservedHostPorts",
+    }
+    /// What decides where a job can run, and when it counts as started.
+    #[doc(hidden)]
+    JobDetails {
+        datacenters: Vec<WireText<'a>> = "Datacenters",
+        pool: WireText<'a> = "NodePool",
+        constraints: Vec<ConstraintDetails<'a>> = "Constraints",
+        groups: Vec<GroupDetails<'a>> = "TaskGroups",
+        /// Unix nanoseconds.
+        submit_time: i64 = "SubmitTime",
+    }
+    #[doc(hidden)]
+    GroupDetails {
+        name: WireText<'a> = "Name",
+        constraints: Vec<ConstraintDetails<'a>> = "Constraints",
+        tasks: Vec<TaskDetails<'a>> = "Tasks",
+        services: Vec<DeclaredService<'a>> = "Services",
+        volumes: Pairs<WireText<'a>, RequestedVolume<'a>> = "Volumes",
+        networks: Vec<RequestedNetwork<'a>> = "Networks",
+        update: UpdateDetails<'a> = "Update",
+    }
+    #[doc(hidden)]
+    TaskDetails {
+        name: WireText<'a> = "Name",
+        driver: WireText<'a> = "Driver",
+        constraints: Vec<ConstraintDetails<'a>> = "Constraints",
+        services: Vec<DeclaredService<'a>> = "Services",
+        lifecycle: LifecycleDetails<'a> = "Lifecycle",
+        resources: RequestedResources<'a> = "Resources",
+    }
+    #[doc(hidden)]
+    ConstraintDetails {
+        left: WireText<'a> = "LTarget",
+        operator: WireText<'a> = "Operand",
+        right: WireText<'a> = "RTarget",
+    }
+    #[doc(hidden)]
+    DeclaredService {
+        name: WireText<'a> = "Name",
+    }
+    #[doc(hidden)]
+    RequestedVolume {
+        /// `host` or `csi`.
+        kind: WireText<'a> = "Type",
+        source: WireText<'a> = "Source",
+        /// The source is followed by the allocation's number, as in `data[0]`.
+        is_per_alloc: bool = "PerAlloc",
+    }
+    #[doc(hidden)]
+    RequestedNetwork {
+        mode: WireText<'a> = "Mode",
+        static_ports: Vec<AllocPort<'a>> = "ReservedPorts",
+        dynamic_ports: Vec<AllocPort<'a>> = "DynamicPorts",
+    }
+    #[doc(hidden)]
+    RequestedResources {
+        devices: NotEmpty = "Devices",
+    }
+    #[doc(hidden)]
+    UpdateDetails {
+        /// `checks`, `task_states` or `manual`.
+        health_check: WireText<'a> = "HealthCheck",
+        /// Nanoseconds.
+        min_healthy_time: i64 = "MinHealthyTime",
+    }
+    #[doc(hidden)]
+    LifecycleDetails {
+        /// `prestart`, `poststart`, `poststop`, or empty for a main task.
+        hook: WireText<'a> = "Hook",
+        is_sidecar: bool = "Sidecar",
+    }
+    #[doc(hidden)]
+    DeploymentGroupDetails {
+        desired_total: i64 = "DesiredTotal",
+    }
+    #[doc(hidden)]
+    TokenDetails {
+        accessor: WireText<'a> = "AccessorID",
+        name: WireText<'a> = "Name",
+        /// Zero if it never expires.
+        expires: GoTime = "ExpirationTime",
+    }
+    #[doc(hidden)]
+    UpsertedTokens {
+        tokens: Vec<TokenDetails<'a>> = "Tokens",
     }
     NodeEventDetails {
         message: WireText<'a> = "Message",

@@ -30,6 +30,8 @@ wire_struct! {
         exit_code: i64 = "ExitCode",
         signal: i64 = "Signal",
         fails_task: bool = "FailsTask",
+        /// Nanoseconds until a restart.
+        start_delay: i64 = "StartDelay",
         details: EventDetails<'a> = "Details",
     }
     EventDetails {

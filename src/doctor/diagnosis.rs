@@ -1,0 +1,151 @@
+//! What a check answers.
+
+use std::collections::BTreeSet;
+
+use super::links::{NeededObject, Place, SharedError};
+use super::{Mark, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
+use crate::acts::short;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Deployment};
+use crate::shell;
+use crate::types::JobKey;
+use crate::words::{Tense, first_of};
+
+/// The `object` of the scheduler's problems.
+pub(super) const SCHEDULER: &str = "scheduler";
+
+/// A check found something. Putting it into words takes longer, so that waits until somebody needs them.
+pub(super) type Symptom<'e> = Box<dyn FnOnce() -> Diagnosis<'e> + 'e>;
+
+pub(super) fn symptom<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option<Symptom<'e>> {
+    Some(Box::new(describe))
+}
+
+/// `since` and `cause` count only when the problem opens.
+pub(super) struct Diagnosis<'e> {
+    pub severity: ProblemSeverity,
+    pub since: Mark,
+    /// What follows the name of the object.
+    pub text: Box<dyn Fn(Tense) -> String + 'e>,
+    /// Which allocations have it, and what will happen to them next. Each is empty, or begins with its separator.
+    pub scope: String,
+    pub outlook: String,
+    /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
+    pub extent: usize,
+    pub cause: Box<dyn FnOnce() -> Option<ProblemCause> + 'e>,
+    /// Empty for the history of the object.
+    pub next: String,
+    pub evidence: ProblemEvidence,
+    pub error: Option<SharedError>,
+    pub place: Option<Place>,
+    pub needs: Option<NeededObject>,
+    /// How many allocations run is worth saying even if all do.
+    pub wants_counts: bool,
+}
+
+impl<'e> Diagnosis<'e> {
+    pub fn error(since: Mark, text: impl Fn(Tense) -> String + 'e) -> Self {
+        let (next, evidence) = Default::default();
+        Diagnosis {
+            severity: ProblemSeverity::Error,
+            since,
+            text: Box::new(text),
+            scope: String::new(),
+            outlook: String::new(),
+            extent: 0,
+            cause: Box::new(|| None),
+            next,
+            evidence,
+            error: None,
+            place: None,
+            needs: None,
+            wants_counts: false,
+        }
+    }
+
+    pub fn warning(since: Mark, text: impl Fn(Tense) -> String + 'e) -> Self {
+        Diagnosis::error(since, text).warning_if(true)
+    }
+
+    pub fn warning_if(self, is_mild: bool) -> Self {
+        Diagnosis { severity: if is_mild { ProblemSeverity::Warning } else { self.severity }, ..self }
+    }
+
+    pub fn extent(self, extent: usize) -> Self {
+        Diagnosis { extent, ..self }
+    }
+
+    pub fn with_counts(self) -> Self {
+        Diagnosis { wants_counts: true, ..self }
+    }
+
+    pub fn with_error(self, error: impl Into<Option<SharedError>>) -> Self {
+        Diagnosis { error: error.into(), ..self }
+    }
+
+    pub fn at(self, place: impl Into<Option<Place>>) -> Self {
+        Diagnosis { place: place.into(), ..self }
+    }
+
+    /// Names a broken object that this one needs, unless an earlier call has.
+    pub fn needing(self, kind: ProblemObject, name: Option<String>) -> Self {
+        Diagnosis { needs: self.needs.or(name.map(|name| NeededObject { kind, name })), ..self }
+    }
+
+    /// Names the scheduler as needed if the job waits for it.
+    pub fn needing_scheduler(self, is_waiting: bool) -> Self {
+        self.needing(ProblemObject::Scheduler, is_waiting.then(|| SCHEDULER.to_owned()))
+    }
+
+    pub fn because(self, cause: impl FnOnce() -> Option<ProblemCause> + 'e) -> Self {
+        Diagnosis { cause: Box::new(cause), ..self }
+    }
+
+    pub fn next(self, command: impl Into<String>) -> Self {
+        Diagnosis { next: command.into(), ..self }
+    }
+
+    pub fn next_why(self, id: &Id) -> Self {
+        self.next(format!("raftscope why {}", shell::quote(&short(id))))
+    }
+
+    /// `command` is a subcommand of `nomad`.
+    pub fn next_nomad(self, command: &str, namespace: &str, operand: &str) -> Self {
+        let option = match namespace {
+            "" | "default" => String::new(),
+            namespace => format!(" -namespace={}", shell::quote(namespace)),
+        };
+        let end_of_options = if operand.starts_with('-') { " --" } else { "" };
+        let operand = if operand.is_empty() { String::new() } else { format!(" {}", shell::quote(operand)) };
+        self.next(format!("nomad {command}{option}{end_of_options}{operand}"))
+    }
+
+    pub fn in_allocs<'a>(mut self, allocs: impl IntoIterator<Item = &'a Alloc>) -> Self {
+        for alloc in allocs {
+            self.evidence.allocations.push(alloc.id.to_string());
+            self.evidence.nodes.push(alloc.node_id.to_string());
+        }
+        self
+    }
+
+    pub fn in_eval(mut self, id: &Id) -> Self {
+        self.evidence.evaluations.push(id.to_string());
+        self
+    }
+
+    pub fn in_deployment(mut self, deployment: &Deployment) -> Self {
+        self.evidence.deployments.push(deployment.id.to_string());
+        self
+    }
+
+    pub fn in_child(mut self, child: &JobKey) -> Self {
+        self.evidence.jobs.push(child.id.to_string());
+        self
+    }
+}
+
+/// The names in order, each once; of many, the first few.
+pub(super) fn listed(names: impl IntoIterator<Item = String>) -> String {
+    const SHOWN: usize = 4;
+    first_of(&Vec::from_iter(BTreeSet::from_iter(names)), SHOWN)
+}

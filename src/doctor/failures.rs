@@ -1,0 +1,225 @@
+//! The tasks of a job that fail, and what Nomad will do about them.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use foldhash::HashMap;
+
+use super::checked_job::{CheckedAlloc, CheckedJob};
+use super::diagnosis::{Diagnosis, listed};
+use super::links::SharedError;
+use super::stored::named;
+use super::tracker::counts::AllocPhase;
+use super::tracker::tasks::{FailureRun, TrackedTask};
+use super::view::CheckedNode;
+use super::{Mark, ProblemObject, causes};
+use crate::acts::tasks::{TaskFailure, TaskWait};
+use crate::doctor::problem::MINUTE;
+use crate::entry::body::details::AllocDetails;
+use crate::fsm::id::Id;
+use crate::rows::Row;
+use crate::words::{Tense, counted, times};
+
+/// A task whose last attempts failed.
+#[derive(Clone, Copy)]
+pub(super) struct FailingTask<'e> {
+    pub alloc: CheckedAlloc<'e>,
+    pub task: &'e TrackedTask,
+    pub run: &'e FailureRun,
+}
+
+/// `task main ended with exit code 3`.
+impl fmt::Display for FailingTask<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "task {} {}", self.task.name, self.run.words)
+    }
+}
+
+impl<'e> CheckedAlloc<'e> {
+    pub fn failures(self) -> impl Iterator<Item = FailingTask<'e>> {
+        self.tracked
+            .tasks
+            .iter()
+            .filter_map(move |task| Some(FailingTask { alloc: self, task, run: task.run.as_ref()? }))
+    }
+}
+
+impl<'e> CheckedJob<'e> {
+    /// Whether the allocation failed, and nothing has taken its place.
+    pub fn is_left_failed(&self, alloc: CheckedAlloc<'e>) -> bool {
+        // The scheduler stops a failed allocation even if it finds no room for the replacement.
+        let is_stopped = alloc.row.is_server_terminal() && !alloc.row.desired_description.contains("because it failed");
+        let is_outdated_canary = alloc.is_canary() && alloc.version() < self.row.version;
+        alloc.row.client_status == "failed"
+            && !is_stopped
+            && !is_outdated_canary
+            && !self.is_replaced(alloc)
+            && self.is_missed(alloc)
+    }
+
+    /// The tasks that should run, and have not run steadily since they failed. The earliest to fail is first.
+    pub fn failing_tasks(&self) -> &[FailingTask<'e>] {
+        self.failing.get_or_init(|| {
+            let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
+                _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
+                _ if failing.alloc.row.client_status == "unknown" => false,
+                // A new version may be the repair.
+                _ if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
+                // A replacement that hangs has a problem of its own.
+                None if !failing.task.has_failed_here => {
+                    failing.task.waiting.is_none() && !self.cluster.has_passed(MINUTE, failing.alloc.tracked.placed)
+                }
+                None => failing.task.waiting.is_none(),
+                Some(_) if failing.run.failure.is_at_start() => false,
+                Some(since) => !self.cluster.has_passed(failing.run.steady_after(), since),
+            };
+            let allocs = self.unsettled.iter().filter(|_| !self.row.stop);
+            let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
+            // A parent answers for its runs once they fail.
+            let is_parents_case =
+                |parent| self.row.status == "dead" || self.cluster.tracker.job(&parent).failed_runs.is_some();
+            if !tasks.is_empty() && self.row.parent().is_some_and(is_parents_case) {
+                tasks.clear();
+            }
+            tasks.sort_by_key(|failing| failing.run.first.index);
+            tasks
+        })
+    }
+
+    /// The allocations that work at the moment, between two failures.
+    pub fn unsteady(&self) -> Vec<CheckedAlloc<'e>> {
+        let allocs = self.failing_tasks().iter().map(|failing| failing.alloc);
+        let mut allocs = Vec::from_iter(allocs.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working)));
+        allocs.sort_unstable_by_key(|alloc| &alloc.row.id);
+        allocs.dedup_by_key(|alloc| &alloc.row.id);
+        allocs
+    }
+
+    pub fn unsteady_on_nodes(&self) -> HashMap<&'e Id, usize> {
+        let mut counts = HashMap::default();
+        self.unsteady().iter().for_each(|alloc| *counts.entry(&alloc.row.node_id).or_default() += 1);
+        counts
+    }
+
+    /// An error that began with the first failure of `first`, which is one of the `tasks`.
+    pub fn diagnose_failures(
+        &'e self,
+        first: FailingTask<'e>,
+        tasks: &[FailingTask<'e>],
+        text: impl Fn(Tense) -> String + 'e,
+    ) -> Diagnosis<'e> {
+        // A replacement that works so far has only inherited its failures.
+        let is_affected = |failing: &&FailingTask<'_>| {
+            failing.task.has_failed_here || failing.alloc.tracked.phase != Some(AllocPhase::Working)
+        };
+        let allocs =
+            BTreeSet::from_iter(tasks.iter().filter(is_affected).map(|failing| &failing.alloc.row.id)).len() as i64;
+        let name = &first.alloc.row.task_group;
+        let group = self
+            .group(name)
+            .filter(|_| self.row.groups.len() > 1 && tasks.iter().all(|failing| failing.alloc.row.task_group == *name));
+        let (wanted, place) =
+            group.map_or((self.wanted(), String::new()), |group| (group.count, format!(" in group {name}")));
+        let is_partial = self.is_service() && (1..self.wanted()).contains(&allocs) && allocs <= wanted;
+        let share = is_partial.then(|| format!("in {allocs} of {}{place}", counted(wanted, "allocation")));
+        // A crash loop moves from node to node.
+        let nodes = (first.run.count == 1 || first.run.failure.is_at_start())
+            .then(|| format!("on {}", listed(tasks.iter().map(|failing| self.cluster.host_of(failing.alloc.row)))));
+        let share = Some(Vec::from_iter(share.into_iter().chain(nodes)).join(", ")).filter(|share| !share.is_empty());
+        let scope = share.map(|share| format!("; {share}")).unwrap_or_default();
+        let retry = self
+            .next_attempt(tasks)
+            .and_then(|at| at.time)
+            .map(|time| format!("; the next attempt is at {}", times::in_utc(time)));
+        let node = self.cluster.node(&first.alloc.row.node_id);
+        Diagnosis { scope, outlook: retry.unwrap_or_default(), ..Diagnosis::error(first.run.first, text) }
+            .because(move || causes::tasks::of_failure(self, first))
+            .with_error(self.error_of(first))
+            .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
+            .needing(
+                ProblemObject::Node,
+                node.filter(|node| self.broken_driver(*node, first).is_some()).map(|node| node.tracked.name.clone()),
+            )
+            .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
+            .next_why(&first.alloc.row.id)
+    }
+
+    /// The nodes on which the task has failed in a row, also in the allocations before this one.
+    fn nodes_of_run(&self, failing: FailingTask<'e>) -> impl Iterator<Item = &'e Id> + use<'e> {
+        let (cluster, first) = (self.cluster, failing.run.first.index);
+        let has_run = move |task: &TrackedTask| {
+            task.has_failed_here && task.run.as_ref().is_some_and(|run| run.first.index == first)
+        };
+        let ids = self.slot(failing.alloc).into_iter().flat_map(|slot| &slot.allocs);
+        let earlier = ids
+            .filter(move |id| cluster.tracker.alloc(id).tasks.iter().any(has_run))
+            .filter_map(|id| cluster.state.alloc(id));
+        earlier.map(|alloc| &alloc.node_id).chain([&failing.alloc.row.node_id])
+    }
+
+    /// The task's driver, if that failed to start the task and does not work on the node.
+    pub fn broken_driver(&self, node: CheckedNode<'_>, failing: FailingTask<'_>) -> Option<String> {
+        let needs = matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure")
+            .then(|| self.needs())?;
+        let task =
+            needs.group(&failing.alloc.row.task_group)?.tasks.iter().find(|task| *task.name == *failing.task.name)?;
+        (node.tracked.driver(&task.driver).is_some() && !node.tracked.can_run(&task.driver))
+            .then(|| task.driver.clone())
+    }
+
+    pub fn error_of(&self, FailingTask { alloc, task, run }: FailingTask<'e>) -> SharedError {
+        match &run.message {
+            Some(message) => self.telling_error(message, alloc, &task.name),
+            None => SharedError::common(&format!("a task {}", run.words)),
+        }
+    }
+
+    /// An error that a client reported of this task.
+    pub fn telling_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
+        let (key, host) = (&self.row.key, self.cluster.host_of(alloc.row));
+        SharedError::telling(text, &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host])
+    }
+
+    /// When the first of these tasks will be tried again, if none will be within a minute of its failure.
+    fn next_attempt(&self, tasks: &[FailingTask<'e>]) -> Option<Mark> {
+        let due = |failing: &FailingTask<'e>| {
+            let due = match &failing.task.pending {
+                Some(TaskWait::Restart { due, .. }) if !failing.alloc.row.is_terminal() => {
+                    Mark::at(self.cluster.now.index, *due)
+                }
+                _ => self.cluster.delay_of(
+                    self.cluster.state.eval(&failing.alloc.row.followup_eval).filter(|e| e.status == "pending")?,
+                )?,
+            };
+            let is_far = due.since(Mark::at(due.index, failing.run.latest)) >= Some(MINUTE);
+            (is_far && !self.cluster.has_passed(0, due)).then_some(due)
+        };
+        tasks.iter().map(due).collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|due| due.time)
+    }
+
+    /// Whether the client will restart the allocation's tasks, or the scheduler replace it.
+    pub fn will_retry(&self, alloc: CheckedAlloc<'e>) -> bool {
+        !alloc.row.is_terminal()
+            || !(self.is_on_every_node()
+                || self.is_in_failed_deployment(alloc)
+                || self.spent_reschedules(alloc).is_some())
+    }
+
+    /// The attempts of the reschedule policy, if none was left when the allocation failed.
+    pub fn spent_reschedules(&self, alloc: CheckedAlloc<'e>) -> Option<i64> {
+        let spec =
+            self.spec_of(alloc).filter(|_| alloc.row.followup_eval.is_empty() && !alloc.row.is_server_terminal())?;
+        let policy = &named(&spec, "TaskGroups", &alloc.row.task_group)["ReschedulePolicy"];
+        if policy["Unlimited"] == Row::Bool(true) {
+            return None;
+        }
+        let earliest = alloc.tracked.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
+        let value = self.cluster.stored.value(alloc.row.origin);
+        let used = value.read::<AllocDetails<'_>>().reschedules.events.iter().filter(|e| e.time > earliest).count();
+        Some(policy.int("Attempts")).filter(|attempts| used as i64 >= *attempts)
+    }
+
+    pub fn is_in_failed_deployment(&self, alloc: CheckedAlloc<'e>) -> bool {
+        self.cluster.state.deployment(&alloc.row.deployment_id).is_some_and(|deployment| deployment.status == "failed")
+    }
+}

@@ -1,0 +1,90 @@
+//! When the checks run on a target.
+//!
+//! They run whenever an entry touches it, or a time that a check asked for has come. Examining a job takes as long as
+//! it has allocations that do not work. If those are many, changes are collected until they are worth that time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Mark;
+use super::problem::SECOND;
+use super::targets::CheckTarget;
+use super::tracker::Tracker;
+use crate::types::JobKey;
+
+/// A job that takes more steps than this to examine waits for a number of changes in proportion, or for some time.
+const FEW: usize = 100;
+const STEPS_PER_CHANGE: usize = 8;
+const LONGEST_WAIT: i64 = 5 * SECOND;
+
+#[derive(Default)]
+pub(super) struct Schedule {
+    /// What to examine again when the log's time has passed so many unix nanoseconds.
+    rechecks: BTreeSet<(i64, CheckTarget)>,
+    postponed: BTreeMap<JobKey, Postponement>,
+}
+
+struct Postponement {
+    since: Mark,
+    changes: usize,
+}
+
+#[derive(Default)]
+pub(super) struct Agenda {
+    pub due: Vec<CheckTarget>,
+    pub postponed: Vec<JobKey>,
+}
+
+impl Schedule {
+    pub fn recheck(&mut self, time: i64, target: &CheckTarget) {
+        self.rechecks.insert((time, target.clone()));
+    }
+
+    /// The jobs that have changed since they were last examined.
+    pub fn postponed(&self) -> impl Iterator<Item = &JobKey> {
+        self.postponed.keys()
+    }
+
+    pub fn all_examined(&mut self) {
+        self.postponed.clear();
+    }
+
+    /// `touched` has a job once for each change.
+    pub fn agenda(&mut self, mut touched: Vec<CheckTarget>, tracker: &Tracker, now: Mark) -> Agenda {
+        while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= now.nanos()) {
+            touched.extend(self.rechecks.pop_first().map(|(_, target)| target));
+        }
+        touched.sort_unstable();
+        let mut agenda = Agenda::default();
+        for changes in touched.chunk_by(|a, b| a == b) {
+            match changes.first() {
+                Some(CheckTarget::Job(key)) if self.postpones(key, changes.len(), tracker, now) => {
+                    agenda.postponed.push(key.clone())
+                }
+                target => agenda.due.extend(target.cloned()),
+            }
+        }
+        agenda
+    }
+
+    fn postpones(&mut self, key: &JobKey, changes: usize, tracker: &Tracker, now: Mark) -> bool {
+        let (job, mut waiting) =
+            (tracker.job(key), self.postponed.remove(key).unwrap_or(Postponement { since: now, changes: 0 }));
+        let lacking: usize = job.allocs.groups.iter().map(|group| group.lacking.len()).sum();
+        let mut steps = job.allocs.unsettled.len() + job.allocs.misplaced.len() + lacking;
+        if job.unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) && job.allocs.working_on.len() > FEW {
+            steps += tracker.nodes.len();
+        }
+        waiting.changes += changes;
+        let is_due = steps <= FEW
+            || waiting.changes * STEPS_PER_CHANGE >= steps
+            || job.submitted.index == now.index
+            || now.since(waiting.since) >= Some(LONGEST_WAIT);
+        if !is_due {
+            self.rechecks.extend(
+                waiting.since.nanos().map(|time| (time.saturating_add(LONGEST_WAIT), CheckTarget::Job(key.clone()))),
+            );
+            self.postponed.insert(key.clone(), waiting);
+        }
+        !is_due
+    }
+}

@@ -1,0 +1,117 @@
+//! What an allocation that has not started waits for, by the last events of its tasks.
+
+use super::Mark;
+use super::checked_job::{CheckedAlloc, CheckedJob};
+use super::links::SharedError;
+use super::needs::TaskStage;
+use crate::acts::short;
+use crate::acts::tasks::TaskWait;
+use crate::types::Index;
+use crate::words::{Tense, times};
+
+pub(super) enum AllocWait {
+    Unreported {
+        alloc: String,
+    },
+    Unstarted {
+        alloc: String,
+    },
+    /// With a task of it that still runs.
+    Predecessor {
+        alloc: String,
+        task: Option<String>,
+    },
+    Prestart {
+        task: String,
+        prestart: String,
+    },
+    Restart {
+        task: String,
+        due: Mark,
+        is_routine: bool,
+    },
+    Step {
+        task: String,
+        message: String,
+    },
+}
+
+impl AllocWait {
+    pub fn of<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Self {
+        let (needs, tasks) = (job.needs(), &alloc.tracked.tasks);
+        let stage = |task: &str| needs.group(&alloc.row.task_group)?.stage(task);
+        let pending =
+            || tasks.iter().filter(|task| task.pending.is_some() && stage(&task.name) != Some(TaskStage::Poststop));
+        for own in pending() {
+            let task = own.name.to_string();
+            match &own.pending {
+                Some(TaskWait::Restart { due, is_routine }) => {
+                    return AllocWait::Restart { task, due: Mark::at(Index(0), *due), is_routine: *is_routine };
+                }
+                Some(TaskWait::Step(message)) => {
+                    let message = job.spec_of(alloc).map(|spec| message.without_secrets_of(&spec));
+                    if let Some(message) = message.filter(|message| !message.is_empty()) {
+                        return AllocWait::Step { task, message };
+                    }
+                }
+                Some(TaskWait::Turn) | None => {}
+            }
+        }
+        let previous = job.cluster.state.alloc(&alloc.row.previous).filter(|previous| !previous.is_client_terminal());
+        if let Some(previous) = previous.filter(|previous| {
+            !alloc.tracked.has_run && previous.is_server_terminal() && previous.node_id == alloc.row.node_id
+        }) {
+            let running =
+                job.cluster.tracker.alloc(&previous.id).tasks.iter().find(|task| task.running_since.is_some());
+            return AllocWait::Predecessor {
+                alloc: short(&previous.id),
+                task: running.map(|task| task.name.to_string()),
+            };
+        }
+        let prestart =
+            tasks.iter().find(|task| task.running_since.is_some() && stage(&task.name) == Some(TaskStage::Prestart));
+        match pending().next().zip(prestart) {
+            Some((task, prestart)) => {
+                AllocWait::Prestart { task: task.name.to_string(), prestart: prestart.name.to_string() }
+            }
+            None if pending().next().is_none() => AllocWait::Unreported { alloc: short(&alloc.row.id) },
+            None => AllocWait::Unstarted { alloc: short(&alloc.row.id) },
+        }
+    }
+
+    pub fn words(&self, tense: Tense) -> String {
+        let (has, waits) = (tense.has(), tense.pick("waits", "waited"));
+        match self {
+            AllocWait::Unreported { alloc } => format!("its client {has} not reported on allocation {alloc}"),
+            AllocWait::Unstarted { alloc } => {
+                format!("its client {has} received allocation {alloc}, but not started its tasks")
+            }
+            AllocWait::Predecessor { alloc, task } => {
+                let task = task
+                    .as_ref()
+                    .map(|task| format!(", whose task {task} still {}", tense.pick("runs", "ran")))
+                    .unwrap_or_default();
+                format!("it {waits} for the end of its previous allocation {alloc}{task}")
+            }
+            AllocWait::Prestart { task, prestart } => {
+                format!("task {task} {waits} for the prestart task {prestart} to finish")
+            }
+            AllocWait::Restart { task, due, is_routine } => {
+                let exit = if *is_routine { "exited with 0, and " } else { "" };
+                let time = due.time.map(|time| format!(" at {}", times::in_utc(time))).unwrap_or_default();
+                format!("task {task} {exit}{waits} for its restart{time}")
+            }
+            AllocWait::Step { task, message } => format!("the last event of task {task} {} \"{message}\"", tense.is()),
+        }
+    }
+
+    pub fn error<'e>(&self, job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> SharedError {
+        match self {
+            AllocWait::Step { task, message } => {
+                job.telling_error(&format!("their last task event is {message}"), alloc, task)
+            }
+            AllocWait::Unreported { .. } => SharedError::common("the client has not reported"),
+            _ => SharedError::common("a task has not started"),
+        }
+    }
+}

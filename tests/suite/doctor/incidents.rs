@@ -1,0 +1,119 @@
+//! Problems are grouped by what they share.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::{DEPENDENCIES, NIGHT_1, report, says};
+use crate::common::{fixture, run_to};
+use crate::support::cases::{self, read_text};
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}
+
+fn texts(values: &Value) -> BTreeSet<&str> {
+    list(values).iter().map(|name| name.as_str().unwrap()).collect()
+}
+
+fn truth(folder: &str) -> Value {
+    serde_json::from_str(&read_text(&cases::fixture(folder).join("truth.json"))).unwrap()
+}
+
+/// The incident whose open problems are those of exactly these objects.
+#[track_caller]
+fn incident<'r>(report: &'r Value, objects: &BTreeSet<&str>) -> &'r Value {
+    let objects_of = |incident: &Value| {
+        let own = list(&report["problems"]).iter().filter(|problem| problem["incident"] == incident["id"]);
+        BTreeSet::from_iter(own.map(|problem| problem["object"].as_str().unwrap()))
+    };
+    let found = list(&report["incidents"]).iter().find(|incident| objects_of(incident) == *objects);
+    found.unwrap_or_else(|| panic!("no incident of {objects:?} in {}", report["incidents"]))
+}
+
+#[test]
+fn a_hundred_nodes_have_five_incidents() {
+    let (truth, report) = (truth("fleet-100"), report("fleet-100/raft.tar.zst", &[]));
+    assert_eq!(list(&report["incidents"]).len(), 5);
+    let vault = incident(&report, &texts(&truth["vault_sealed"]));
+    assert_eq!(vault, &report["incidents"][0]);
+    says(vault, "20 jobs cannot start: Vault: ");
+    says(incident(&report, &texts(&truth["rack_r7_down"])), "every node with meta.rack = r7, and no other");
+    says(incident(&report, &texts(&truth["docker_unhealthy"])), "Docker daemon is not responding");
+    for deploy in [&truth["bad_image"], &truth["out_of_memory"]] {
+        assert_eq!(incident(&report, &[deploy["job"].as_str().unwrap()].into())["cause"]["by"], deploy["by"]);
+    }
+}
+
+#[test]
+fn sixty_nodes_have_six() {
+    let (truth, report) = (truth("fleet-60"), report("fleet-60/raft.tar.zst", &[]));
+    let shared = [
+        "class = spot",
+        "only on node worker-0023",
+        "connection refused",
+        "shared/postgres",
+        "pool = gpu",
+        "nomad.version = 1.10.5",
+    ];
+    assert_eq!(list(&report["incidents"]).len(), shared.len());
+    for (label, shared) in list(&truth["open_incidents"]).iter().zip(shared) {
+        // Nodes on which only tasks fail have no problem of their own.
+        let nodes =
+            texts(&label["nodes"]).into_iter().filter(|_| !shared.contains("worker") && !shared.contains("version"));
+        let found = incident(&report, &texts(&label["jobs"]).into_iter().chain(nodes).collect());
+        says(found, shared);
+        assert_eq!(found["cause"]["by"], label["sender"]);
+    }
+}
+
+#[test]
+fn unrelated_faults_on_one_node_stay_apart() {
+    let (truth, report) = (truth("dependencies"), report(DEPENDENCIES, &[]));
+    assert_eq!(list(&report["incidents"]).len(), list(&truth["open_incidents"]).len());
+    for label in list(&truth["open_incidents"]) {
+        assert_eq!(incident(&report, &texts(&label["objects"]))["cause"]["by"], label["by"], "{label}");
+    }
+}
+
+#[test]
+fn an_incident_keeps_its_id_while_problems_join_and_end() {
+    let of_drain = |until: &str| {
+        let report = report("post-mortem/acl.tar.xz", &["--until", until]);
+        list(&report["incidents"]).iter().find(|incident| incident["since"]["index"] == 171).unwrap()["id"].clone()
+    };
+    // The node alone, with three jobs, and one job alone.
+    assert_eq!([of_drain("250"), of_drain("402")], [of_drain("171"), of_drain("171")]);
+}
+
+#[test]
+fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
+    let (log, job) = ("fleet-60/raft.tar.zst", ["--filter", "job=sitemap"]);
+    let report = report(log, &job);
+    says(&report["incidents"][0], "8 jobs cannot start");
+    assert_eq!(list(&report["incidents"][0]["problems"]).len(), list(&report["problems"]).len());
+    assert!(run_to(1, &["doctor", "sitemap", &fixture(log)]).stdout.contains("Part of an incident: 8 jobs"));
+}
+
+#[test]
+fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
+    for log in [NIGHT_1, "night-2/server.tar.gz", "night-3/server.tar.gz", "fleet-60/raft.tar.zst"] {
+        let report = report(log, &["--all"]);
+        let mut listed = Vec::from_iter(list(&report["incidents"]).iter().flat_map(|one| texts(&one["problems"])));
+        listed.sort_unstable();
+        let ids = BTreeSet::from_iter(list(&report["problems"]).iter().map(|problem| problem["id"].as_str().unwrap()));
+        assert_eq!((listed.len(), listed), (list(&report["problems"]).len(), Vec::from_iter(ids)), "{log}");
+    }
+}
+
+#[test]
+fn a_ledger_has_the_incidents_of_its_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let (log, ledger) = (fixture("fleet-60/raft.tar.zst"), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+    run_to(0, &["audit", "--db", &ledger, &log]);
+    for until in ["800", "950", "1100", "1268"] {
+        let [of_log, of_ledger] =
+            [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", "--json", "--until", until, path]).json());
+        assert_eq!(of_ledger["incidents"], of_log["incidents"], "at {until}");
+    }
+}

@@ -1,0 +1,71 @@
+//! `doctor NAME` always answers.
+
+use super::{DEPENDENCIES, LONG_NIGHT, report};
+use crate::common::{fixture, run, run_to};
+
+fn first_line(name: &str, options: &[&str], path: &str) -> String {
+    run(&[&["doctor", name], options, &[path]].concat()).stdout.lines().next().unwrap().to_owned()
+}
+
+#[test]
+fn a_job_a_node_or_a_volume_without_a_problem() {
+    let log = fixture("post-mortem/acl.tar.xz");
+    let recovered = "shop/orders-db has been healthy since 2026-12-25 18:20:58 UTC, entry 298: 1 of 1 running.";
+    assert_eq!(first_line("orders-db", &[], &log), recovered);
+    assert_eq!(first_line("orders-db", &["--until", "21"], &log), "shop/orders-db is being deployed: 0 of 1 running.");
+    assert!(
+        first_line("worker-b", &[], &log).starts_with("node worker-b has been healthy since 2026-12-25 18:20:46 UTC")
+    );
+    assert!(first_line("pgdata", &[], &fixture(DEPENDENCIES)).contains(" of pg on birch since entry "));
+}
+
+#[test]
+fn a_snapshot_only_bounds_the_start() {
+    let summary = report(LONG_NIGHT, &["--filter", "job=docs-site"])["summary"].clone();
+    assert!(summary.as_str().unwrap().contains(" or earlier: "), "{summary}");
+}
+
+#[test]
+fn a_job_that_was_scaled_to_0_before_the_log_begins() {
+    let line = first_line("payments", &[], &fixture(LONG_NIGHT));
+    assert!(line.starts_with("shop/payments was scaled to 0") && line.contains("entry 2096"), "{line}");
+}
+
+#[test]
+fn a_volume_or_a_plugin_with_a_problem() {
+    let stuck = first_line("orders-data", &[], &fixture("reports/csi-stuck-claim/raft.tar.gz"));
+    assert!(stuck.starts_with("✗ volume orders-data has a stuck claim"), "{stuck}");
+    assert!(first_line("mockdisk", &[], &fixture(DEPENDENCIES)).starts_with("✗ CSI plugin mockdisk"));
+}
+
+#[test]
+fn a_ledger_answers_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(0, &["audit", "--db", &ledger, &fixture("post-mortem/acl.tar.xz")]);
+    assert_eq!(
+        first_line("orders-db", &[], &ledger),
+        "shop/orders-db has been healthy since 2026-12-25 18:20:58 UTC, entry 298."
+    );
+}
+
+#[test]
+fn a_filter_or_damage_that_can_hide_a_problem_gives_no_all_clear() {
+    assert!(
+        !run(&["doctor", "cart", "--by", "gitlab-ci", &fixture("post-mortem/acl.tar.xz")]).stdout.contains("healthy")
+    );
+    assert!(!run(&["doctor", "orders-db", &fixture("post-mortem/torn.tar.xz")]).stdout.contains("healthy"));
+}
+
+#[test]
+fn a_ledger_of_an_earlier_release_knows_who_scaled_or_stopped_a_job() {
+    let dir = tempfile::tempdir().unwrap();
+    let (packed, ledger) =
+        (std::fs::File::open(fixture("long-night/ledger-9.db.xz")).unwrap(), dir.path().join("ledger.db"));
+    std::io::copy(&mut lzma_rust2::XzReader::new(packed, false), &mut std::fs::File::create(&ledger).unwrap()).unwrap();
+    let ask = |job| first_line(job, &[], ledger.to_str().unwrap());
+    assert_eq!(ask("payments"), "shop/payments was scaled to 0 by intern-kai at 2026-12-25 18:45:18 UTC, entry 2096.");
+    assert!(ask("promo").starts_with("shop/promo was stopped by "), "{}", ask("promo"));
+    // It was purged at 1442, and registered again.
+    assert!(ask("coupons").ends_with("entry 1827."), "{}", ask("coupons"));
+}
