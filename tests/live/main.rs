@@ -10,6 +10,7 @@ mod backups;
 mod checks;
 #[path = "../suite/support/dice.rs"]
 mod dice;
+mod doctor;
 mod http;
 mod identities;
 mod process;

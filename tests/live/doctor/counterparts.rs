@@ -1,0 +1,93 @@
+//! What in the API justifies an open error. This is more than the ailments that `doctor` must report.
+
+use std::collections::BTreeSet;
+
+use super::ailments::{ailment, failed_runs};
+use super::answer::Problem;
+use super::cluster::SERVER_NODE;
+use super::history::{History, belongs_to};
+use super::record::{Allocation, Job, JobKey, SECOND, Sample};
+
+/// An error may outlast its counterpart by this time, so that it need not open and end with every restart.
+const GRACE: i64 = 10 * SECOND;
+
+pub fn has_counterpart(history: History<'_>, problem: &Problem) -> bool {
+    let now = history.now();
+    match (problem.object_kind.as_str(), problem.job()) {
+        (_, Some(key)) if problem.check == "wrong_count" => now.family(&key).iter().any(|job| is_miscounted(now, job)),
+        (_, Some(key)) if problem.check == "duplicate_name" => now.family(&key).iter().any(|job| has_twins(now, job)),
+        (_, Some(key)) => history.within(GRACE).any(|moment| is_in_trouble(moment, &key)),
+        ("node", _) => history.node(&problem.object).is_some_and(|node| {
+            !node.is_ready() || !node.is_eligible() || failed_recently(history, |allocation| allocation.node == node.id)
+        }),
+        ("scheduler", _) => now.is_scheduler_paused,
+        ("service", _) => now.services.iter().filter(|service| service.service_name == problem.object).any(|service| {
+            !now.allocations.iter().any(|allocation| allocation.id == service.allocation && allocation.is_live())
+        }),
+        _ => false,
+    }
+}
+
+/// A control stops being one while it waits for a paused scheduler, or if an overloaded machine cost it its node.
+pub fn is_undisturbed(history: History<'_>, control: &JobKey) -> bool {
+    let waits = |sample: &Sample| {
+        sample.is_scheduler_paused && sample.family(control).iter().any(|job| sample.has_evaluation(job, "pending"))
+    };
+    let has_node = |sample: &Sample| sample.nodes.iter().any(|node| node.name == SERVER_NODE && node.is_ready());
+    history.newest_first().all(has_node) && !history.within(2 * GRACE).any(|moment| waits(moment.now()))
+}
+
+fn is_in_trouble(history: History<'_>, key: &JobKey) -> bool {
+    let now = history.now();
+    let mut jobs = now.family(key);
+    jobs.retain(|job| !job.stop);
+    let has_symptom = |job: &&Job| {
+        now.has_evaluation(job, "blocked")
+            || now.has_evaluation(job, "failed")
+            || (now.is_scheduler_paused && now.has_evaluation(job, "pending"))
+            || history.deployment_of(job).is_some_and(|deployment| deployment.status == "failed")
+            || now.allocations_of(job).any(waits_for_template)
+    };
+    !jobs.is_empty()
+        && (ailment(history, key).is_some()
+            || jobs.iter().any(has_symptom)
+            || history.newest_first().find_map(|sample| failed_runs(sample, key)).is_some_and(|runs| runs > 0)
+            || failed_recently(history, |allocation| belongs_to(allocation, key)))
+}
+
+fn waits_for_template(allocation: &Allocation) -> bool {
+    let mut last_events = allocation.task_states.values().filter_map(|task| task.events.last());
+    allocation.is_live()
+        && last_events.any(|event| event.kind == "Template" && event.display_message.contains("Missing"))
+}
+
+/// The manual lets a crash loop last three times as long as the time between its crashes, and at least 15 seconds.
+fn failed_recently(history: History<'_>, fits: impl Fn(&Allocation) -> bool) -> bool {
+    history.failures(600 * SECOND, fits).values().any(|times| {
+        let longest_gap = times.iter().zip(times.iter().skip(1)).map(|(earlier, later)| later - earlier).max();
+        let span = (3 * longest_gap.unwrap_or(0)).max(15 * SECOND) + GRACE;
+        times.last().is_some_and(|last| history.now().time - last <= span)
+    })
+}
+
+/// Nomad's own summary of the job disagrees with its allocations or children.
+fn is_miscounted(sample: &Sample, job: &Job) -> bool {
+    let children = |status: &str| {
+        sample.jobs.iter().filter(|child| job.is(&child.namespace, &child.parent) && child.status == status).count()
+            as i64
+    };
+    let allocations = |group: &str, status: &str| {
+        sample.allocations_of(job).filter(|row| row.task_group == group && row.client_status == status).count() as i64
+    };
+    let summary = &job.job_summary;
+    summary.children.pending != children("pending")
+        || summary.children.running != children("running")
+        || summary.summary.iter().any(|(group, tally)| {
+            tally.pending != allocations(group, "pending") || tally.running != allocations(group, "running")
+        })
+}
+
+fn has_twins(sample: &Sample, job: &Job) -> bool {
+    let (mut names, mut live) = (BTreeSet::new(), sample.allocations_of(job).filter(|row| row.is_live()));
+    job.kind != "system" && live.any(|allocation| !names.insert((&allocation.name, allocation.job_version)))
+}

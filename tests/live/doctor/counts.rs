@@ -1,0 +1,177 @@
+//! Finds the counts in the text of a problem, and compares them with the API.
+
+use std::ops::RangeInclusive;
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+
+use super::answer::Problem;
+use super::history::History;
+use super::record::{Allocation, Deployment, Job, Sample};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Measure {
+    Running,
+    Nodes,
+    Failing,
+    Healthy,
+    Restarts,
+}
+
+#[derive(Debug, PartialEq)]
+pub struct Count<'t> {
+    pub phrase: &'t str,
+    measure: Measure,
+    part: usize,
+    whole: Option<usize>,
+    group: Option<&'t str>,
+}
+
+/// A reading of the API that would make a count true.
+struct Reading {
+    part: RangeInclusive<usize>,
+    whole: Option<usize>,
+}
+
+impl Reading {
+    fn exact(part: usize, whole: usize) -> Self {
+        Reading { part: part..=part, whole: Some(whole) }
+    }
+
+    fn describe(&self) -> String {
+        let (least, most) = (self.part.start(), self.part.end());
+        let part = if least == most { least.to_string() } else { format!("{least} to {most}") };
+        self.whole.map_or_else(|| part.clone(), |whole| format!("{part} of {whole}"))
+    }
+}
+
+static PHRASES: LazyLock<[(Measure, Regex); 5]> = LazyLock::new(|| {
+    let phrases = [
+        (Measure::Running, r"(?<part>\d+) of (?<whole>\d+) running"),
+        (Measure::Nodes, r"runs on (?<part>\d+) of (?<whole>\d+) nodes?"),
+        (Measure::Failing, r"in (?<part>\d+) of (?<whole>\d+) allocations?"),
+        (Measure::Healthy, r"(?<part>\d+) of (?<whole>\d+) healthy"),
+        (Measure::Restarts, r"(?<part>\d+) restarts?"),
+    ];
+    phrases
+        .map(|(measure, phrase)| (measure, Regex::new(&format!(r"\b{phrase}\b( in group (?<group>[\w-]+))?")).unwrap()))
+});
+
+pub fn counts_in(text: &str) -> Vec<Count<'_>> {
+    let counts = PHRASES.iter().flat_map(|(measure, pattern)| {
+        pattern.captures_iter(text).map(|found| Count {
+            phrase: found.get(0).unwrap().as_str(),
+            measure: *measure,
+            part: found["part"].parse().unwrap(),
+            whole: found.name("whole").map(|number| number.as_str().parse().unwrap()),
+            group: found.name("group").map(|name| name.as_str()),
+        })
+    });
+    counts.collect()
+}
+
+impl Count<'_> {
+    /// The error is what the API says instead. `is_only_problem` is false if the job has other open problems.
+    pub fn check(&self, history: History<'_>, problem: &Problem, is_only_problem: bool) -> Result<(), String> {
+        let readings = self.readings(history, problem, is_only_problem);
+        if readings.iter().any(|reading| reading.part.contains(&self.part) && reading.whole == self.whole) {
+            return Ok(());
+        }
+        let mut readings: Vec<String> = readings.iter().map(Reading::describe).collect();
+        readings.dedup();
+        Err(if readings.is_empty() { "nothing of the kind".into() } else { readings.join(" or ") })
+    }
+
+    /// The count of a parent may be that of any of its children.
+    fn readings(&self, history: History<'_>, problem: &Problem, is_only_problem: bool) -> Vec<Reading> {
+        let now = history.now();
+        let jobs = problem.job().map(|key| now.family(&key)).unwrap_or_default();
+        let jobs = jobs.into_iter().filter(|job| job.periodic.is_none());
+        match self.measure {
+            Measure::Running => jobs.map(|job| self.running(now, job)).collect(),
+            Measure::Nodes => jobs.filter(|job| job.kind == "system").map(|job| self.nodes(now, job)).collect(),
+            Measure::Failing => jobs.map(|job| self.failing(now, job, is_only_problem)).collect(),
+            Measure::Healthy if problem.evidence.deployments.is_empty() => {
+                jobs.filter_map(|job| history.deployment_of(job)).map(|row| self.healthy(row)).collect()
+            }
+            Measure::Healthy => {
+                let deployments = problem.evidence.deployments.iter().filter_map(|id| history.deployment(id));
+                deployments.map(|row| self.healthy(row)).collect()
+            }
+            Measure::Restarts => {
+                let allocations = problem.evidence.allocations.iter().filter_map(|id| history.allocation(id));
+                let tasks = allocations.flat_map(|allocation| allocation.task_states.values());
+                tasks.map(|task| Reading { part: task.restarts..=task.restarts, whole: None }).collect()
+            }
+        }
+    }
+
+    fn covers(&self, group: &str) -> bool {
+        self.group.is_none_or(|name| name == group)
+    }
+
+    fn allocations<'s>(&self, sample: &'s Sample, job: &'s Job) -> Vec<&'s Allocation> {
+        sample.allocations_of(job).filter(|allocation| self.covers(&allocation.task_group)).collect()
+    }
+
+    /// The `Count` of a system job is per node.
+    fn wanted(&self, sample: &Sample, job: &Job) -> usize {
+        let count: usize =
+            job.task_groups.iter().filter(|group| self.covers(&group.name)).map(|group| group.count).sum();
+        if job.kind == "system" { count * sample.nodes_for(job).count() } else { count }
+    }
+
+    fn running(&self, sample: &Sample, job: &Job) -> Reading {
+        let running = self.allocations(sample, job).iter().filter(|allocation| allocation.is_running()).count();
+        Reading::exact(running, self.wanted(sample, job))
+    }
+
+    fn nodes(&self, sample: &Sample, job: &Job) -> Reading {
+        let allocations = self.allocations(sample, job);
+        let runs_on =
+            |node: &str| allocations.iter().any(|allocation| allocation.is_running() && allocation.node == node);
+        Reading::exact(sample.nodes_for(job).filter(|node| runs_on(&node.id)).count(), sample.nodes_for(job).count())
+    }
+
+    /// The API does not say whether a task that runs again will fail again, so this gives bounds.
+    fn failing(&self, sample: &Sample, job: &Job, is_only_problem: bool) -> Reading {
+        let mut allocations = self.allocations(sample, job);
+        allocations.retain(|allocation| allocation.is_live() || allocation.is_failed_and_unreplaced());
+        let may_fail = |allocation: &&&Allocation| {
+            !allocation.is_working()
+                || allocation.task_states.values().any(|task| task.restarts > 0 || !task.failures().is_empty())
+        };
+        let surely_fails = |allocation: &&&Allocation| {
+            let mut stopped = allocation.task_states.values().filter(|task| task.state == "pending");
+            allocation.is_live()
+                && stopped.any(|task| match task.events[..] {
+                    [.., ref failure, _] => task.failures().len() >= 2 && task.failures().last() == Some(&failure.time),
+                    _ => false,
+                })
+        };
+        // Several problems may divide the failing allocations among them.
+        let least = if is_only_problem { allocations.iter().filter(surely_fails).count() } else { 0 };
+        Reading { part: least..=allocations.iter().filter(may_fail).count(), whole: Some(self.wanted(sample, job)) }
+    }
+
+    fn healthy(&self, deployment: &Deployment) -> Reading {
+        let groups = || deployment.task_groups.iter().filter(|(name, _)| self.covers(name)).map(|(_, group)| group);
+        Reading::exact(groups().map(|group| group.healthy_allocs).sum(), groups().map(|group| group.wanted()).sum())
+    }
+}
+
+#[test]
+fn every_phrase_is_found() {
+    let text =
+        "1 of 3 running in group api; runs on 0 of 1 node; fails in 2 of 4 allocations, 12 restarts; 0 of 2 healthy";
+    let found: Vec<_> =
+        counts_in(text).iter().map(|count| (count.measure, count.part, count.whole, count.group)).collect();
+    let expected = [
+        (Measure::Running, 1, Some(3), Some("api")),
+        (Measure::Nodes, 0, Some(1), None),
+        (Measure::Failing, 2, Some(4), None),
+        (Measure::Healthy, 0, Some(2), None),
+        (Measure::Restarts, 12, None, None),
+    ];
+    assert_eq!(found, expected);
+}

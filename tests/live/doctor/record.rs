@@ -1,0 +1,342 @@
+//! What the API showed during a run. The rows keep Nomad's own field names.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::fs;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+/// Times and durations are in nanoseconds, as in the API.
+pub const SECOND: i64 = 1_000_000_000;
+
+#[derive(Serialize, Deserialize)]
+pub struct Record {
+    /// No fault is aimed at these jobs, and they run only on the server's own node.
+    pub controls: Vec<JobKey>,
+    /// What the test did, for whoever reads a failed run. The judge ignores it.
+    pub acts: Vec<String>,
+    pub samples: Vec<Sample>,
+}
+
+impl Record {
+    pub fn write(&self, dir: &Path) {
+        fs::write(dir.join("api.json"), serde_json::to_vec(self).unwrap()).unwrap();
+    }
+
+    pub fn read(dir: &Path) -> Self {
+        let path = dir.join("api.json");
+        serde_json::from_slice(&fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))).unwrap()
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct JobKey {
+    pub namespace: String,
+    pub id: String,
+}
+
+impl fmt::Display for JobKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.namespace, self.id)
+    }
+}
+
+/// The cluster right after one write of the clock variable.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Sample {
+    pub index: u64,
+    pub time: i64,
+    /// No table had changed after `index` when it was read.
+    pub is_exact: bool,
+    pub is_scheduler_paused: bool,
+    pub jobs: Vec<Job>,
+    pub allocations: Vec<Allocation>,
+    pub nodes: Vec<Node>,
+    pub deployments: Vec<Deployment>,
+    /// Without those that are complete.
+    pub evaluations: Vec<Evaluation>,
+    pub services: Vec<Registration>,
+}
+
+impl Sample {
+    /// The job and its children.
+    pub fn family<'s>(&'s self, key: &JobKey) -> Vec<&'s Job> {
+        self.jobs
+            .iter()
+            .filter(|job| job.namespace == key.namespace && [&job.id, &job.parent].contains(&&key.id))
+            .collect()
+    }
+
+    pub fn allocations_of<'s>(&'s self, job: &'s Job) -> impl Iterator<Item = &'s Allocation> {
+        self.allocations.iter().filter(|allocation| job.is(&allocation.namespace, &allocation.job))
+    }
+
+    pub fn has_evaluation(&self, job: &Job, status: &str) -> bool {
+        self.evaluations.iter().any(|row| job.is(&row.namespace, &row.job) && row.status == status)
+    }
+
+    /// The newest deployment of the job's current version.
+    pub fn deployment_of(&self, job: &Job) -> Option<&Deployment> {
+        let is_current = |row: &&Deployment| {
+            job.is(&row.namespace, &row.job)
+                && row.job_create_index == job.create_index
+                && row.job_version == job.version
+        };
+        self.deployments.iter().filter(is_current).max_by_key(|row| row.create_index)
+    }
+
+    /// The nodes on which a system job should run.
+    pub fn nodes_for<'s>(&'s self, job: &'s Job) -> impl Iterator<Item = &'s Node> {
+        self.nodes.iter().filter(|node| node.is_ready() && node.is_eligible() && job.allows(node))
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Job {
+    #[serde(rename = "ID")]
+    pub id: String,
+    pub namespace: String,
+    #[serde(rename = "ParentID")]
+    pub parent: String,
+    #[serde(rename = "Type")]
+    pub kind: String,
+    pub status: String,
+    pub stop: bool,
+    pub version: u64,
+    pub create_index: u64,
+    pub periodic: Option<Periodic>,
+    pub datacenters: Vec<String>,
+    pub node_pool: String,
+    pub constraints: Vec<Constraint>,
+    pub task_groups: Vec<Group>,
+    pub job_summary: Summary,
+}
+
+impl Job {
+    pub fn is(&self, namespace: &str, id: &str) -> bool {
+        self.namespace == namespace && self.id == id
+    }
+
+    /// A parent stands for its children.
+    pub fn family_key(&self) -> JobKey {
+        let id = if self.parent.is_empty() { &self.id } else { &self.parent };
+        JobKey { namespace: self.namespace.clone(), id: id.clone() }
+    }
+
+    /// Knows only the constraints that the test's own jobs use.
+    pub fn allows(&self, node: &Node) -> bool {
+        let holds = |constraint: &Constraint| match constraint.l_target.strip_prefix("${meta.") {
+            Some(key) => node.meta.get(key.trim_end_matches('}')) == Some(&constraint.r_target),
+            None if constraint.l_target == "${node.class}" => node.node_class == constraint.r_target,
+            None => panic!("unknown constraint on {}", constraint.l_target),
+        };
+        self.datacenters.iter().any(|name| name == "*" || *name == node.datacenter)
+            && (self.node_pool == "all" || self.node_pool == node.node_pool)
+            && self.constraints.iter().all(holds)
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Periodic {
+    pub prohibit_overlap: bool,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Constraint {
+    pub l_target: String,
+    pub r_target: String,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Group {
+    pub name: String,
+    pub count: usize,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Summary {
+    pub summary: BTreeMap<String, Tally>,
+    pub children: Tally,
+}
+
+/// The allocations of a group, or the children of a job.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Tally {
+    #[serde(alias = "Starting")]
+    pub pending: i64,
+    pub running: i64,
+}
+
+/// The name of the main task in every group.
+pub const MAIN_TASK: &str = "app";
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Allocation {
+    #[serde(rename = "ID")]
+    pub id: String,
+    pub name: String,
+    pub namespace: String,
+    #[serde(rename = "JobID")]
+    pub job: String,
+    pub job_version: u64,
+    pub task_group: String,
+    #[serde(rename = "NodeID")]
+    pub node: String,
+    pub client_status: String,
+    pub desired_status: String,
+    pub next_allocation: String,
+    pub task_states: BTreeMap<String, TaskState>,
+}
+
+impl Allocation {
+    pub fn has_ended(&self) -> bool {
+        ["complete", "failed", "lost"].contains(&self.client_status.as_str())
+    }
+
+    pub fn is_live(&self) -> bool {
+        self.desired_status == "run" && !self.has_ended()
+    }
+
+    /// Nomad also calls an allocation running if only its prestart task or sidecar runs.
+    pub fn is_running(&self) -> bool {
+        self.client_status == "running" && self.desired_status == "run"
+    }
+
+    pub fn is_working(&self) -> bool {
+        self.is_running() && self.task_states.get(MAIN_TASK).is_some_and(|task| task.state == "running")
+    }
+
+    pub fn is_failed_and_unreplaced(&self) -> bool {
+        self.client_status == "failed" && self.next_allocation.is_empty()
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct TaskState {
+    pub state: String,
+    pub restarts: usize,
+    /// The last ten.
+    pub events: Vec<TaskEvent>,
+}
+
+impl TaskState {
+    /// When the task failed. An exit after a requested stop or restart is no failure, whatever its code.
+    pub fn failures(&self) -> Vec<i64> {
+        let (mut times, mut is_requested) = (Vec::new(), false);
+        for (position, event) in self.events.iter().enumerate() {
+            let is_failure = match event.kind.as_str() {
+                // The request may have been the event that dropped off the list.
+                "Terminated" => event.exit_code != 0 && !is_requested && (position > 0 || self.events.len() < 10),
+                "Restart Signaled" => event.display_message.contains("unhealthy"),
+                "Driver Failure" | "Setup Failure" | "Failed Validation" => true,
+                _ => event.fails_task && event.kind != "Not Restarting",
+            };
+            times.extend(is_failure.then_some(event.time));
+            match event.kind.as_str() {
+                "Killing" | "Restart Signaled" => is_requested = true,
+                "Started" => is_requested = false,
+                _ => {}
+            }
+        }
+        times
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct TaskEvent {
+    #[serde(rename = "Type")]
+    pub kind: String,
+    pub time: i64,
+    pub exit_code: i64,
+    pub fails_task: bool,
+    pub display_message: String,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Node {
+    #[serde(rename = "ID")]
+    pub id: String,
+    pub name: String,
+    pub status: String,
+    pub scheduling_eligibility: String,
+    pub datacenter: String,
+    pub node_class: String,
+    pub node_pool: String,
+    pub meta: BTreeMap<String, String>,
+}
+
+impl Node {
+    pub fn is_ready(&self) -> bool {
+        self.status == "ready"
+    }
+
+    pub fn is_eligible(&self) -> bool {
+        self.scheduling_eligibility == "eligible"
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Deployment {
+    #[serde(rename = "ID")]
+    pub id: String,
+    pub namespace: String,
+    #[serde(rename = "JobID")]
+    pub job: String,
+    pub job_version: u64,
+    pub job_create_index: u64,
+    pub create_index: u64,
+    pub status: String,
+    pub task_groups: BTreeMap<String, DeployedGroup>,
+}
+
+impl Deployment {
+    pub fn healthy(&self) -> usize {
+        self.task_groups.values().map(|group| group.healthy_allocs).sum()
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct DeployedGroup {
+    pub desired_canaries: usize,
+    pub desired_total: usize,
+    pub promoted: bool,
+    pub placed_allocs: usize,
+    pub healthy_allocs: usize,
+}
+
+impl DeployedGroup {
+    pub fn wanted(&self) -> usize {
+        if self.desired_canaries > 0 && !self.promoted { self.desired_canaries } else { self.desired_total }
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Evaluation {
+    pub namespace: String,
+    #[serde(rename = "JobID")]
+    pub job: String,
+    pub status: String,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Registration {
+    pub service_name: String,
+    pub namespace: String,
+    #[serde(rename = "AllocID")]
+    pub allocation: String,
+}

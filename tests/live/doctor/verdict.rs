@@ -1,0 +1,114 @@
+//! Collects every mismatch, and counts what was checked.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rule {
+    /// `doctor` answers for the entry that it was asked about.
+    Answers,
+    /// A job that has been short or unhealthy for long has an open problem.
+    FindsAilments,
+    ErrorsHaveCounterparts,
+    ControlsHaveNoErrors,
+    CountsAreTrue,
+    ProblemsHaveIncidents,
+    IdsAreStable,
+}
+
+impl Rule {
+    const ALL: [Rule; 7] = [
+        Rule::Answers,
+        Rule::FindsAilments,
+        Rule::ErrorsHaveCounterparts,
+        Rule::ControlsHaveNoErrors,
+        Rule::CountsAreTrue,
+        Rule::ProblemsHaveIncidents,
+        Rule::IdsAreStable,
+    ];
+}
+
+/// A run fails if it checks any rule less often.
+const FEWEST_CHECKS: usize = 10;
+
+#[derive(Clone, Copy, Default)]
+struct Tally {
+    checked: usize,
+    failed: usize,
+}
+
+#[derive(Default)]
+pub struct Score(BTreeMap<Rule, Tally>);
+
+impl Score {
+    pub fn add(&mut self, other: &Score) {
+        for (rule, tally) in &other.0 {
+            let sum = self.0.entry(*rule).or_default();
+            sum.checked += tally.checked;
+            sum.failed += tally.failed;
+        }
+    }
+
+    fn of(&self, rule: Rule) -> Tally {
+        self.0.get(&rule).copied().unwrap_or_default()
+    }
+}
+
+impl fmt::Display for Score {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Rule::ALL.into_iter().try_for_each(|rule| {
+            let Tally { checked, failed } = self.of(rule);
+            writeln!(f, "  {rule:?}: {failed} of {checked} checks failed")
+        })
+    }
+}
+
+#[derive(Default)]
+pub struct Verdict {
+    pub score: Score,
+    /// By rule and subject: each complaint with the entries at which it was made.
+    mismatches: BTreeMap<(Rule, String), Vec<Mismatch>>,
+}
+
+struct Mismatch {
+    complaint: String,
+    entries: Vec<u64>,
+}
+
+impl Verdict {
+    pub fn note(&mut self, rule: Rule, subject: &str, entry: u64, outcome: Result<(), String>) {
+        let tally = self.score.0.entry(rule).or_default();
+        tally.checked += 1;
+        let Err(complaint) = outcome else { return };
+        tally.failed += 1;
+        let known = self.mismatches.entry((rule, subject.to_owned())).or_default();
+        match known.iter_mut().find(|mismatch| mismatch.complaint == complaint) {
+            Some(mismatch) => mismatch.entries.push(entry),
+            None => known.push(Mismatch { complaint, entries: vec![entry] }),
+        }
+    }
+
+    fn neglected_rules(&self) -> impl Iterator<Item = Rule> {
+        Rule::ALL.into_iter().filter(|rule| self.score.of(*rule).checked < FEWEST_CHECKS)
+    }
+
+    pub fn is_pass(&self) -> bool {
+        self.mismatches.is_empty() && self.neglected_rules().next().is_none()
+    }
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.score)?;
+        for rule in self.neglected_rules() {
+            writeln!(f, "✗ {rule:?} was checked fewer than {FEWEST_CHECKS} times")?;
+        }
+        for ((rule, subject), mismatches) in &self.mismatches {
+            writeln!(f, "✗ {rule:?}: {subject}")?;
+            for Mismatch { complaint, entries } in mismatches {
+                writeln!(f, "    {complaint}; at entries {entries:?}")?;
+            }
+        }
+        Ok(())
+    }
+}
