@@ -61,12 +61,17 @@ fn waits_for_template(allocation: &Allocation) -> bool {
         && last_events.any(|event| event.kind == "Template" && event.display_message.contains("Missing"))
 }
 
-/// The manual lets a crash loop last three times as long as the time between its crashes, and at least 15 seconds.
+/// By the manual, a crash loop ends when the task has run three times as long as between its crashes, and for at least
+/// 15 seconds.
 fn failed_recently(history: History<'_>, fits: impl Fn(&Allocation) -> bool) -> bool {
-    history.failures(600 * SECOND, fits).values().any(|times| {
+    let now = history.now();
+    history.failures(600 * SECOND, &fits).iter().any(|(name, times)| {
+        let Some(&last) = times.last() else { return false };
         let longest_gap = times.iter().zip(times.iter().skip(1)).map(|(earlier, later)| later - earlier).max();
-        let span = (3 * longest_gap.unwrap_or(0)).max(15 * SECOND) + GRACE;
-        times.last().is_some_and(|last| history.now().time - last <= span)
+        let successors = now.allocations.iter().filter(|row| fits(row) && row.name == *name && row.is_live());
+        let starts =
+            successors.flat_map(|row| row.task_states.values()).filter_map(|task| task.first_start_after(last));
+        now.time - starts.max().unwrap_or(last) <= (3 * longest_gap.unwrap_or(0)).max(15 * SECOND) + GRACE
     })
 }
 

@@ -229,6 +229,10 @@ pub struct TaskState {
 }
 
 impl TaskState {
+    pub fn first_start_after(&self, time: i64) -> Option<i64> {
+        self.events.iter().find(|event| event.kind == "Started" && event.time > time).map(|event| event.time)
+    }
+
     /// When the task failed. An exit after a requested stop or restart is no failure, whatever its code.
     pub fn failures(&self) -> Vec<i64> {
         let (mut times, mut is_requested) = (Vec::new(), false);

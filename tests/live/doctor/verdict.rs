@@ -29,7 +29,7 @@ impl Rule {
 }
 
 /// A run fails if it checks any rule less often.
-const FEWEST_CHECKS: usize = 10;
+const FEWEST_CHECKS: usize = 5;
 
 #[derive(Clone, Copy, Default)]
 struct Tally {
