@@ -10,6 +10,8 @@ use super::record::{Allocation, Job, JobKey, SECOND, Sample};
 /// A task keeps failing if it did so twice in this time, and once in [`LAST_FAILURE`].
 const REPEATED_FAILURES: i64 = 45 * SECOND;
 const LAST_FAILURE: i64 = 14 * SECOND;
+/// Twice the longest `min_healthy_time` of these jobs.
+const NO_PROGRESS: i64 = 20 * SECOND;
 /// Nothing is known about a longer time between two samples.
 const LONGEST_GAP: i64 = 10 * SECOND;
 
@@ -17,7 +19,7 @@ pub enum Ailment {
     Short { group: String, working: usize, wanted: usize },
     AbsentFrom { node: String },
     OnExcludedNode { node: String },
-    StuckDeployment { status: String, group: String, healthy: usize, wanted: usize },
+    StuckDeployment { status: String, group: String, healthy: usize, wanted: usize, since: i64 },
     KeepsFailing { allocation: String },
     RunsFail,
 }
@@ -28,7 +30,7 @@ impl fmt::Display for Ailment {
             Ailment::Short { group, working, wanted } => write!(f, "{working} of {wanted} work in group {group}"),
             Ailment::AbsentFrom { node } => write!(f, "it does not work on {node}"),
             Ailment::OnExcludedNode { node } => write!(f, "it runs on {node}, which it excludes"),
-            Ailment::StuckDeployment { status, group, healthy, wanted } => {
+            Ailment::StuckDeployment { status, group, healthy, wanted, .. } => {
                 write!(f, "its {status} deployment stays at {healthy} of {wanted} healthy in group {group}")
             }
             Ailment::KeepsFailing { allocation } => write!(f, "a task of {allocation} keeps failing"),
@@ -57,10 +59,15 @@ pub fn ailment(history: History<'_>, key: &JobKey) -> Option<Ailment> {
 pub fn duration(history: History<'_>, key: &JobKey) -> i64 {
     let mut since = history.now().time;
     for moment in history.moments() {
-        if since - moment.now().time > LONGEST_GAP || ailment(moment, key).is_none() {
-            break;
+        let time = moment.now().time;
+        match ailment(moment, key) {
+            _ if since - time > LONGEST_GAP => break,
+            // A deployment turns out to be stuck only some time after its last progress.
+            Some(Ailment::StuckDeployment { since: last_progress, .. }) => since = since.min(last_progress),
+            Some(_) => since = since.min(time),
+            None if time >= since => {}
+            None => break,
         }
-        since = moment.now().time;
     }
     history.now().time - since
 }
@@ -101,13 +108,16 @@ fn excluded_node(sample: &Sample, job: &Job) -> Option<Ailment> {
 
 fn stuck_deployment(history: History<'_>, job: &Job) -> Option<Ailment> {
     let deployment = history.now().deployment_of(job).filter(|row| ["running", "failed"].contains(&&*row.status))?;
-    let before = history.previous()?.deployment_of(job)?;
-    if before.id != deployment.id || deployment.healthy() > before.healthy() {
-        return None;
-    }
-    let (name, group) = deployment.task_groups.iter().find(|(_, group)| group.healthy_allocs < group.wanted())?;
+    let (name, group) = deployment.unhealthy_group()?;
+    let is_alike = |sample: &&Sample| {
+        sample.deployment_of(job).is_some_and(|earlier| {
+            earlier.id == deployment.id && earlier.status != "paused" && earlier.healthy() >= deployment.healthy()
+        })
+    };
+    let since = history.newest_first().take_while(is_alike).last()?.time;
     let (status, healthy, wanted) = (deployment.status.clone(), group.healthy_allocs, group.wanted());
-    Some(Ailment::StuckDeployment { status, group: name.clone(), healthy, wanted })
+    let is_stuck = status == "failed" || history.now().time - since >= NO_PROGRESS;
+    is_stuck.then(|| Ailment::StuckDeployment { status, group: name.clone(), healthy, wanted, since })
 }
 
 /// Failures count only in allocations that are still live, since a new version or a new node may have ended them.

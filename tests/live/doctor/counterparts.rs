@@ -46,13 +46,20 @@ fn is_in_trouble(history: History<'_>, key: &JobKey) -> bool {
             || now.has_evaluation(job, "failed")
             || (now.is_scheduler_paused && now.has_evaluation(job, "pending"))
             || history.deployment_of(job).is_some_and(|deployment| deployment.status == "failed")
+            || now.deployment_of(job).is_some_and(|row| row.status == "running" && row.unhealthy_group().is_some())
             || now.allocations_of(job).any(waits_for_template)
+            || runs_nowhere(now, job)
     };
     !jobs.is_empty()
         && (ailment(history, key).is_some()
             || jobs.iter().any(has_symptom)
             || history.newest_first().find_map(|sample| failed_runs(sample, key)).is_some_and(|runs| runs > 0)
             || failed_recently(history, |allocation| belongs_to(allocation, key)))
+}
+
+/// A system job that has lost its last node is not short, since no node should run it. It is down all the same.
+fn runs_nowhere(sample: &Sample, job: &Job) -> bool {
+    job.kind == "system" && !sample.allocations_of(job).any(Allocation::is_working)
 }
 
 fn waits_for_template(allocation: &Allocation) -> bool {
@@ -87,6 +94,7 @@ fn is_miscounted(sample: &Sample, job: &Job) -> bool {
     let summary = &job.job_summary;
     summary.children.pending != children("pending")
         || summary.children.running != children("running")
+        || summary.children.dead.is_some_and(|dead| dead < children("dead"))
         || summary.summary.iter().any(|(group, tally)| {
             tally.pending != allocations(group, "pending") || tally.running != allocations(group, "running")
         })

@@ -26,10 +26,6 @@ impl<'r> History<'r> {
         self.moments().take_while(move |moment| self.now().time - moment.now().time <= span)
     }
 
-    pub fn previous(self) -> Option<&'r Sample> {
-        self.newest_first().nth(1)
-    }
-
     pub fn allocation(self, id: &str) -> Option<&'r Allocation> {
         self.newest_first().flat_map(|sample| &sample.allocations).find(|allocation| allocation.id == id)
     }

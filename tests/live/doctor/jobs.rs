@@ -202,7 +202,9 @@ impl JobSpec {
         };
         let mut group = json!({
             "Name": spec.name, "Count": spec.count, "Tasks": tasks, "EphemeralDisk": {"SizeMB": 120},
-            "RestartPolicy": {"Attempts": attempts, "Interval": interval * SECOND, "Delay": delay * SECOND, "Mode": mode},
+            "RestartPolicy": {
+                "Attempts": attempts, "Interval": interval * SECOND, "Delay": delay * SECOND, "Mode": mode,
+            },
         });
         let port = if spec.defect == Some(Defect::TakenPort) { Some(TAKEN_PORT) } else { spec.static_port };
         if let Some(port) = port {

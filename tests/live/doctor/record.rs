@@ -61,7 +61,7 @@ pub struct Sample {
 
 impl Sample {
     /// The job and its children.
-    pub fn family<'s>(&'s self, key: &JobKey) -> Vec<&'s Job> {
+    pub fn family(&self, key: &JobKey) -> Vec<&Job> {
         self.jobs
             .iter()
             .filter(|job| job.namespace == key.namespace && [&job.id, &job.parent].contains(&&key.id))
@@ -172,6 +172,8 @@ pub struct Tally {
     #[serde(alias = "Starting")]
     pub pending: i64,
     pub running: i64,
+    /// Only for children. It includes those that were collected.
+    pub dead: Option<i64>,
 }
 
 /// The name of the main task in every group.
@@ -306,6 +308,10 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    pub fn unhealthy_group(&self) -> Option<(&String, &DeployedGroup)> {
+        self.task_groups.iter().find(|(_, group)| group.healthy_allocs < group.wanted())
+    }
+
     pub fn healthy(&self) -> usize {
         self.task_groups.values().map(|group| group.healthy_allocs).sum()
     }
