@@ -28,10 +28,15 @@ pub fn has_counterpart(history: History<'_>, problem: &Problem) -> bool {
     }
 }
 
-/// A control stops being one while it waits for a paused scheduler, or if an overloaded machine cost it its node.
+/// A control stops being one while it waits for a paused scheduler or for a node that another job blocks, or if an
+/// overloaded machine cost it its node.
 pub fn is_undisturbed(history: History<'_>, control: &JobKey) -> bool {
     let waits = |sample: &Sample| {
-        sample.is_scheduler_paused && sample.family(control).iter().any(|job| sample.has_evaluation(job, "pending"))
+        let is_held = |job: &&Job| {
+            sample.has_evaluation(job, "blocked")
+                || (sample.is_scheduler_paused && sample.has_evaluation(job, "pending"))
+        };
+        sample.family(control).iter().any(is_held)
     };
     let has_node = |sample: &Sample| sample.nodes.iter().any(|node| node.name == SERVER_NODE && node.is_ready());
     history.newest_first().all(has_node) && !history.within(2 * GRACE).any(|moment| waits(moment.now()))
@@ -96,7 +101,9 @@ fn is_miscounted(sample: &Sample, job: &Job) -> bool {
         || summary.children.running != children("running")
         || summary.children.dead.is_some_and(|dead| dead < children("dead"))
         || summary.summary.iter().any(|(group, tally)| {
-            tally.pending != allocations(group, "pending") || tally.running != allocations(group, "running")
+            tally.pending != allocations(group, "pending")
+                || tally.running != allocations(group, "running")
+                || tally.unknown.is_some_and(|unknown| unknown != allocations(group, "unknown"))
         })
 }
 

@@ -169,6 +169,8 @@ pub struct Summary {
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct Tally {
+    /// Only in the summary of a group.
+    pub unknown: Option<i64>,
     #[serde(alias = "Starting")]
     pub pending: i64,
     pub running: i64,
