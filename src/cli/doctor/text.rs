@@ -106,15 +106,8 @@ impl<'t> ProblemText<'t> {
         let is_one_object =
             others.iter().all(|other| (&other.namespace, &other.object) == (&first.namespace, &first.object));
         if is_one_object || (!incident.is_whole && others.len() < PER_INCIDENT) {
-            self.signed(
-                0,
-                worst,
-                &if incident.is_whole && incident.objects == 1 && first.open {
-                    incident.text.to_owned()
-                } else {
-                    headline(first)
-                },
-            );
+            let is_all_of_it = incident.is_whole && incident.objects == 1 && first.open;
+            self.signed(0, worst, &if is_all_of_it { incident.text.to_owned() } else { headline(first) });
             self.line(2, &self.span(first));
             self.line(2, &self.cause_of(first.cause.as_ref(), first));
             others
@@ -135,16 +128,8 @@ impl<'t> ProblemText<'t> {
     /// An incident of several objects.
     fn shared(&mut self, incident: &Incident<'_>, worst: &Problem, detail: Detail) {
         let is_listed = detail == Detail::All || (detail == Detail::Usual && incident.problems.len() <= PER_INCIDENT);
-        let is_over = !worst.open && !incident.is_whole;
-        self.signed(
-            0,
-            worst,
-            &if is_over {
-                format!("Earlier problems of an open incident: {}", incident.text)
-            } else {
-                incident.text.to_owned()
-            },
-        );
+        let lead = if incident.open && !worst.open { "Earlier problems of an open incident: " } else { "" };
+        self.signed(0, worst, &format!("{lead}{}", incident.text));
         let names = if is_listed { String::new() } else { format!(": {}", words::first_of(incident.names, NAMES)) };
         let since = incident.cause.filter(|_| incident.names_cause).map_or(incident.since, ProblemCause::at);
         self.line(2, &format!("{} {}{names}", if incident.names_cause { "at" } else { "since" }, self.mark(since)));

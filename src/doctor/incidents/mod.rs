@@ -29,6 +29,8 @@ pub struct Incident<'p> {
     /// What the problems share. It also covers those that a filter left out.
     pub text: &'p str,
     pub severity: ProblemSeverity,
+    /// Whether any of its problems is, also one that is not listed here.
+    pub open: bool,
     pub since: Mark,
     /// How many jobs, nodes and other objects `text` is about.
     pub objects: usize,
@@ -190,6 +192,7 @@ impl IncidentSummary {
             id: &self.id,
             text: &self.text,
             severity: self.severity,
+            open: self.open,
             since: self.since,
             objects: self.described.objects,
             names: &self.described.names,
@@ -208,6 +211,7 @@ impl<'p> Incident<'p> {
             id: &problem.incident,
             text: &problem.text,
             severity: problem.severity,
+            open: problem.open,
             since: problem.since,
             objects: 1,
             names: &[],
