@@ -25,12 +25,19 @@ fn time(row: &Value) -> Option<String> {
     row["AppendedAt"].as_str().map(str::to_owned).or(carried)
 }
 
+/// The N of a schedule that launches every N seconds, which is the kind that the recorded clusters forced.
+fn period(job: &Value) -> Option<i64> {
+    job["Periodic"]["Spec"].as_str()?.strip_prefix("*/")?.strip_suffix(" * * * * * *")?.parse().ok()
+}
+
 /// Everything that people, tools and elections did.
 fn acts(path: &str) -> Vec<Act> {
     let log = run_to(0, &["logs", "--format", "ndjson", "--unsafe-show-secrets", "-q", path]).ndjson();
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let (mut tokens, mut restarts, mut submitted) = (BTreeMap::new(), HashSet::new(), HashSet::new());
     let (mut acts, mut now) = (Vec::new(), String::new());
+    let (mut periods, mut elected) = (BTreeMap::new(), jiff::Timestamp::UNIX_EPOCH);
+    let (mut taken_over, mut down) = (HashSet::new(), HashSet::new());
     for row in log {
         let (index, body) = (row["Index"].as_u64().unwrap(), &row["Body"]);
         now = time(&row).unwrap_or(now);
@@ -45,11 +52,27 @@ fn acts(path: &str) -> Vec<Act> {
         // What the sender and the servers did it to.
         let (mut sent, mut server) = (Vec::new(), Vec::new());
         match kind {
-            "LogNoop" | "LogConfiguration" => server.push(String::new()),
+            "LogConfiguration" => server.push(String::new()),
+            "LogNoop" => {
+                elected = now.parse().unwrap_or(elected);
+                taken_over = periods.keys().cloned().collect();
+                server.push(String::new());
+            }
             "JobRegister" if text(&body["Job"], "ID").contains("/periodic-") => {
                 submitted.insert(job(&body["Job"]));
+                // A launch outside the schedule was forced, unless a new leader is making up for a missed one.
+                let id = text(&body["Job"], "ID");
+                let (parent, second) = id.rsplit_once("/periodic-").unwrap();
+                let second: i64 = second.parse().unwrap();
+                let period = periods.get(parent).copied().flatten();
+                let catches_up = taken_over.contains(parent) && second <= elected.as_second() + 10;
+                if period.is_some_and(|period| second % 60 % period != 0) && !catches_up {
+                    server.push(id);
+                }
             }
             "JobRegister" => {
+                periods.insert(text(&body["Job"], "ID"), period(&body["Job"]));
+                taken_over.remove(&text(&body["Job"], "ID"));
                 if body["Eval"].is_null() && body["EnforceIndex"] == false {
                     submitted.insert(job(&body["Job"]));
                 }
@@ -86,6 +109,14 @@ fn acts(path: &str) -> Vec<Act> {
             "ACLTokenBootstrap" => sent.push(text(&body["Token"], "AccessorID")),
             "JobDeregister" | "JobStability" => sent.push(text(body, "JobID")),
             "NodeUpdateDrain" | "NodeUpdateEligibility" => sent.push(text(body, "NodeID")),
+            "NodeUpdateStatus" => {
+                let node = text(body, "NodeID");
+                if body["Status"] == "down" && down.insert(node.clone()) {
+                    server.push(node);
+                } else if body["Status"] == "ready" && down.remove(&node) {
+                    acts.push((index, now.clone(), node, "client".to_owned()));
+                }
+            }
             "VarApplyState" => sent.push(text(&body["Var"], "Path")),
             "ReconcileJobSummaries" => sent.push(String::new()),
             _ => {}
