@@ -26,6 +26,8 @@ pub mod follow;
 pub mod history;
 pub mod jq;
 pub mod ledger;
+#[doc(hidden)]
+pub mod metrics;
 mod moved;
 pub mod questions;
 pub mod record;

@@ -5,6 +5,7 @@
 #![cfg(unix)]
 
 mod agent;
+mod alerts;
 mod at;
 mod backups;
 mod checks;

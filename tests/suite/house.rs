@@ -28,6 +28,7 @@ const ROOMS: &[&str] = &[
     "feed",
     "ledger",
     "record",
+    "metrics",
     "api",
     "render",
     "report",

@@ -68,6 +68,7 @@ mod ledger_kept;
 mod ledger_killed;
 mod ledger_large;
 mod ledger_rows;
+mod metrics;
 mod never_clean;
 mod outputs;
 #[cfg(feature = "parquet")]
@@ -82,6 +83,7 @@ mod released;
 mod replay_equals_nomad;
 #[cfg(unix)]
 mod report_browser;
+mod report_markdown;
 mod report_page;
 mod restart_runs;
 mod restart_traces;

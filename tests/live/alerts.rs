@@ -1,0 +1,1 @@
+//! Real Nomad, Prometheus and Alertmanager: one incident pages once.

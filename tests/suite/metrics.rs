@@ -1,0 +1,1 @@
+//! `doctor --format prometheus` and `--metrics-listen`.
