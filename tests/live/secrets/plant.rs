@@ -248,9 +248,9 @@ impl<'a> Planter<'a> {
         let node = self.node_id();
         // The client sends its new meta a few seconds after the change.
         eventually(|| self.agent.get(&format!("node/{node}"))["Meta"].get("key").cloned()).expect("no node meta");
-        self.nomad(&format!(
-            "node drain -enable -detach -yes -m planted-drain-message -meta key=planted-drain-meta {node}"
-        ));
+        // The message itself is shown, so the secret is a credential in it.
+        let message = "https://user:planted-drain-message@example.invalid/ticket";
+        self.nomad(&format!("node drain -enable -detach -yes -m {message} -meta key=planted-drain-meta {node}"));
     }
 }
 
