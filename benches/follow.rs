@@ -3,14 +3,16 @@
 //! A stand-in server keeps `RAFTSCOPE_BENCH_JOBS` (25,000) dispatched jobs alive, which makes snapshots of about 100 MB.
 //! It first logs ten entries a second for `RAFTSCOPE_BENCH_SECONDS` (120), with a compaction every 30 seconds. Then it
 //! logs as fast as the followers read, with Nomad's default compactions, until it has written ten times the entries.
-//! `RAFTSCOPE_BENCH_WAL=1` writes a write-ahead log instead of a `raft.db`.
+//! `RAFTSCOPE_BENCH_WAL=1` writes a write-ahead log instead of a `raft.db`. With `RAFTSCOPE_BENCH_METRICS=PORT`, the
+//! recorder serves metrics on that port, which are scraped five times a second.
 
 #[allow(dead_code, reason = "each benchmark uses a part of it")]
 #[path = "support/mod.rs"]
 mod support;
 
 use std::fs;
-use std::io::{BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -50,15 +52,15 @@ struct Follower {
 }
 
 impl Follower {
-    fn start(name: &'static str, dir: &Path) -> (Self, Sender<Sighting>) {
+    fn start(name: &'static str, flags: &[String], dir: &Path) -> (Self, Sender<Sighting>) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-        command.args(name.split(' ')).args(["--quiet", "--format", "ndjson", "raft"]).current_dir(dir);
+        command.args(name.split(' ')).args(flags).args(["--quiet", "--format", "ndjson", "raft"]).current_dir(dir);
         let (process, (sender, sightings)) = (command.stdout(Stdio::piped()).spawn().unwrap(), channel());
         (Follower { name, process, sightings, last: Sighting::now(0) }, sender)
     }
 
     fn history(dir: &Path) -> Self {
-        let (mut follower, sender) = Follower::start("history --follow", dir);
+        let (mut follower, sender) = Follower::start("history --follow", &[], dir);
         let lines = BufReader::new(follower.process.stdout.take().unwrap()).lines().map_while(Result::ok);
         let index = |line: String| serde_json::from_str::<serde_json::Value>(&line).ok()?["index"].as_u64();
         spawn(move || lines.filter_map(index).try_for_each(|index| sender.send(Sighting::now(index))));
@@ -66,7 +68,12 @@ impl Follower {
     }
 
     fn recorder(dir: &Path) -> Self {
-        let (follower, sender) = Follower::start("audit --follow --db ledger", dir);
+        let address = std::env::var("RAFTSCOPE_BENCH_METRICS").ok().map(|port| format!("127.0.0.1:{port}"));
+        let flags = Vec::from_iter(address.iter().map(|address| format!("--metrics-listen={address}")));
+        let (follower, sender) = Follower::start("audit --follow --db ledger", &flags, dir);
+        if let Some(address) = address {
+            spawn(move || scrape(&address));
+        }
         let path = dir.join("ledger");
         let last = move || -> rusqlite::Result<i64> {
             let ledger = Connection::open_with_flags(&path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
@@ -111,6 +118,17 @@ impl Follower {
         println!(
             "{name:<27} {entries:>7} entries: memory {now} MB, peak {peak} MB, temporary disk {disk} MB, CPU {cpu:.1} s"
         );
+    }
+}
+
+fn scrape(address: &str) {
+    loop {
+        if let Ok(mut stream) = TcpStream::connect(address) {
+            let _ = stream
+                .write_all(b"GET /metrics HTTP/1.0\r\n\r\n")
+                .and_then(|()| io::copy(&mut stream, &mut io::sink()));
+        }
+        sleep(2 * TICK);
     }
 }
 

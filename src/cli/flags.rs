@@ -7,7 +7,7 @@
 use std::io::{BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args, ValueEnum};
 use raftscope::audit::report::AuditVerdict;
 use raftscope::entry::message_type::MessageTypes;
@@ -372,8 +372,8 @@ impl Query {
 #[command(next_help_heading = "Output")]
 struct OutputFlags {
     /// The output format.
-    #[arg(long, value_name = "FORMAT", value_parser = general_format(), ignore_case = true)]
-    format: Option<Format>,
+    #[arg(long, value_name = "FORMAT", value_parser = formats(is_general), ignore_case = true)]
+    format: Option<FormatChoice>,
     /// Short for --format json.
     #[arg(long, conflicts_with = "format")]
     json: bool,
@@ -394,17 +394,38 @@ struct OutputFlags {
     no_pager: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FormatChoice {
+    Rows(Format),
+    Prometheus,
+}
+
 /// Any rows can be written so; the other formats are for an audit.
-fn general_format() -> impl TypedValueParser<Value = Format> {
-    let formats = Format::value_variants().iter().filter(|format| !matches!(format, Format::Sarif | Format::Junit));
-    let names = formats.filter_map(ValueEnum::to_possible_value);
-    PossibleValuesParser::new(names).try_map(|name| Format::from_str(&name, true))
+fn is_general(format: Format) -> bool {
+    !matches!(format, Format::Sarif | Format::Junit)
+}
+
+fn format_names(is_offered: fn(Format) -> bool) -> impl Iterator<Item = PossibleValue> {
+    Format::value_variants().iter().filter(move |format| is_offered(**format)).filter_map(ValueEnum::to_possible_value)
+}
+
+pub fn formats(is_offered: fn(Format) -> bool) -> impl TypedValueParser<Value = FormatChoice> {
+    PossibleValuesParser::new(format_names(is_offered))
+        .try_map(|name| Format::from_str(&name, true).map(FormatChoice::Rows))
+}
+
+pub fn formats_and_metrics() -> impl TypedValueParser<Value = FormatChoice> {
+    let metrics = PossibleValue::new("prometheus").help("Metrics in Prometheus's text format");
+    PossibleValuesParser::new(format_names(is_general).chain([metrics]))
+        .map(|name| Format::from_str(&name, true).map_or(FormatChoice::Prometheus, FormatChoice::Rows))
 }
 
 #[derive(Debug)]
 pub struct Output {
     pub style: Style,
     pub show_secrets: bool,
+    /// `--format prometheus`. The style is then that of a table.
+    pub wants_metrics: bool,
     /// No option decided on the format.
     is_default: bool,
 }
@@ -415,7 +436,12 @@ impl Output {
     fn from_flags(flags: OutputFlags, matches: &ArgMatches) -> Result<Self, String> {
         let compile = |code: &String| Program::compile(code, terminal::plain).map_err(|error| format!("--jq: {error}"));
         let jq = flags.jq.as_ref().map(compile).transpose()?;
-        let asked = if flags.json { Some(Format::Json) } else { flags.format };
+        let wants_metrics = flags.format == Some(FormatChoice::Prometheus);
+        let asked = match flags.format {
+            Some(FormatChoice::Rows(format)) => Some(format),
+            Some(FormatChoice::Prometheus) => Some(Format::Table),
+            None => flags.json.then_some(Format::Json),
+        };
         let needs_json = flags.pretty || jq.is_some();
         let format = asked.unwrap_or(if needs_json { Format::Json } else { Format::Table });
         let is_json = matches!(format, Format::Json | Format::Ndjson) || (format == Format::Sarif && jq.is_none());
@@ -423,7 +449,7 @@ impl Output {
             let option = if jq.is_some() { "--jq" } else { "--pretty" };
             return Err(format!("{option} needs JSON; leave --format out, or use --format json or ndjson"));
         }
-        if format != Format::Table {
+        if format != Format::Table || wants_metrics {
             times::keep_utc();
         }
         if !flags.no_pager {
@@ -438,7 +464,8 @@ impl Output {
             width: terminal::width(),
             jq,
         };
-        Ok(Output { style, show_secrets: flags.unsafe_show_secrets, is_default: asked.is_none() && !needs_json })
+        let is_default = asked.is_none() && !needs_json;
+        Ok(Output { style, show_secrets: flags.unsafe_show_secrets, wants_metrics, is_default })
     }
 
     /// Takes another format than a table where no option names one.

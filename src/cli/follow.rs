@@ -1,5 +1,7 @@
 //! What every `--follow` shares: waiting for entries, signals, and warnings (`docs/follow.md`).
 
+pub mod metrics;
+
 use std::collections::HashSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -25,6 +27,19 @@ use super::terminal::Reporter;
 
 /// Between two reads of the log.
 const INTERVAL: Duration = Duration::from_millis(200);
+
+/// While no entry comes, time alone can change a diagnosis. It is made again this often.
+const QUIET_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The result of [`Following::advance_or_wait`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Turn {
+    Grew,
+    /// The server has written nothing.
+    Quiet,
+    /// It may have written entries that cannot be read, or that are held back.
+    Unknown,
+}
 
 /// `rows` is what the command prints, in the plural.
 pub fn check_format(output: &Output, rows: &str) -> Result<(), Error> {
@@ -140,16 +155,34 @@ impl Following {
 
     /// Replays the next entries. False when the replay has to start over, and after a signal.
     pub fn advance(&mut self, replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]) -> Result<bool, Error> {
+        while let Some(turn) = self.advance_or_wait(replay, subscribers)? {
+            if turn == Turn::Grew {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The same, but it also returns after a second without entries.
+    pub fn advance_or_wait(
+        &mut self,
+        replay: &mut Replay,
+        subscribers: &mut [&mut dyn Subscriber],
+    ) -> Result<Option<Turn>, Error> {
+        let began = Instant::now();
         while self.await_turn() {
             let step = self.follower.advance(replay, subscribers, &self.reporter)?;
             if step != FollowStep::StartOver {
                 replay.warn_of_mismatches(&self.reporter);
             }
             match step {
-                FollowStep::Idle => {}
+                FollowStep::Idle if began.elapsed() < QUIET_INTERVAL => {}
+                FollowStep::Idle => {
+                    return Ok(Some(if self.follower.is_at_end() { Turn::Quiet } else { Turn::Unknown }));
+                }
                 FollowStep::Grew => {
                     self.warn_of_news(&replay.reached);
-                    return Ok(true);
+                    return Ok(Some(Turn::Grew));
                 }
                 FollowStep::StartOver => {
                     if let StartCause::Overwritten(first) = self.cause() {
@@ -160,7 +193,11 @@ impl Following {
                 }
             }
         }
-        Ok(false)
+        Ok(None)
+    }
+
+    pub fn failed_reads(&self) -> u64 {
+        self.follower.failed_reads()
     }
 
     /// The next entries, without a replay. `None` after a signal.

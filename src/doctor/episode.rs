@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::results::Description;
 use super::supply::Supply;
 use super::targets::CheckTarget;
-use super::{Mark, Problem, ProblemCause, ProblemSeverity};
+use super::{LowestCapacity, Mark, Problem, ProblemCause, ProblemSeverity};
 use crate::types::Index;
 use crate::words::{Tense, counted};
 
@@ -19,6 +19,7 @@ pub(super) struct Episode {
     /// How much of the job runs now, and ran at its worst.
     supply: Option<Supply>,
     least: Option<Supply>,
+    pub lowest: Option<LowestCapacity>,
     was_outage: bool,
     /// The children of a job share an episode, and so do the instances of a service.
     pub targets: BTreeSet<CheckTarget>,
@@ -43,6 +44,7 @@ impl Episode {
             latest: description,
             supply: None,
             least: None,
+            lowest: None,
             targets: BTreeSet::from([target.clone()]),
             example: Some(target.clone()),
             collected: None,
@@ -106,16 +108,14 @@ impl Episode {
         let mut problem =
             Problem { open: false, until: Some(until), outage: self.was_outage, ..self.problem(&self.worst, text) };
         problem.links.is_in_past_tense = true;
+        problem.links.lowest = self.lowest.map(|lowest| lowest.ended(until));
         problem
     }
 
     fn problem(&self, description: &Description, text: String) -> Problem {
-        Problem {
-            id: self.id.clone(),
-            since: self.since,
-            cause: self.cause.clone(),
-            text,
-            ..description.problem.clone()
-        }
+        let (id, cause) = (self.id.clone(), self.cause.clone());
+        let mut problem = Problem { id, since: self.since, cause, text, ..description.problem.clone() };
+        problem.links.lowest = self.lowest;
+        problem
     }
 }

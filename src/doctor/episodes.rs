@@ -12,9 +12,9 @@ use super::episode::Episode;
 use super::results::{CheckId, CheckResult, OpenProblems, run_checks, supply};
 use super::targets::CheckTarget;
 use super::view::{ClusterView, Occasion};
-use super::{Mark, Problem, ProblemCause, ProblemObject};
+use super::{LowestCapacity, Mark, Problem, ProblemCause, ProblemObject};
 use crate::fsm::table::RowKey;
-use crate::types::{Index, JobKey};
+use crate::types::Index;
 
 #[derive(Default)]
 pub(super) struct Episodes {
@@ -111,7 +111,11 @@ impl Episodes {
     /// Notes how much of a job runs, which takes no time.
     pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.is_of_shortfall()) {
-            self.open.get_mut(key).into_iter().for_each(|episode| episode.count(supply(target, cluster)));
+            let Some(episode) = self.open.get_mut(key) else { continue };
+            episode.count(supply(target, cluster));
+            if let CheckTarget::Job(job) = target {
+                LowestCapacity::update(&mut episode.lowest, job, episode.since, cluster);
+            }
         }
     }
 
@@ -196,12 +200,9 @@ impl Episodes {
 
     /// A check that says more takes over the problem.
     fn hand_over(&mut self, old: &EpisodeKey, new: &EpisodeKey) {
-        let Some((id, since, cause)) = self.open.get(old).map(|old| (old.id.clone(), old.since, old.cause.clone()))
-        else {
-            return;
-        };
+        let Some(Episode { id, since, cause, lowest, .. }) = self.open.get(old).cloned() else { return };
         let Some(episode) = self.open.get_mut(new) else { return };
-        episode.id = id;
+        (episode.id, episode.lowest) = (id, lowest);
         if old.check.role() == CheckRole::LastResort && since.index < episode.since.index {
             episode.since = since;
         }
@@ -281,13 +282,13 @@ impl Episodes {
         Some(episode.open_problem(current.as_ref().unwrap_or(&episode.latest)))
     }
 
-    /// `postponed` are the jobs that have changed since they were examined.
-    pub fn problems(&self, cluster: &ClusterView<'_>, postponed: &[&JobKey]) -> Vec<Problem> {
-        if !postponed.is_empty() {
+    /// The `outstanding` targets are examined first, in a copy.
+    pub fn problems(&self, cluster: &ClusterView<'_>, outstanding: &BTreeSet<CheckTarget>) -> Vec<Problem> {
+        if !outstanding.is_empty() {
             let (open, of_target, resolved) = (self.open.clone(), self.of_target.clone(), self.resolved.clone());
             let mut current = Episodes { open, of_target, resolved, ..Episodes::default() };
-            postponed.iter().for_each(|job| current.examine(&CheckTarget::Job((*job).clone()), cluster));
-            return current.problems(cluster, &[]);
+            outstanding.iter().for_each(|target| current.examine(target, cluster));
+            return current.problems(cluster, &BTreeSet::new());
         }
         let open = self.open.iter().filter_map(|(key, episode)| Self::describe(key, episode, cluster));
         let mut problems: Vec<Problem> = self.resolved.iter().cloned().chain(open).collect();

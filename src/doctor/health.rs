@@ -1,6 +1,8 @@
 //! What to say of a job, a node or a volume that has no open problem.
 
 use super::checked_job::{CheckedJob, TO_WARN};
+use super::checks::deployment_reverted;
+use super::condition::{JobCondition, JobProgress};
 use super::supply::Supply;
 use super::view::{ClusterView, Occasion};
 use super::{Doctor, DoctorReport, Mark, ProblemObject};
@@ -16,6 +18,8 @@ pub struct Health {
     name: String,
     kind: ProblemObject,
     state: HealthState,
+    /// Only a replay knows it.
+    job: Option<JobProgress>,
 }
 
 enum HealthState {
@@ -33,7 +37,10 @@ impl Doctor<'_> {
             &ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
         match subject {
             Subject::Job(key) => {
-                Some(Health { name: job_name(key), kind: ProblemObject::Job, state: of_job(cluster, key)? })
+                let (condition, state) = of_job(cluster, key)?;
+                let row = cluster.state.job(key)?;
+                let job = Some(JobProgress { condition, version: row.version, submitted: row.job_modify_index });
+                Some(Health { name: job_name(key), kind: ProblemObject::Job, state, job })
             }
             Subject::Node(id, _) => {
                 let node = cluster.node(id)?;
@@ -49,7 +56,12 @@ impl Doctor<'_> {
                     status if node.is_down() => HealthState::Other(format!("was drained, and is {status}")),
                     status => HealthState::Other(format!("is {status}")),
                 };
-                Some(Health { name: format!("node {}", node.tracked.name), kind: ProblemObject::Node, state })
+                Some(Health {
+                    name: format!("node {}", node.tracked.name),
+                    kind: ProblemObject::Node,
+                    state,
+                    job: None,
+                })
             }
             Subject::Object(volume) => {
                 state.row(volume.kind.table(), &volume.key)?;
@@ -76,6 +88,7 @@ impl Doctor<'_> {
                     name: format!("volume {}", volume.name),
                     kind: ProblemObject::Volume,
                     state: HealthState::Other(words),
+                    job: None,
                 })
             }
             Subject::Token(_, name) => {
@@ -84,6 +97,7 @@ impl Doctor<'_> {
                     name: format!("ACL token {name}"),
                     kind: ProblemObject::Token,
                     state: HealthState::Other(words),
+                    job: None,
                 })
             }
             _ => None,
@@ -91,13 +105,15 @@ impl Doctor<'_> {
     }
 }
 
-fn of_job(cluster: &ClusterView<'_>, key: &JobKey) -> Option<HealthState> {
+fn of_job(cluster: &ClusterView<'_>, key: &JobKey) -> Option<(JobCondition, HealthState)> {
     let (job, tracked) = (cluster.state.job(key)?, cluster.tracker.job(key));
     let checked = CheckedJob::new(cluster, job);
     let is_between_runs = checked.unplaced_group().is_none() && checked.starting().all(|alloc| alloc.is_between_runs());
     let is_short = checked.short_since().is_some() && !is_between_runs;
     let supply = Supply::of(job, tracked).map(|supply| supply.words(Tense::Present));
-    let is_deploying = cluster.state.deployments_of(key).any(|deployment| deployment.is_active());
+    // A new version has no deployment until the scheduler has seen it.
+    let is_deploying = cluster.state.deployments_of(key).any(|deployment| deployment.is_active())
+        || checked.pending_evals().any(|eval| eval.triggered_by == "job-register");
     let other = |words: &str| {
         HealthState::Other(supply.as_ref().map_or_else(|| words.to_owned(), |supply| format!("{words}: {supply}")))
     };
@@ -107,14 +123,21 @@ fn of_job(cluster: &ClusterView<'_>, key: &JobKey) -> Option<HealthState> {
             // A snapshot does not show the runs that were collected.
             let is_older = tracked.submitted.index <= cluster.tracker.replayed_from.index;
             let since = if is_older { cluster.tracker.replayed_from.at_the_latest() } else { tracked.submitted };
-            HealthState::Healthy { since, detail: Some(format!("{} under way", counted(runs, "run"))) }
+            let detail = Some(format!("{} under way", counted(runs, "run")));
+            (JobCondition::Healthy, HealthState::Healthy { since, detail })
         }
-        _ if job.status == "dead" => other("has finished"),
-        _ if is_deploying => other("is being deployed"),
+        _ if job.status == "dead" => (JobCondition::Finished, other("has finished")),
+        _ if is_deploying => (JobCondition::Deploying, other("is being deployed")),
         since if !is_short => {
-            HealthState::Healthy { since: since.unwrap_or(cluster.now.at_the_latest()), detail: supply }
+            let since = since.unwrap_or(cluster.now.at_the_latest());
+            let Some(rollback) = deployment_reverted::rollback(&checked) else {
+                return Some((JobCondition::Healthy, HealthState::Healthy { since, detail: supply }));
+            };
+            let history = format!("it {}", (rollback.diagnose(&checked).text)(Tense::Past));
+            let detail = Some(supply.map_or_else(|| history.clone(), |supply| format!("{supply}; {history}")));
+            (JobCondition::RolledBack, HealthState::Healthy { since, detail })
         }
-        _ => other("is starting"),
+        _ => (JobCondition::Starting, other("is starting")),
     })
 }
 
@@ -177,7 +200,12 @@ impl Health {
                 HealthState::Healthy { since: first.unwrap_or(examined.at_the_latest()), detail: None }
             }
         };
-        Some(Health { name, kind, state })
+        Some(Health { name, kind, state, job: None })
+    }
+
+    /// `report` has the problems of this object alone.
+    pub fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
+        self.job?.condition(report)
     }
 
     /// `report` has the problems of this object alone. `None` if one is open, or could hide in missing evidence.

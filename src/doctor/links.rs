@@ -1,8 +1,10 @@
-//! What a problem can have in common with others. Ledgers store these types, so a new field needs a default.
+//! What a problem can have in common with others, and the other facts that its JSON leaves out.
+//!
+//! Ledgers store these types, so a new field needs a default.
 
 use serde::{Deserialize, Serialize};
 
-use super::ProblemObject;
+use super::{LowestCapacity, ProblemObject};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -15,6 +17,8 @@ pub(crate) struct ProblemLinks {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) needs: Option<NeededObject>,
     pub(super) is_in_past_tense: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lowest: Option<LowestCapacity>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -4,9 +4,11 @@
 //! what works. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
 //! problems by their answers. A [`DoctorReport`] groups the problems into `incidents/`.
 
+mod capacity;
 mod causes;
 mod checked_job;
 mod checks;
+mod condition;
 mod constraints;
 mod diagnosis;
 mod episode;
@@ -28,8 +30,10 @@ mod targets;
 mod tracker;
 mod view;
 mod waits;
+mod watch;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use crate::acts::{ActReader, Scope, decode};
 use crate::entry::message::Message;
@@ -38,8 +42,11 @@ use crate::fsm::state::State;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
-use crate::types::{Index, Term};
+use crate::types::{Index, JobKey, Term};
+pub(crate) use capacity::{Capacity, LowestCapacity};
 pub(crate) use checks::wrong_count;
+#[doc(hidden)]
+pub use condition::JobCondition;
 use episodes::Episodes;
 pub(crate) use episodes::ProblemRevision;
 #[doc(hidden)]
@@ -52,6 +59,8 @@ use stored::StoredValues;
 use targets::CheckTarget;
 use tracker::{TrackedRequest, Tracker};
 use view::{ClusterView, Occasion};
+#[doc(hidden)]
+pub use watch::IncidentWatch;
 
 /// The reader of acts forgets deleted jobs and nodes once in so many entries.
 const SWEEP_ENTRIES: u64 = 4096;
@@ -99,9 +108,25 @@ impl<'b> Doctor<'b> {
 
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
-        let cluster =
-            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
-        self.episodes.problems(&cluster, &Vec::from_iter(self.schedule.postponed()))
+        self.problems_after(Duration::ZERO, state).1
+    }
+
+    /// The same if no entry comes for some time, with that moment. It changes nothing, so what the doctor says of an
+    /// entry never depends on when that was read.
+    fn problems_after(&self, quiet: Duration, state: &State) -> (Mark, Vec<Problem>) {
+        let now = Mark { time: self.now.time.map(|time| time.checked_add(quiet).unwrap_or(time)), ..self.now };
+        let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, Occasion::Entry);
+        (now, self.episodes.problems(&cluster, &self.schedule.outstanding(now)))
+    }
+
+    /// Each service and system job that is not stopped, in no order.
+    pub(crate) fn capacities<'s>(&'s self, state: &'s State) -> impl Iterator<Item = (&'s JobKey, Capacity)> {
+        state.jobs().filter_map(|job| Some((&job.key, Capacity::of(job, &self.tracker.job(&job.key).allocs.groups)?)))
+    }
+
+    /// How many leaders were elected in the hour before `now`, as far as the entries show.
+    pub(crate) fn elections_in_last_hour(&self, now: Mark) -> usize {
+        self.tracker.recent_elections.count(now)
     }
 
     /// From now on, notes each change in the description of a problem.

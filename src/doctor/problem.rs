@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
+use super::capacity::LowestCapacity;
 use super::checks;
 use super::links::ProblemLinks;
 use crate::evidence::time::GoTime;
@@ -44,7 +45,7 @@ impl Mark {
     }
 
     /// The time from `earlier` to this mark.
-    pub(super) fn since(self, earlier: Mark) -> Option<i64> {
+    pub(crate) fn since(self, earlier: Mark) -> Option<i64> {
         Some(self.nanos()?.saturating_sub(earlier.nanos()?))
     }
 
@@ -157,6 +158,33 @@ pub struct ProblemEvidence {
     pub nodes: Vec<String>,
 }
 
+impl ProblemSeverity {
+    /// As in JSON.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            ProblemSeverity::Error => "error",
+            ProblemSeverity::Warning => "warning",
+        }
+    }
+}
+
+impl ProblemObject {
+    /// As in JSON.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            ProblemObject::Node => "node",
+            ProblemObject::Scheduler => "scheduler",
+            ProblemObject::Job => "job",
+            ProblemObject::Service => "service",
+            ProblemObject::Variable => "variable",
+            ProblemObject::Volume => "volume",
+            ProblemObject::Plugin => "plugin",
+            ProblemObject::Token => "token",
+            ProblemObject::Servers => "servers",
+        }
+    }
+}
+
 impl ProblemCause {
     pub fn at(&self) -> Mark {
         Mark { index: self.index, time: self.time, or_earlier: false }
@@ -193,6 +221,14 @@ impl Problem {
     /// The ID of a problem that takes over from no other. It is the same on every server that shows the start.
     pub(super) fn own_id(&self) -> String {
         short_hash(&[checks::family(&self.check), &self.object_name(), &self.since.index.to_string()])
+    }
+
+    /// Keeps its ID, start and cause, and takes all else from what a later replay says of it.
+    pub(crate) fn continued(&self, later: &Problem) -> Problem {
+        let cause = self.cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index));
+        let mut problem = Problem { since: self.since, cause, id: self.id.clone(), ..later.clone() };
+        problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
+        problem
     }
 
     /// As a ledger keeps it: with the facts that group it.

@@ -10,7 +10,7 @@ use super::checks::is_vague;
 use super::checks::wrong_count;
 use super::incidents::{self, Incident, IncidentSummary};
 use super::problem::short_hash;
-use super::{Mark, Problem, ProblemCause, ProblemObject};
+use super::{JobCondition, Mark, Problem, ProblemCause, ProblemObject};
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
@@ -32,6 +32,9 @@ pub struct DoctorReport {
     /// What is true of the job or node that was asked about, if it has no open problem.
     #[doc(hidden)]
     pub summary: Option<String>,
+    /// The state of the job that was asked about.
+    #[doc(hidden)]
+    pub condition: Option<JobCondition>,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
 }
@@ -44,12 +47,14 @@ impl Serialize for DoctorReport {
             at: Mark,
             #[serde(skip_serializing_if = "Option::is_none")]
             summary: Option<&'r str>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            condition: Option<JobCondition>,
             problems: &'r [Problem],
             incidents: I,
         }
-        let (DoctorReport { complete, at, problems, .. }, summary) = (self, self.summary.as_deref());
-        Document { complete: *complete, at: *at, summary, problems, incidents: self.listed_incidents() }
-            .serialize(serializer)
+        let DoctorReport { complete, at, condition, ref problems, .. } = *self;
+        let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
+        Document { complete, at, summary, condition, problems, incidents }.serialize(serializer)
     }
 }
 
@@ -71,7 +76,7 @@ impl DoctorReport {
             (!p.open, urgency, p.since.index, p.object_name(), p.check.clone())
         });
         let incidents = incidents::find(&mut problems);
-        DoctorReport { complete, at, problems, summary: None, incidents }
+        DoctorReport { complete, at, problems, summary: None, condition: None, incidents }
     }
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by what is down.
@@ -84,6 +89,17 @@ impl DoctorReport {
             incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
         }
         incidents
+    }
+
+    /// Each incident once, with all its listed problems: the open incidents by rank, then the others by start.
+    pub(crate) fn whole_incidents(&self) -> Vec<Incident<'_>> {
+        let mut members = self.by_incident(|_| true);
+        let whole = self.incidents.iter().filter_map(|summary| {
+            let mut incident = summary.with(members.remove(&*summary.id)?);
+            incident.problems.sort_by_key(|problem| !problem.open);
+            Some(incident)
+        });
+        whole.collect()
     }
 
     /// The `incidents` of the JSON document: each that has a listed problem.

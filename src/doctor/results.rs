@@ -193,7 +193,7 @@ impl CheckResult<'_> {
             evidence,
             id: String::new(),
             incident: String::new(),
-            links: ProblemLinks { error, place, needs, is_in_past_tense: false },
+            links: ProblemLinks { error, place, needs, ..ProblemLinks::default() },
         };
         Description {
             problem,

@@ -39,9 +39,10 @@ impl Schedule {
         self.rechecks.insert((time, target.clone()));
     }
 
-    /// The jobs that have changed since they were last examined.
-    pub fn postponed(&self) -> impl Iterator<Item = &JobKey> {
-        self.postponed.keys()
+    /// The jobs that have changed since they were last examined, and what has become due since the last entry.
+    pub fn outstanding(&self, now: Mark) -> BTreeSet<CheckTarget> {
+        let due = self.rechecks.iter().take_while(|(time, _)| Some(*time) <= now.nanos());
+        due.map(|(_, target)| target.clone()).chain(self.postponed.keys().cloned().map(CheckTarget::Job)).collect()
     }
 
     pub fn all_examined(&mut self) {

@@ -61,6 +61,10 @@ impl<K: Eq + Hash, V> PrintedLines<K, V> {
         self.lines.contains_key(key)
     }
 
+    pub fn get(&self, key: &K) -> Option<&V> {
+        self.lines.get(key).map(|line| &line.value)
+    }
+
     /// Returns the value that the key had before.
     pub fn insert(&mut self, key: K, index: Index, value: V) -> Option<V> {
         self.count += 1;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use super::printed::PrintedLines;
-use crate::doctor::{DoctorReport, Mark, Problem};
+use crate::doctor::{Mark, Problem};
 use crate::follow::StartCause;
 use crate::types::Index;
 
@@ -20,8 +20,8 @@ fn key(problem: &Problem) -> ProblemKey {
 
 pub struct ProblemFeed {
     open: PrintedLines<ProblemKey, Problem>,
-    /// The ended problems of open incidents.
-    earlier: Vec<Problem>,
+    /// The IDs of problems that time alone has ended. The next entry ends them again.
+    ended_early: HashSet<String>,
 }
 
 impl ProblemFeed {
@@ -29,7 +29,7 @@ impl ProblemFeed {
     pub fn after(heard: Index) -> Self {
         let mut open = PrintedLines::default();
         open.reach(heard);
-        ProblemFeed { open, earlier: Vec::new() }
+        ProblemFeed { open, ended_early: HashSet::new() }
     }
 
     pub fn start_over(&mut self, cause: StartCause) {
@@ -37,29 +37,21 @@ impl ProblemFeed {
         for problem in self.open.start_over(cause) {
             self.open.insert(key(&problem), Index(0), problem);
         }
-        self.earlier.clear();
-    }
-
-    /// The next report needs these ended problems, so that an incident keeps its ID when its first problem ends.
-    pub fn earlier(&self) -> &[Problem] {
-        &self.earlier
-    }
-
-    /// Takes a report before any problem is removed from it.
-    pub fn remember(&mut self, report: &DoctorReport) {
-        let open: HashSet<_> =
-            report.problems.iter().filter(|problem| problem.open).map(|problem| &problem.incident).collect();
-        self.earlier = report
-            .problems
-            .iter()
-            .filter(|problem| !problem.open && open.contains(&problem.incident))
-            .cloned()
-            .collect();
     }
 
     pub fn news(&mut self, problems: Vec<Problem>, now: Mark) -> Vec<Problem> {
         let (open, mut news): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.open);
-        news.retain(|problem| problem.until.is_some_and(|until| until.index > self.open.heard()));
+        let (heard, told) = (self.open.heard(), std::mem::take(&mut self.ended_early));
+        news.retain(|problem| {
+            let until = problem.until.unwrap_or(now).index;
+            if now.index != heard {
+                return until > heard && !told.contains(&problem.id);
+            }
+            let was_open = self.open.get(&key(problem)).is_some_and(|known| known.id == problem.id);
+            let is_news = was_open && open.iter().all(|other| other.id != problem.id);
+            self.ended_early.extend((is_news || told.contains(&problem.id)).then(|| problem.id.clone()));
+            is_news
+        });
         let [ended, listed] = [&news, &open].map(|problems| problems.iter().map(key).collect::<HashSet<_>>());
         self.open.remove_if(|key, _| ended.contains(key));
         let ids: HashSet<String> = news.iter().chain(&open).map(|problem| problem.id.clone()).collect();

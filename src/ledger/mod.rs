@@ -23,6 +23,7 @@ mod reader;
 mod retention;
 mod revisions;
 mod sql;
+mod summary;
 mod unrecorded;
 mod writer;
 
@@ -43,6 +44,8 @@ pub use output::OutputFile;
 pub use reader::StoredEntry;
 pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
 pub use retention::Retention;
+#[doc(hidden)]
+pub use summary::LedgerSummary;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.

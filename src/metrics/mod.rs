@@ -1,1 +1,45 @@
-//! Prometheus metrics: open incidents, what each job wants and has, and the health of the follower.
+//! Prometheus metrics: open incidents, what each job wants and has, and the health of the follower (`docs/alerts.md`).
+//!
+//! An [`Observation`] is plain data. A follower hands it to the [`MetricsServer`], whose own thread writes the text, so
+//! a scrape never waits for the replay, nor the replay for a scrape.
+
+mod cluster;
+mod families;
+mod health;
+mod observation;
+mod server;
+
+use jiff::Timestamp;
+
+use crate::error::Error;
+use families::Families;
+pub use health::FollowerHealth;
+pub use observation::Observation;
+pub use server::MetricsServer;
+
+/// How many incidents, how many problems and how many jobs get series.
+pub const DEFAULT_LIMIT: usize = 2000;
+
+/// The metrics of a single run, in Prometheus's text format.
+pub fn text(observation: &Observation, limit: usize) -> Result<String, Error> {
+    let mut families = Families::new(Some(observation));
+    cluster::add(&mut families, observation, limit);
+    health::add_evidence(&mut families, observation);
+    health::add_single_run(&mut families, observation, Timestamp::now());
+    families.text()
+}
+
+/// Before its first observation, a follower has only its own health to report.
+fn text_of_follower(
+    observation: Option<&Observation>,
+    follower: &FollowerHealth,
+    limit: usize,
+) -> Result<String, Error> {
+    let mut families = Families::new(observation);
+    if let Some(observation) = observation {
+        cluster::add(&mut families, observation, limit);
+        health::add_evidence(&mut families, observation);
+    }
+    health::add_follower(&mut families, observation, follower, Timestamp::now());
+    families.text()
+}

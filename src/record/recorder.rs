@@ -5,12 +5,12 @@ use std::rc::Rc;
 
 use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
-use crate::doctor::{Doctor, Problem, ProblemRevision, wrong_count};
+use crate::doctor::{Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::fsm::state::State;
 use crate::history::ActHistory;
-use crate::ledger::{Ledger, LedgerWriter, Retention};
+use crate::ledger::{Ledger, LedgerSummary, LedgerWriter, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
@@ -32,6 +32,9 @@ pub struct Recorder<'b> {
     wrong_counts: Vec<Problem>,
     /// Each change in their description since then.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
+    /// The problems that had ended by the last commit, and not by the one before.
+    ended: Vec<Problem>,
+    has_diagnosed: bool,
 }
 
 impl<'b> Recorder<'b> {
@@ -56,7 +59,8 @@ impl<'b> Recorder<'b> {
         }
         let (history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
         doctor.keep_revisions();
-        Ok(Recorder { writer, history, doctor, wrong_counts: Vec::new(), count_revisions: Rc::default() })
+        let (wrong_counts, count_revisions, ended) = Default::default();
+        Ok(Recorder { writer, history, doctor, wrong_counts, count_revisions, ended, has_diagnosed: false })
     }
 
     /// Notes each change in the description of a wrong count.
@@ -104,9 +108,31 @@ impl<'b> Recorder<'b> {
         }
         let mut revisions = self.doctor.take_revisions();
         revisions.append(&mut self.count_revisions.borrow_mut());
-        self.writer.write_problems([self.doctor.problems(state), self.wrong_counts.clone()].concat(), revisions);
+        let mut problems = self.doctor.problems(state);
+        self.ended = problems.iter().filter(|problem| !problem.open).cloned().collect();
+        problems.extend_from_slice(&self.wrong_counts);
+        self.writer.write_problems(problems, revisions);
         self.doctor.forget_resolved();
         Ok(self.writer.commit(state, notes)?)
+    }
+
+    /// What is wrong now, under the IDs that the ledger has. Call it after each commit, and at will between two.
+    #[doc(hidden)]
+    pub fn diagnose(&mut self, watch: &mut IncidentWatch, replay: &Replay) -> Result<DoctorReport, Error> {
+        if !std::mem::replace(&mut self.has_diagnosed, true) {
+            watch.inherit(self.writer.problems_before_base()?);
+        }
+        Ok(watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay))
+    }
+
+    #[doc(hidden)]
+    pub fn doctor(&self) -> &Doctor<'b> {
+        &self.doctor
+    }
+
+    #[doc(hidden)]
+    pub fn ledger_summary(&self) -> Result<LedgerSummary, Error> {
+        Ok(self.writer.summary()?)
     }
 
     /// Saves a whole replay.

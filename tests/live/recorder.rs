@@ -2,7 +2,7 @@
 //! `kill -9` of the recorder. `RAFTSCOPE_LONG=1` performs 2,000 acts in place of 400.
 
 mod acts;
-mod cluster;
+pub mod cluster;
 mod rebuild;
 
 use std::fs::{self, File};

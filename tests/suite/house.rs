@@ -28,9 +28,9 @@ const ROOMS: &[&str] = &[
     "feed",
     "ledger",
     "record",
-    "metrics",
     "api",
     "render",
+    "metrics",
     "report",
     "cli",
 ];

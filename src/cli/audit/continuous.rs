@@ -5,15 +5,18 @@ use std::path::Path;
 
 use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::{Audit, Audited};
+use raftscope::doctor::IncidentWatch;
 use raftscope::error::Error;
+use raftscope::filter::Filter;
 use raftscope::ledger::Ledger;
+use raftscope::metrics::Observation;
 use raftscope::record::{self, Recorder};
 use raftscope::replay::Replay;
 
 use super::AuditCommand;
 use super::follow::{FindingLines, INTERVAL};
 use crate::cli::exit::Exit;
-use crate::cli::follow::{Following, check_format};
+use crate::cli::follow::{Following, Turn, check_format};
 use crate::cli::terminal::Reporter;
 
 impl AuditCommand {
@@ -24,6 +27,7 @@ impl AuditCommand {
             Following::open(path, self.query.replay.follow_plan(self.query.range.get(), types)?, reporter)?;
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let bodies = following.bodies();
+        let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));
         let mut ledger = options.db.map(Ledger::open_to_record).transpose()?;
         let (mut findings, mut summary) = (FindingLines::new(&self.output), None);
         while let Some(mut replay) = following.start()? {
@@ -31,18 +35,25 @@ impl AuditCommand {
                 self.query.rows.filter.check(&replay.evidence)?;
             }
             findings.feed.start_over(following.cause());
+            watch.start_over(following.cause(), &replay);
             let mut audit = Audit::of_log(&replay, &bodies, types.clone(), options.min_running);
             let recorder = ledger.take().map(|ledger| Recorder::new(ledger, &replay, &bodies, types, options.ledger));
             let (mut recorder, mut revision, mut reported) = (recorder.transpose()?, None, HashSet::new());
-            while following.advance(&mut replay, &mut record::subscribers(&mut audit, recorder.as_mut()))? {
+            while let Some(turn) =
+                following.advance_or_wait(&mut replay, &mut record::subscribers(&mut audit, recorder.as_mut()))?
+            {
                 audit.proven = audit.proven.max(replay.proven);
-                let has_changed = revision.replace(audit.revision()) != Some(audit.revision());
+                let has_changed = turn == Turn::Grew && revision.replace(audit.revision()) != Some(audit.revision());
                 let mut audited = has_changed.then(|| audit.so_far(replay.state()));
-                if let Some(recorder) = &mut recorder {
+                if let Some(recorder) = recorder.as_mut().filter(|_| turn == Turn::Grew) {
                     if let Some(audited) = audited.as_mut().filter(|_| self.fail_on == FailOn::New) {
                         recorder.mark_known(audited);
                     }
                     recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, reporter)?;
+                }
+                if let Some((server, recorder)) = server.as_ref().zip(recorder.as_mut()) {
+                    let observation = (turn != Turn::Unknown).then(|| observe(recorder, &mut watch, &replay));
+                    server.publish(observation.transpose()?, following.failed_reads());
                 }
                 let Some(audited) = audited else { continue };
                 // A report tries the remedy on a copy of the state, so only a new finding is worth one.
@@ -72,4 +83,11 @@ impl AuditCommand {
         }
         Ok(report)
     }
+}
+
+/// Like the ledger, the metrics cover the whole cluster.
+fn observe(recorder: &mut Recorder<'_>, watch: &mut IncidentWatch, replay: &Replay) -> Result<Observation, Error> {
+    let report = recorder.diagnose(watch, replay)?;
+    let observation = Observation::of_replay(report, recorder.doctor(), replay, &Filter::default());
+    Ok(observation.with_ledger(&recorder.ledger_summary()?))
 }

@@ -15,6 +15,7 @@ use raftscope::restarts::threshold::Amount;
 
 use super::exit::Exit;
 use super::flags::{self, Output, Query};
+use super::follow::metrics::MetricsFlags;
 use super::legacy::audit::OldAuditFlags;
 use super::legacy::baseline;
 use super::legacy::keys::{self, AuditDocument};
@@ -34,7 +35,8 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope audit [OPTIONS] [PATH]...",
-    mut_arg("format", |format| format.value_parser(clap::value_parser!(Format))),
+    mut_arg("format", |format| format.value_parser(flags::formats(|_| true))),
+    mut_arg("metrics_listen", |address| address.requires("db")),
     before_help = "Examples:
   raftscope audit server/raft
   raftscope audit s1/raft s2/raft s3/raft
@@ -82,6 +84,8 @@ pub struct AuditCommand {
     query: Query,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    metrics: MetricsFlags,
 }
 
 impl AuditCommand {
@@ -101,6 +105,7 @@ impl AuditCommand {
             old,
             query,
             output,
+            metrics: MetricsFlags::default(),
         }
     }
 

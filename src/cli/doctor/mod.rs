@@ -12,6 +12,7 @@ use raftscope::doctor::{Doctor, DoctorReport, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::ledger::LedgerFile;
+use raftscope::metrics::{self, Observation};
 use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::{Purpose, Replay, Subscriber};
@@ -21,7 +22,8 @@ use raftscope::types::Index;
 use super::ask::AskFlags;
 use super::audit::audit_replay;
 use super::exit::Exit;
-use super::flags::{Output, Query};
+use super::flags::{self, Output, Query};
+use super::follow::metrics::MetricsFlags;
 use super::terminal::Reporter;
 use subject::SubjectState;
 use text::ProblemText;
@@ -33,10 +35,12 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",
+    mut_arg("format", |format| format.value_parser(flags::formats_and_metrics())),
     before_help = "Examples:
   raftscope doctor server/raft
   raftscope doctor --all report server/raft
-  raftscope doctor --until 120 --format json server/raft"
+  raftscope doctor --until 120 --format json server/raft
+  raftscope doctor --format prometheus server/raft"
 )]
 pub struct DoctorCommand {
     #[command(flatten)]
@@ -51,6 +55,8 @@ pub struct DoctorCommand {
     query: Query,
     #[command(flatten)]
     output: Output,
+    #[command(flatten)]
+    metrics: MetricsFlags,
 }
 
 impl DoctorCommand {
@@ -69,13 +75,11 @@ impl DoctorCommand {
             None => {}
         }
         let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
-            return self.print(
-                DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path),
-                None,
-                None,
-                None,
-                reporter,
-            );
+            let report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path);
+            return match self.output.wants_metrics {
+                true => self.print_metrics(&Observation::of_nothing(report)),
+                false => self.print(report, None, None, None, reporter),
+            };
         };
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
@@ -96,16 +100,34 @@ impl DoctorCommand {
         if self.all && replay.base.index() > Index(0) {
             reporter.note(format!("problems that ended before entry {} are not listed", replay.base.index()));
         }
-        let exit = self.print(report(&doctor, &audit, &replay, &path), state, Some(&replay), replay.since(), reporter);
+        let mut report = report(&doctor, &audit, &replay, &path);
+        let exit = if self.output.wants_metrics {
+            let filter = &self.query.rows.filter;
+            report.filter(filter, Some(&replay))?;
+            self.print_metrics(&Observation::of_replay(report, &doctor, &replay, filter))
+        } else {
+            self.print(report, state, Some(&replay), replay.since(), reporter)
+        };
         // To free a large state takes a while, and the program ends now.
         std::mem::forget((replay, doctor));
         exit
     }
 
     fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let stored = super::ledger::diagnosis(ledger, path, &self.query, self.all, reporter)?;
+        let mut stored = super::ledger::diagnosis(ledger, path, &self.query, self.all, reporter)?;
+        if self.output.wants_metrics {
+            stored.report.filter(&self.query.rows.filter, None)?;
+            return self.print_metrics(&Observation::of_ledger(stored.report, ledger)?);
+        }
         let state = self.state_in_ledger(ledger, &stored)?;
         self.print(stored.report, state, None, stored.span.entries.map(|(first, _)| first), reporter)
+    }
+
+    /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
+    fn print_metrics(&self, observation: &Observation) -> Result<Exit, Error> {
+        let limit = self.metrics.limit().min(self.query.rows.limit.unwrap_or(usize::MAX));
+        self.output.ready_text(&metrics::text(observation, limit)?)?;
+        Ok(Exit::Success)
     }
 
     fn print(
@@ -122,7 +144,9 @@ impl DoctorCommand {
         // A narrower filter can hide the problems of a job.
         let is_certain =
             |state: &SubjectState| matches!(state, SubjectState::Idle(_)) || self.query.rows.filter.has_only_names();
-        report.summary = state.filter(is_certain).and_then(|state| state.sentence(&report));
+        let state = state.filter(is_certain);
+        report.summary = state.as_ref().and_then(|state| state.sentence(&report));
+        report.condition = state.filter(|_| replay.is_some()).and_then(|state| state.condition(&report));
         match report.summary.as_ref().filter(|_| !reporter.is_quiet()) {
             Some(summary) if is_table => self.output.text(&format!("{summary}.\n\n"))?,
             Some(summary) => reporter.note(summary),

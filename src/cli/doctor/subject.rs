@@ -1,6 +1,6 @@
 //! `doctor NAME` always answers. A job without a problem was stopped, purged or scaled to 0, or it is healthy.
 
-use raftscope::doctor::{DoctorReport, Health};
+use raftscope::doctor::{DoctorReport, Health, JobCondition};
 use raftscope::error::Error;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{ActHistory, IdleJob, IdleWatch, Wanted};
@@ -25,6 +25,13 @@ impl SubjectState {
         match self {
             SubjectState::Idle(idle) => Some(idle.to_string()),
             SubjectState::Health(health) => health.sentence(report),
+        }
+    }
+
+    pub fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
+        match self {
+            SubjectState::Idle(_) => Some(JobCondition::Idle),
+            SubjectState::Health(health) => health.condition(report),
         }
     }
 }

@@ -8,7 +8,7 @@ mod claim_stuck;
 mod crash_loop;
 mod deployment_failed;
 mod deployment_paused;
-mod deployment_reverted;
+pub(super) mod deployment_reverted;
 mod deployment_stalled;
 mod drain_unfinished;
 mod driver_unhealthy;

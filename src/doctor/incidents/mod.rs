@@ -181,7 +181,7 @@ impl IncidentSummary {
         })
     }
 
-    /// `problems` are those of its own that are listed. They are all open, or have all ended.
+    /// `problems` are those of its own that are listed.
     pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
         problems.sort_by_cached_key(|problem| telling(problem));
         let is_whole =

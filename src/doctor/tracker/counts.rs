@@ -9,6 +9,7 @@ use foldhash::{HashMap, HashSet};
 use super::allocs::TrackedAlloc;
 use super::nodes::TrackedNode;
 use crate::doctor::Mark;
+use crate::doctor::capacity::{Capacity, CurrentCapacity};
 use crate::doctor::needs::{GroupNeeds, Objection};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
@@ -56,6 +57,7 @@ pub struct JobAllocs {
     pub short_by: Option<Mark>,
     /// When the job first had all that it wants.
     pub complete: Option<Mark>,
+    pub(in crate::doctor) capacity: Option<CurrentCapacity>,
     is_on_every_node: bool,
     has_started: bool,
 }
@@ -265,6 +267,12 @@ impl JobAllocs {
                 (outage, _) => *outage = Some(Outage { from: now, until: None }),
             }
         }
+        self.capacity = Capacity::of(job, &self.groups).map(|capacity| {
+            let is_same = |old: &CurrentCapacity| {
+                old.capacity.working == capacity.working && old.capacity.is_short() == capacity.is_short()
+            };
+            CurrentCapacity { capacity, since: self.capacity.filter(is_same).map_or(now, |old| old.since) }
+        });
         if job.stop {
             self.complete = None;
         } else if self.groups.iter().all(|group| group.short_since.is_none() && group.lacking.is_empty()) {

@@ -1,4 +1,6 @@
-//! The latest series of leader elections.
+//! The latest leader elections.
+
+use std::collections::VecDeque;
 
 use crate::doctor::Mark;
 use crate::doctor::problem::MINUTE;
@@ -24,4 +26,23 @@ impl Elections {
             _ => Elections { first: at, last: at, count: 1, longest_gap: 0 },
         }
     }
+}
+
+/// The elections of the last hour.
+#[derive(Default)]
+pub struct RecentElections(VecDeque<Mark>);
+
+impl RecentElections {
+    pub(super) fn add(&mut self, at: Mark) {
+        self.0.retain(|earlier| is_recent(*earlier, at));
+        self.0.push_back(at);
+    }
+
+    pub fn count(&self, now: Mark) -> usize {
+        self.0.iter().filter(|at| is_recent(**at, now)).count()
+    }
+}
+
+fn is_recent(election: Mark, now: Mark) -> bool {
+    now.since(election).is_some_and(|age| age < 60 * MINUTE)
 }

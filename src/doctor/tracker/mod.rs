@@ -39,7 +39,7 @@ use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 use acts::RecentActs;
 use allocs::TrackedAlloc;
-use elections::Elections;
+use elections::{Elections, RecentElections};
 use jobs::TrackedJob;
 use nodes::TrackedNode;
 use scheduler::TrackedScheduler;
@@ -65,6 +65,7 @@ pub(super) struct Tracker {
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub elections: Option<Elections>,
+    pub recent_elections: RecentElections,
     pub scheduler: TrackedScheduler,
     pub acts: RecentActs,
     /// The last entry that deleted a volume claim. Only the server knows which claim that was.
@@ -131,6 +132,7 @@ impl Tracker {
             match &act.action {
                 Action::Cluster(ClusterAction::Elected) if is_timed && now.index > FIRST_ELECTION => {
                     self.elections = Some(Elections::with(self.elections, now));
+                    self.recent_elections.add(now);
                     self.touched.push(CheckTarget::Servers);
                 }
                 Action::Object(token, ObjectAction::Deleted)

@@ -209,8 +209,8 @@ impl Tracker {
             let arrival = self.nodes.get(node).and_then(TrackedNode::last_arrival).map(|turn| turn.at);
             setup.into_iter().chain([arrival.unwrap_or(now)])
         };
-        let JobAllocs { groups, misplaced, complete, .. } = &mut tracked.allocs;
-        for group in groups {
+        let JobAllocs { groups, misplaced, complete, capacity, .. } = &mut tracked.allocs;
+        for group in groups.iter_mut() {
             let allocs = || own().filter(|alloc| alloc.task_group == group.name);
             let outage = group.outage.as_mut().map(|outage| &mut outage.from);
             for mark in group.short_since.iter_mut().chain(outage) {
@@ -223,6 +223,11 @@ impl Tracker {
             for (node, mark) in &mut group.lacking {
                 bound(mark, &mut losses.remove(node).into_iter().flatten().chain(arrival(node)));
             }
+        }
+        if let Some(current) = capacity.as_mut().filter(|current| current.capacity.working == 0 && current.since == now)
+        {
+            let outages = groups.iter().filter_map(|group| group.outage).map(|outage| outage.from);
+            current.since = outages.max_by_key(|from| from.time).unwrap_or(now);
         }
         for (alloc, mark) in misplaced {
             let node = state.alloc(alloc).and_then(|alloc| state.node(&alloc.node_id));

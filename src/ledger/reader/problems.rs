@@ -7,7 +7,7 @@ use super::LedgerFile;
 use crate::doctor::{Mark, Problem};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, migrate, revisions};
+use crate::ledger::{LedgerError, LedgerSummary, migrate, revisions, summary};
 use crate::types::Index;
 
 impl LedgerFile {
@@ -48,10 +48,11 @@ impl LedgerFile {
     /// The entry after which every problem was recorded, apart from those in gaps.
     #[doc(hidden)]
     pub fn first_examined(&self) -> Result<Mark, LedgerError> {
-        self.read(|conn| {
-            let base = conn.value("SELECT min(idx) FROM snapshot", [])?.map(index);
-            Ok(mark(conn, base.max(Unrecorded::Problems.through(conn)?).unwrap_or_default())?)
-        })
+        self.read(|conn| Ok(mark(conn, summary::first_examined(conn)?)?))
+    }
+
+    pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
+        self.read(|conn| Ok(LedgerSummary::read(conn, self.gaps.len())?))
     }
 
     /// An entry with its time, if the ledger has that.

@@ -9,11 +9,15 @@ use crate::audit::Audited;
 use crate::fsm::state::State;
 use crate::ledger::findings::{self, AuditedSpan};
 use crate::ledger::sql::{CachedQueries, index, int};
-use crate::ledger::{Ledger, LedgerError, LedgerGap, coverage};
+use crate::ledger::{Ledger, LedgerError, LedgerGap, LedgerSummary, coverage};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
 impl LedgerWriter<'_> {
+    pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
+        LedgerSummary::read(&self.ledger.conn, self.gaps.len()).map_err(|error| self.ledger.failed(error.into()))
+    }
+
     /// Marks what an audit of the same replay found and the ledger knew before.
     pub fn mark_known(&mut self, audited: &mut Audited) {
         self.attempt(|writer| Ok(findings::mark_known(&writer.ledger.conn, audited, writer.last)?));

@@ -7,9 +7,9 @@ use rusqlite::{Result as Sqlite, params};
 use super::LedgerWriter;
 use crate::doctor::{Mark, Problem, ProblemRevision};
 use crate::ledger::reader::problems::{mark, problem_at};
-use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
+use crate::ledger::{LedgerError, revisions};
 
 /// What the last commit saved.
 pub(super) struct SavedProblems {
@@ -51,11 +51,8 @@ impl ProblemRow {
         self.found <= idx && outlasts(&self.problem, idx)
     }
 
-    /// Keeps its ID, start and cause, and takes all else from `later`.
     fn continued(&self, later: &Problem) -> Self {
-        let Problem { since, cause, id, .. } = &self.problem;
-        let cause = cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= since.index));
-        ProblemRow { problem: Problem { since: *since, cause, id: id.clone(), ..later.clone() }, ..*self }
+        ProblemRow { problem: self.problem.continued(later), ..*self }
     }
 }
 
@@ -171,6 +168,13 @@ impl LedgerWriter<'_> {
         changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, key(&row.problem)));
         changed.into_iter().try_for_each(|row| self.insert_problem(row))?;
         Unrecorded::Problems.filled(conn, index(from), index(self.end))
+    }
+
+    /// The open problems that began before this replay, and the latest of those that have ended.
+    pub(crate) fn problems_before_base(&self) -> Result<Vec<Problem>, LedgerError> {
+        let sql = "SELECT json FROM problem WHERE idx <= ? ORDER BY until_idx DESC NULLS FIRST LIMIT 20000";
+        let problems = self.ledger.conn.rows(sql, [self.base], |row| problem_at(row, 0));
+        problems.map_err(|error| self.ledger.failed(error.into()))
     }
 
     fn seam(&self, idx: i64) -> Sqlite<Seam> {

@@ -1,4 +1,4 @@
-//! Three real servers on loopback, without clients.
+//! Three real servers on loopback.
 
 use std::net::TcpStream;
 use std::path::Path;
@@ -82,6 +82,20 @@ impl Cluster {
         let settings = Settings { version: VERSION, name, role: Role::Server, ports, more };
         self.servers[n].process = Some(AgentProcess::spawn(&settings, &self.dir().join(name)));
         eventually(|| TcpStream::connect(("127.0.0.1", ports.http)).ok()).expect("the server does not start");
+    }
+
+    /// Starts a client, and returns it with the ID of its node.
+    pub fn add_client(&self, name: &str) -> (AgentProcess, String) {
+        let servers = self.servers.each_ref().map(|server| format!("127.0.0.1:{}", server.ports.rpc));
+        let more = &format!("client {{\nservers = {servers:?}\n}}");
+        let settings = Settings { version: VERSION, name, role: Role::Client, ports: Ports::free(), more };
+        let process = AgentProcess::spawn(&settings, &self.dir().join(name));
+        let id = eventually(|| {
+            let nodes = self.request(text(&self.root, "SecretID"), "GET", "nodes", &Value::Null)?.body;
+            let node = nodes.as_array()?.iter().find(|node| node["Name"] == name && node["Status"] == "ready")?;
+            Some(text(node, "ID").to_owned())
+        });
+        (process, id.expect("the client does not join"))
     }
 
     pub fn kill(&mut self, n: usize) {

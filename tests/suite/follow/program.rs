@@ -52,6 +52,10 @@ impl Following {
         following
     }
 
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Reads the messages up to one with these words.
     pub fn waits_for(&self, words: &str) {
         while !self.stderr.recv_timeout(PATIENCE).unwrap_or_else(|_| panic!("no {words:?}")).contains(words) {}

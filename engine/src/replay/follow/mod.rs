@@ -141,6 +141,19 @@ impl Follower {
         self.cause
     }
 
+    /// How many reads of the log have failed. The first two of a series do not count: a server's files are
+    /// inconsistent for moments.
+    #[doc(hidden)]
+    pub fn failed_reads(&self) -> u64 {
+        self.tail.failed_reads
+    }
+
+    /// Whether a step without entries shows that the server has written none.
+    #[doc(hidden)]
+    pub fn is_at_end(&self) -> bool {
+        self.tail.troubled_reads == 0 && !self.plan.committed_only && !self.has_waited
+    }
+
     /// A replay at the oldest base that is kept; `None` while the log is empty.
     pub fn start(&mut self, mut notes: impl Notes) -> Result<Option<Replay>, Error> {
         // Later starts use the very entries that caused them.

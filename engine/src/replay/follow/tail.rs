@@ -36,7 +36,10 @@ pub(super) struct LogTail {
     unproven: Vec<RangeInclusive<Index>>,
     /// Until then an error more likely means a wrong path than a server that is away.
     has_begun: bool,
-    troubled_reads: u64,
+    /// How many reads in a row have had trouble.
+    pub troubled_reads: u64,
+    /// All reads whose trouble had lasted long enough for a warning.
+    pub failed_reads: u64,
 }
 
 impl LogTail {
@@ -52,6 +55,7 @@ impl LogTail {
             unproven: Vec::new(),
             has_begun: is_unused(path),
             troubled_reads: 0,
+            failed_reads: 0,
         }
     }
 
@@ -90,6 +94,7 @@ impl LogTail {
         drop(mirror);
         self.has_begun = true;
         self.troubled_reads = if trouble.is_some() { self.troubled_reads + 1 } else { 0 };
+        self.failed_reads += u64::from(self.troubled_reads >= PATIENCE);
         if let Some(trouble) = trouble.filter(|_| self.troubled_reads == PATIENCE) {
             notes.warn(trouble);
         }

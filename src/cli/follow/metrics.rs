@@ -1,0 +1,36 @@
+//! The flags for Prometheus metrics, which `doctor` and the recorder share.
+
+use clap::Args;
+use raftscope::error::Error;
+use raftscope::metrics::{DEFAULT_LIMIT, MetricsServer};
+
+use crate::cli::terminal::Reporter;
+
+#[derive(Args, Debug, Default)]
+#[command(next_help_heading = "Metrics")]
+pub struct MetricsFlags {
+    /// While following, serve Prometheus metrics at http://ADDR/metrics, such as 127.0.0.1:9650. `:9650` listens on
+    /// every interface.
+    #[arg(long, value_name = "ADDR", requires = "follow")]
+    metrics_listen: Option<String>,
+    /// Give series to at most so many incidents, so many problems and so many jobs; 2000 by default.
+    #[arg(long, value_name = "N", hide_short_help = true)]
+    metrics_limit: Option<usize>,
+}
+
+impl MetricsFlags {
+    pub fn limit(&self) -> usize {
+        self.metrics_limit.unwrap_or(DEFAULT_LIMIT)
+    }
+
+    /// `None` unless the user asked for a port.
+    pub fn serve(&self, reporter: &Reporter) -> Result<Option<MetricsServer>, Error> {
+        let Some(address) = &self.metrics_listen else { return Ok(None) };
+        let server = MetricsServer::start(address, self.limit()).map_err(|error| {
+            let hint = if error.kind() == std::io::ErrorKind::InvalidInput { "; try 127.0.0.1:9650" } else { "" };
+            Error::Usage(format!("cannot serve the metrics on `{address}`: {error}{hint}"))
+        })?;
+        reporter.note(format!("serving metrics at http://{}/metrics", server.address()));
+        Ok(Some(server))
+    }
+}

@@ -1,0 +1,129 @@
+//! The diagnosis of a log that is being followed.
+//!
+//! A doctor forgets the problems that have ended, and a new replay begins later than the last one did. Either would
+//! give an open incident another ID, so the watch remembers what they lose.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+use super::checks::{family, wrong_count};
+use super::{Doctor, DoctorReport, Problem};
+use crate::audit::fault::Fault;
+use crate::follow::StartCause;
+use crate::replay::Replay;
+use crate::types::Index;
+
+pub struct IncidentWatch {
+    /// For suggested commands.
+    path: PathBuf,
+    /// The ended problems of open incidents.
+    earlier: BTreeMap<String, Problem>,
+    /// The open problems of the last report.
+    open: Vec<Problem>,
+    /// Those that began before the base of this replay, until its first report.
+    inherited: Vec<Problem>,
+    /// The same, by the ID under which this replay knows them.
+    continued: HashMap<String, Problem>,
+    base: Index,
+    /// The last entry, and when it was read.
+    last_read: Option<(Index, Instant)>,
+}
+
+impl IncidentWatch {
+    pub fn new(path: PathBuf) -> Self {
+        IncidentWatch {
+            path,
+            earlier: BTreeMap::new(),
+            open: Vec::new(),
+            inherited: Vec::new(),
+            continued: HashMap::new(),
+            base: Index(0),
+            last_read: None,
+        }
+    }
+
+    pub fn start_over(&mut self, cause: StartCause, replay: &Replay) {
+        let known = std::mem::take(&mut self.earlier).into_values().chain(self.open.drain(..)).collect();
+        self.base = replay.base.index();
+        self.inherit(if cause == StartCause::Replaced { Vec::new() } else { known });
+    }
+
+    /// Takes what is known of the time before the replay, in place of what the watch remembers of it.
+    pub(crate) fn inherit(&mut self, mut known: Vec<Problem>) {
+        known.retain(|problem| problem.since.index <= self.base);
+        let had_ended = |problem: &Problem| problem.until.is_some_and(|until| until.index <= self.base);
+        // Wrong counts, and the problems of an older ledger, have no ID yet.
+        known.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
+        let (ended, inherited): (Vec<_>, _) = known.into_iter().partition(had_ended);
+        (self.earlier, self.inherited) = (ended.into_iter().map(by_id).collect(), inherited);
+        self.continued.clear();
+    }
+
+    /// Makes the doctor forget its resolved problems.
+    pub fn diagnose(&mut self, doctor: &mut Doctor<'_>, faults: &[Fault], replay: &Replay) -> DoctorReport {
+        let report = self.report(doctor, Vec::new(), faults.iter().map(wrong_count::problem), replay);
+        doctor.forget_resolved();
+        report
+    }
+
+    /// `problems` are those that the doctor has forgotten since the last report.
+    pub(crate) fn report(
+        &mut self,
+        doctor: &Doctor<'_>,
+        mut problems: Vec<Problem>,
+        wrong_counts: impl Iterator<Item = Problem>,
+        replay: &Replay,
+    ) -> DoctorReport {
+        // After a hole that no snapshot bridges, the state is not that of the last entry.
+        let is_current = replay.reached.index == replay.range.1;
+        let quiet = if is_current { self.quiet_since(doctor.now().index) } else { Duration::ZERO };
+        let (now, current) = doctor.problems_after(quiet, replay.state());
+        problems.extend(current);
+        problems.extend(wrong_counts.map(|problem| Problem { id: problem.own_id(), ..problem }));
+        self.continue_inherited(&mut problems);
+        let ended;
+        (self.open, ended) = problems.into_iter().partition(|problem| problem.open);
+        self.earlier.extend(ended.into_iter().map(by_id));
+        self.open.iter().for_each(|problem| _ = self.earlier.remove(&problem.id));
+        let all = self.open.iter().chain(self.earlier.values()).cloned().collect();
+        let report = DoctorReport::new(all, &[], now, replay.reached.is_sure() && doctor.is_complete(), &self.path);
+        let open: HashSet<_> = report.problems.iter().filter(|one| one.open).map(|one| &one.incident).collect();
+        let needed = report.problems.iter().filter(|problem| open.contains(&problem.incident));
+        let needed: HashSet<_> = needed.map(|problem| &problem.id).collect();
+        self.earlier.retain(|id, _| needed.contains(id));
+        report
+    }
+
+    /// How long the follower has waited for the entry after this one. No clock but its own is trusted.
+    fn quiet_since(&mut self, entry: Index) -> Duration {
+        match self.last_read {
+            Some((index, read)) if index == entry => read.elapsed(),
+            _ => {
+                self.last_read = Some((entry, Instant::now()));
+                Duration::ZERO
+            }
+        }
+    }
+
+    /// Gives each problem whose start this replay lacks the ID, start and cause that were known before.
+    fn continue_inherited(&mut self, problems: &mut [Problem]) {
+        let key = |one: &Problem| (family(&one.check).to_owned(), one.namespace.clone(), one.object.clone());
+        let mut inherited: HashMap<_, _> = self.inherited.drain(..).map(|known| (key(&known), known)).collect();
+        for problem in problems {
+            if !inherited.is_empty()
+                && (problem.since.index <= self.base || problem.since.or_earlier)
+                && let Some(known) = inherited.remove(&key(problem))
+            {
+                self.continued.insert(problem.id.clone(), known);
+            }
+            if let Some(known) = self.continued.get(&problem.id) {
+                *problem = known.continued(problem);
+            }
+        }
+    }
+}
+
+fn by_id(problem: Problem) -> (String, Problem) {
+    (problem.id.clone(), problem)
+}

@@ -1,0 +1,103 @@
+//! The metrics of the cluster: incidents, problems, jobs and elections.
+
+use super::Observation;
+use super::families::{Families, Series, unix_seconds};
+use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity};
+use crate::types::JobKey;
+use crate::words::first_of;
+
+/// An incident's description names so many of its objects.
+const NAMES: usize = 10;
+
+/// Each list has its most urgent items first, so the limit cuts the others.
+pub(super) fn add(families: &mut Families, observation: &Observation, limit: usize) {
+    let report = &observation.report;
+    let mut incidents = report.incidents(true);
+    let mut problems = Vec::from_iter(report.problems.iter().filter(|problem| problem.open));
+    let mut jobs = Vec::from_iter(observation.replayed.iter().flat_map(|replayed| &replayed.jobs));
+    jobs.sort_unstable_by_key(|(key, capacity)| (!capacity.is_short(), capacity.working > 0, key));
+    let is_of = |severity| move |incident: &&Incident<'_>| worst(incident) == severity;
+    let totals = [ProblemSeverity::Error, ProblemSeverity::Warning].map(|severity| {
+        Series::new(incidents.iter().filter(is_of(severity)).count() as f64).label("severity", severity.name())
+    });
+    families.gauges("open_incidents", "Open incidents, whatever the limit on series.", totals);
+    let dropped = [("incident", incidents.len()), ("problem", problems.len()), ("job", jobs.len())];
+    let dropped = dropped.map(|(kind, all)| Series::new(all.saturating_sub(limit) as f64).label("kind", kind));
+    families.gauges(
+        "dropped_objects",
+        "Incidents, problems and jobs that --metrics-limit leaves without series.",
+        dropped,
+    );
+    let wrong_counts = problems.iter().filter(|problem| problem.check == Problem::WRONG_COUNT).count();
+    families.gauge("wrong_counts", "Jobs whose summary is wrong now.", wrong_counts as f64);
+    incidents.truncate(limit);
+    problems.truncate(limit);
+    jobs.truncate(limit);
+    add_incidents(families, &incidents, report);
+    add_problems(families, &problems);
+    add_jobs(families, &jobs);
+    if let Some(replayed) = &observation.replayed {
+        families.gauge("raft_term", "The term of the last entry. Each election raises it.", replayed.term.0 as f64);
+        families.gauge("recent_elections", "Leader elections in the last hour.", replayed.elections as f64);
+    }
+}
+
+/// A filter can hide the problem that makes the whole incident an error.
+fn worst(incident: &Incident<'_>) -> ProblemSeverity {
+    incident.problems.iter().map(|problem| problem.severity).min().unwrap_or(incident.severity)
+}
+
+fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &DoctorReport) {
+    let of = |incident: &Incident<'_>, value| Series::new(value).label("incident", incident.id);
+    let open = incidents.iter().map(|incident| of(incident, 1.0).label("severity", worst(incident).name()));
+    families.gauges("incident_open", "An open incident. Its ID stays while its problems come and go.", open);
+    let described = incidents.iter().map(|incident| {
+        let first = incident.problems.first();
+        let text = first.filter(|_| !incident.is_whole && incident.problems.len() == 1).map(|problem| &*problem.text);
+        let mut names = Vec::from_iter(incident.problems.iter().map(|problem| problem.object_name()));
+        let mut seen = std::collections::HashSet::new();
+        names.retain(|name| seen.insert(name.clone()));
+        of(incident, 1.0)
+            .text("text", text.unwrap_or(incident.text))
+            .text("cause", incident.cause.map_or("", |cause| &cause.text))
+            .text("sender", incident.cause.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
+            .text("objects", &first_of(&names, NAMES))
+            .text("next", first.map_or("", |problem| &problem.next))
+    });
+    families.gauges("incident_info", "What an open incident is, and what led to it. The labels change.", described);
+    let starts = incidents.iter().filter_map(|incident| Some(of(incident, unix_seconds(incident.since.time?))));
+    families.gauges("incident_start_timestamp_seconds", "When an open incident began, at the latest.", starts);
+    let durations = incidents.iter().filter_map(|incident| {
+        let nanos = report.at.since(incident.since)?;
+        Some(of(incident, (nanos.max(0) / 1_000_000_000) as f64))
+    });
+    families.gauges("incident_duration_seconds", "How long an open incident has lasted, at least.", durations);
+}
+
+fn add_problems(families: &mut Families, problems: &[&Problem]) {
+    let series = problems.iter().map(|problem| {
+        Series::new(problem.since.time.map_or(f64::NAN, unix_seconds))
+            .label("problem", &problem.id)
+            .label("incident", &problem.incident)
+            .label("check", &problem.check)
+            .label("severity", problem.severity.name())
+            .text("namespace", problem.namespace.as_deref().unwrap_or_default())
+            .label("object_kind", problem.object_kind.name())
+            .text("object", &problem.object)
+    });
+    let help = "When an open problem began, at the latest. NaN if the log has no times.";
+    families.gauges("problem_start_timestamp_seconds", help, series);
+}
+
+fn add_jobs(families: &mut Families, jobs: &[&(JobKey, Capacity)]) {
+    // Prometheus gives each target a `job` label of its own.
+    let series = |number: fn(&Capacity) -> i64| {
+        jobs.iter().map(move |(key, capacity)| {
+            Series::new(number(capacity) as f64).label("namespace", &key.namespace).label("job_id", &key.id)
+        })
+    };
+    let help = "The allocations that a service or system job asks for.";
+    families.gauges("job_wanted_allocations", help, series(|capacity| capacity.wanted));
+    let help = "Those of them that run, with all their tasks started.";
+    families.gauges("job_working_allocations", help, series(|capacity| capacity.working));
+}

@@ -1,0 +1,101 @@
+//! Collects series, and writes them in Prometheus's text format.
+
+use prometheus::TextEncoder;
+use prometheus::proto::{Counter, Gauge, LabelPair, Metric, MetricFamily, MetricType};
+
+use super::Observation;
+use crate::error::Error;
+use crate::render::text::visible;
+use crate::types::text::cut;
+
+/// In characters. A task can fail with pages of text.
+const LONGEST_TEXT: usize = 600;
+
+pub(super) struct Families {
+    /// Every series has it, so that one Prometheus can watch several clusters.
+    cluster_id: String,
+    families: Vec<MetricFamily>,
+}
+
+pub(super) struct Series {
+    labels: Vec<LabelPair>,
+    value: f64,
+}
+
+impl Series {
+    pub fn new(value: f64) -> Self {
+        Series { labels: Vec::new(), value }
+    }
+
+    /// A label that tells this series from the others. Prometheus treats an empty one as missing.
+    pub fn label(mut self, name: &str, value: &str) -> Self {
+        if !value.is_empty() {
+            let mut label = LabelPair::default();
+            label.set_name(name.to_owned());
+            label.set_value(value.to_owned());
+            self.labels.push(label);
+        }
+        self
+    }
+
+    /// A label for people to read.
+    pub fn text(self, name: &str, text: &str) -> Self {
+        self.label(name, &visible(&cut(text, LONGEST_TEXT)))
+    }
+}
+
+impl Families {
+    pub fn new(observation: Option<&Observation>) -> Self {
+        Families { cluster_id: observation.map(|one| one.cluster_id.clone()).unwrap_or_default(), families: Vec::new() }
+    }
+
+    /// Adds nothing without a series.
+    pub fn gauges(&mut self, name: &str, help: &str, series: impl IntoIterator<Item = Series>) {
+        self.add(name, help, MetricType::GAUGE, series.into_iter().collect());
+    }
+
+    /// Adds nothing if the value is unknown.
+    pub fn gauge(&mut self, name: &str, help: &str, value: impl Into<Option<f64>>) {
+        self.gauges(name, help, value.into().map(Series::new));
+    }
+
+    pub fn counter(&mut self, name: &str, help: &str, value: u64) {
+        self.add(name, help, MetricType::COUNTER, vec![Series::new(value as f64)]);
+    }
+
+    fn add(&mut self, name: &str, help: &str, kind: MetricType, series: Vec<Series>) {
+        if series.is_empty() {
+            return;
+        }
+        let metric = |series: Series| {
+            let Series { labels, value } = series.label("cluster_id", &self.cluster_id);
+            let mut metric = Metric::from_label(labels);
+            if kind == MetricType::COUNTER {
+                let mut counter = Counter::default();
+                counter.set_value(value);
+                metric.set_counter(counter);
+            } else {
+                let mut gauge = Gauge::default();
+                gauge.set_value(value);
+                metric.set_gauge(gauge);
+            }
+            metric
+        };
+        let mut family = MetricFamily::default();
+        family.set_name(format!("raftscope_{name}"));
+        family.set_help(help.to_owned());
+        family.set_field_type(kind);
+        family.set_metric(series.into_iter().map(metric).collect());
+        self.families.push(family);
+    }
+
+    pub fn text(&self) -> Result<String, Error> {
+        let text = TextEncoder::new().encode_to_string(&self.families);
+        text.map_err(|error| Error::Internal(format!("cannot write the metrics: {error}")))
+    }
+}
+
+/// With milliseconds, as Prometheus has them.
+pub(super) fn unix_seconds(time: jiff::Timestamp) -> f64 {
+    time.as_millisecond() as f64 / 1000.0
+}

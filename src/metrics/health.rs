@@ -1,0 +1,58 @@
+//! The metrics that say how far the others can be trusted.
+
+use std::time::Instant;
+
+use jiff::Timestamp;
+
+use super::Observation;
+use super::families::{Families, unix_seconds};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct FollowerHealth {
+    /// When it last read the log and brought its diagnosis up to date.
+    pub(super) diagnosed: Option<Timestamp>,
+    /// When it last saw the log grow.
+    pub(super) grew: Option<Instant>,
+    pub(super) failed_reads: u64,
+}
+
+pub(super) fn add_evidence(families: &mut Families, observation: &Observation) {
+    let report = &observation.report;
+    let help = "Problems that began after this entry are known from their start.";
+    families.gauge("first_index", help, observation.first_index.0 as f64);
+    families.gauge("last_index", "The last entry that was diagnosed.", report.at.index.0 as f64);
+    families.gauge("gaps", "Ranges of entries that the log or the ledger lacks.", observation.gaps as f64);
+    let help = "1 if no problem can hide in missing or unreadable entries.";
+    families.gauge("evidence_complete", help, f64::from(u8::from(report.complete)));
+    let unreadable = observation.replayed.as_ref().map(|replayed| replayed.unreadable_entries as f64);
+    families.gauge("unreadable_entries", "Entries that cannot be decoded, or have an unknown type.", unreadable);
+    families.gauge("ledger_size_bytes", "The size of the ledger.", observation.ledger_bytes.map(|bytes| bytes as f64));
+}
+
+pub(super) fn add_single_run(families: &mut Families, observation: &Observation, now: Timestamp) {
+    add_clock(families, false, Some(now), age_by_clock(observation, now));
+}
+
+pub(super) fn add_follower(
+    families: &mut Families,
+    observation: Option<&Observation>,
+    follower: &FollowerHealth,
+    now: Timestamp,
+) {
+    // Once it has seen an entry come, it needs neither the entry's time nor the leader's clock.
+    let age = follower.grew.map(|grew| grew.elapsed().as_secs_f64()).or_else(|| age_by_clock(observation?, now));
+    add_clock(families, true, follower.diagnosed, age);
+    families.counter("read_errors_total", "Reads of the log that failed.", follower.failed_reads);
+}
+
+fn age_by_clock(observation: &Observation, now: Timestamp) -> Option<f64> {
+    observation.last_entry_time.map(|time| now.duration_since(time).as_secs_f64().max(0.0))
+}
+
+fn add_clock(families: &mut Families, is_following: bool, diagnosed: Option<Timestamp>, age: Option<f64>) {
+    families.gauge("following", "1 for a follower, 0 for a single run.", f64::from(u8::from(is_following)));
+    let help = "When the metrics were last brought up to date; 0 until the first replay has ended.";
+    families.gauge("diagnosis_timestamp_seconds", help, diagnosed.map_or(0.0, unix_seconds));
+    let help = "The age of the last entry. A leader writes one at least every minute.";
+    families.gauge("last_entry_age_seconds", help, age.map(|age| (age * 1000.0).round() / 1000.0));
+}

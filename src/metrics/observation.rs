@@ -1,0 +1,96 @@
+//! Everything that the metrics say of a cluster at one moment.
+
+use std::borrow::Cow;
+
+use jiff::Timestamp;
+
+use crate::doctor::{Capacity, Doctor, DoctorReport};
+use crate::filter::{EntryType, Facts, Filter, JobFact};
+use crate::ledger::{LedgerError, LedgerFile, LedgerSummary};
+use crate::replay::Replay;
+use crate::types::{Index, JobKey, Term};
+
+pub struct Observation {
+    /// Empty if the evidence lacks it.
+    pub(super) cluster_id: String,
+    pub(super) report: DoctorReport,
+    /// The report can be of a later moment.
+    pub(super) last_entry_time: Option<Timestamp>,
+    /// Problems that began after this entry are known from their start.
+    pub(super) first_index: Index,
+    pub(super) gaps: usize,
+    pub(super) replayed: Option<ReplayObservation>,
+    pub(super) ledger_bytes: Option<u64>,
+}
+
+/// What a ledger does not have.
+pub(super) struct ReplayObservation {
+    pub term: Term,
+    pub elections: usize,
+    pub unreadable_entries: usize,
+    pub jobs: Vec<(JobKey, Capacity)>,
+}
+
+impl Observation {
+    /// `report` has passed the `filter` already, which here chooses the jobs.
+    pub fn of_replay(report: DoctorReport, doctor: &Doctor<'_>, replay: &Replay, filter: &Filter) -> Self {
+        let (state, reached) = (replay.state(), &replay.reached);
+        let is_wanted = |key: &JobKey| {
+            let mut facts = Facts::of(reached.index, reached.term, EntryType::Snapshot);
+            let [namespace, job] = [&key.namespace, &key.id].map(|text| Some(Cow::Borrowed(&**text)));
+            let status = state.job(key).map(|job| job.status.as_str().into());
+            facts.add_job(JobFact { namespace, job, parent: Some("".into()), status });
+            filter.matches(&facts, reached.index)
+        };
+        let jobs = doctor.capacities(state).filter(|(key, _)| filter.is_empty() || is_wanted(key));
+        let replayed = ReplayObservation {
+            term: reached.term,
+            elections: doctor.elections_in_last_hour(report.at),
+            unreadable_entries: reached.undecodable.len() + reached.unknown_type.len(),
+            jobs: jobs.map(|(key, capacity)| (key.clone(), capacity)).collect(),
+        };
+        Observation {
+            cluster_id: state.cluster_id().map(ToString::to_string).unwrap_or_default(),
+            report,
+            last_entry_time: doctor.now().time,
+            first_index: replay.base.index(),
+            gaps: reached.passed.len() + usize::from(reached.stopped_by.is_some()),
+            replayed: Some(replayed),
+            ledger_bytes: None,
+        }
+    }
+
+    pub fn of_ledger(report: DoctorReport, ledger: &LedgerFile) -> Result<Self, LedgerError> {
+        Ok(Observation::of_nothing(report).with_ledger(&ledger.summary()?))
+    }
+
+    /// For a log without entries.
+    pub fn of_nothing(report: DoctorReport) -> Self {
+        let (cluster_id, last_entry_time) = (String::new(), report.at.time);
+        Observation {
+            cluster_id,
+            report,
+            last_entry_time,
+            first_index: Index(0),
+            gaps: 0,
+            replayed: None,
+            ledger_bytes: None,
+        }
+    }
+
+    /// A ledger reaches further back than the replay that is being recorded.
+    pub fn with_ledger(mut self, ledger: &LedgerSummary) -> Self {
+        if self.cluster_id.is_empty() {
+            self.cluster_id = ledger.cluster_id.clone().unwrap_or_default();
+        }
+        Observation { first_index: ledger.first_examined, gaps: ledger.gaps, ledger_bytes: Some(ledger.bytes), ..self }
+    }
+
+    /// Adds what an earlier replay of the same follower has seen.
+    pub(super) fn reaching_back_to(mut self, earlier: &Observation) -> Self {
+        if self.ledger_bytes.is_none() && self.cluster_id == earlier.cluster_id {
+            self.first_index = self.first_index.min(earlier.first_index);
+        }
+        self
+    }
+}

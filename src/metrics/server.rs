@@ -1,0 +1,119 @@
+//! Serves a follower's metrics over HTTP, on a thread of its own.
+
+use std::convert::Infallible;
+use std::net::{SocketAddr, TcpListener};
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use http_body_util::Full;
+use hyper::body::Bytes;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::TokioIo;
+use jiff::Timestamp;
+use tokio::task::{self, LocalSet};
+use tokio::time;
+
+use super::{FollowerHealth, Observation};
+
+/// Idle clients must not use up the file descriptors that the follower needs.
+const MOST_CONNECTIONS: usize = 64;
+const LONGEST_CONNECTION: Duration = Duration::from_secs(10);
+
+/// It serves until the program ends.
+pub struct MetricsServer {
+    address: SocketAddr,
+    published: Shared,
+}
+
+#[derive(Clone, Default)]
+struct Published {
+    observation: Option<Arc<Observation>>,
+    health: FollowerHealth,
+}
+
+#[derive(Clone, Default)]
+struct Shared(Arc<Mutex<Published>>);
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Published> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl MetricsServer {
+    /// `address` is `HOST:PORT`. As in Prometheus's exporters, `:PORT` means every interface.
+    pub fn start(address: &str, limit: usize) -> io::Result<Self> {
+        let host = if address.starts_with(':') { "0.0.0.0" } else { "" };
+        let listener = TcpListener::bind(format!("{host}{address}"))?;
+        listener.set_nonblocking(true)?;
+        let (address, published) = (listener.local_addr()?, Shared::default());
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let listener = {
+            let _context = runtime.enter();
+            tokio::net::TcpListener::from_std(listener)?
+        };
+        let shared = published.clone();
+        thread::Builder::new().spawn(move || LocalSet::new().block_on(&runtime, accept(listener, shared, limit)))?;
+        Ok(MetricsServer { address, published })
+    }
+
+    pub fn address(&self) -> SocketAddr {
+        self.address
+    }
+
+    /// After each read of the log. Without an observation, the last one still holds.
+    pub fn publish(&self, observation: Option<Observation>, failed_reads: u64) {
+        let mut published = self.published.lock();
+        (published.health.diagnosed, published.health.failed_reads) = (Some(Timestamp::now()), failed_reads);
+        let Some(mut observation) = observation else { return };
+        if let Some(earlier) = published.observation.take() {
+            let has_no_time = published.health.grew.is_none() && observation.last_entry_time.is_none();
+            if earlier.report.at.index != observation.report.at.index || has_no_time {
+                published.health.grew = Some(Instant::now());
+            }
+            observation = observation.reaching_back_to(&earlier);
+        }
+        published.observation = Some(Arc::new(observation));
+    }
+}
+
+async fn accept(listener: tokio::net::TcpListener, shared: Shared, limit: usize) {
+    const PAUSE: Duration = Duration::from_millis(50);
+    // Each connection holds one reference.
+    let shared = Rc::new(shared);
+    loop {
+        let accepted = if Rc::strong_count(&shared) > MOST_CONNECTIONS { None } else { listener.accept().await.ok() };
+        let Some((stream, _)) = accepted else {
+            time::sleep(PAUSE).await;
+            continue;
+        };
+        let shared = shared.clone();
+        let service = service_fn(move |request| std::future::ready(respond(&request, &shared, limit)));
+        let connection =
+            http1::Builder::new().half_close(true).keep_alive(false).serve_connection(TokioIo::new(stream), service);
+        task::spawn_local(time::timeout(LONGEST_CONNECTION, connection));
+    }
+}
+
+fn respond<B>(request: &Request<B>, shared: &Shared, limit: usize) -> Result<Response<Full<Bytes>>, Infallible> {
+    let (status, text) = match (request.method(), request.uri().path()) {
+        (&Method::GET | &Method::HEAD, "/metrics") => {
+            let Published { observation, health } = shared.lock().clone();
+            match super::text_of_follower(observation.as_deref(), &health, limit) {
+                Ok(text) => (StatusCode::OK, text),
+                Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),
+            }
+        }
+        (_, "/metrics") => (StatusCode::METHOD_NOT_ALLOWED, "use GET\n".to_owned()),
+        _ => (StatusCode::NOT_FOUND, "the metrics are at /metrics\n".to_owned()),
+    };
+    let mut response = Response::new(Full::from(text));
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8"));
+    Ok(response)
+}

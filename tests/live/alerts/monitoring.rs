@@ -1,0 +1,147 @@
+//! Prometheus and Alertmanager on loopback, and a webhook that keeps their notifications.
+
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command};
+use std::sync::{Arc, Mutex};
+
+use serde_json::Value;
+
+use crate::agent::{eventually, stdout_of};
+use crate::process::Ports;
+
+/// Dropping it is a `kill -9`.
+pub struct Running(pub Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+pub fn tool(name: &str) -> PathBuf {
+    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/prometheus/usr/bin").join(name);
+    assert!(program.exists(), "{} is missing; run .ci/tools", program.display());
+    program
+}
+
+pub fn check_metrics(dir: &Path, metrics: &[u8]) {
+    fs::write(dir.join("metrics.prom"), metrics).unwrap();
+    let input = File::open(dir.join("metrics.prom")).unwrap();
+    stdout_of(Command::new(tool("promtool")).args(["check", "metrics"]).stdin(input));
+}
+
+/// The body of the answer.
+fn get(port: u16, path: &str) -> Option<String> {
+    let (mut stream, mut response) = (TcpStream::connect(("127.0.0.1", port)).ok()?, String::new());
+    write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
+    stream.read_to_string(&mut response).ok()?;
+    Some(response.split_once("\r\n\r\n")?.1.to_owned())
+}
+
+pub struct Monitoring {
+    dir: PathBuf,
+    prometheus_port: u16,
+    notifications: Arc<Mutex<Vec<Value>>>,
+    _programs: [Running; 2],
+}
+
+impl Monitoring {
+    /// The rules are the deployed ones. The configurations get this test's addresses, and shorter intervals.
+    pub fn start(dir: &Path, followers: &[u16; 3]) -> Self {
+        let (Ports { http: prometheus_port, rpc: manager_port, .. }, (webhook_port, notifications)) =
+            (Ports::free(), webhook());
+        let deployed = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy/prometheus");
+        let copy = |name: &str, changes: &[(&str, String)]| {
+            let text = changes.iter().fold(fs::read_to_string(deployed.join(name)).unwrap(), |text, (old, new)| {
+                assert!(text.contains(old), "{name} has no {old}");
+                text.replace(old, new)
+            });
+            fs::write(dir.join(name), text).unwrap();
+        };
+        let local = |port: u16| format!("127.0.0.1:{port}");
+        let [one, two, three] = followers.map(local);
+        let targets = [("server-1:9650", one), ("server-2:9650", two), ("server-3:9650", three)];
+        copy("raftscope.rules.yml", &[]);
+        copy(
+            "prometheus.yml",
+            &[&targets[..], &[("15s", "2s".into()), ("127.0.0.1:9093", local(manager_port))]].concat(),
+        );
+        copy("alertmanager.yml", &[("10s", "1s".into()), ("1m", "2s".into()), ("127.0.0.1:5001", local(webhook_port))]);
+        let start = |command: &mut Command, name: &str| {
+            let log = File::create(dir.join(format!("{name}.log"))).unwrap();
+            command.arg(format!("--config.file={name}.yml")).env_clear().env("PATH", "/usr/bin:/bin").current_dir(dir);
+            Running(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap())
+        };
+        // Debian's build reads its templates from /usr/share, so it gets a view of its own of that folder.
+        let mut manager = Command::new("unshare");
+        manager.args([
+            "--mount",
+            "--propagation",
+            "private",
+            "sh",
+            "-c",
+            "mount --bind \"$0\" /usr/share && exec \"$@\"",
+        ]);
+        manager.arg(tool("../share")).arg(tool("prometheus-alertmanager"));
+        manager.args(["--storage.path=alertmanager", "--cluster.listen-address="]);
+        manager.arg(format!("--web.listen-address={}", local(manager_port)));
+        let mut prometheus = Command::new(tool("prometheus"));
+        prometheus
+            .arg("--storage.tsdb.path=prometheus")
+            .arg(format!("--web.listen-address={}", local(prometheus_port)));
+        let _programs = [start(&mut manager, "alertmanager"), start(&mut prometheus, "prometheus")];
+        eventually(|| get(manager_port, "/-/ready")).expect("Alertmanager does not start");
+        Monitoring { dir: dir.to_owned(), prometheus_port, notifications, _programs }
+    }
+
+    /// Waits until a query with one result has this value.
+    #[track_caller]
+    pub fn wait_for(&self, query: &str, expected: f64) {
+        let path =
+            format!("/api/v1/query?query={}", String::from_iter(form_urlencoded::byte_serialize(query.as_bytes())));
+        let value = || {
+            let answer: Value = serde_json::from_str(&get(self.prometheus_port, &path)?).ok()?;
+            answer["data"]["result"][0]["value"][1].as_str()?.parse::<f64>().ok()
+        };
+        let is_reached = eventually(|| value().filter(|value| *value == expected)).is_some();
+        assert!(is_reached, "{query} is {:?}, not {expected}\n{:#?}", value(), self.notifications());
+    }
+
+    pub fn notifications(&self) -> Vec<Value> {
+        self.notifications.lock().unwrap().clone()
+    }
+
+    /// Waits for the notification with this number; the first is 1. The rules themselves wait for up to a minute.
+    #[track_caller]
+    pub fn notification(&self, number: usize) -> Value {
+        let wait = || eventually(|| self.notifications().get(number - 1).cloned());
+        wait().or_else(wait).unwrap_or_else(|| panic!("no notification {number}: {:#?}", self.notifications()))
+    }
+
+    /// Checks what a follower serves.
+    pub fn check_metrics(&self, port: u16, secrets: &[&str]) {
+        let metrics = get(port, "/metrics").expect("no metrics");
+        check_metrics(&self.dir, metrics.as_bytes());
+        secrets.iter().for_each(|secret| assert!(!metrics.contains(secret), "{secret} is in\n{metrics}"));
+    }
+}
+
+fn webhook() -> (u16, Arc<Mutex<Vec<Value>>>) {
+    let (listener, received) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::<Mutex<Vec<Value>>>::default());
+    let (port, kept) = (listener.local_addr().unwrap().port(), received.clone());
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let mut reader = BufReader::new(&stream);
+            let head =
+                Vec::from_iter(reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()));
+            let length = head.iter().find_map(|line| line.strip_prefix("Content-Length: ")?.parse().ok()).unwrap();
+            kept.lock().unwrap().push(serde_json::from_reader(reader.take(length)).unwrap());
+            (&stream).write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n").unwrap();
+        }
+    });
+    (port, received)
+}
