@@ -1,6 +1,7 @@
-//! `report`: a post-mortem as one HTML page for people who do not have raftscope.
+//! `report`: a post-mortem for people who do not have raftscope, as one HTML page or as Markdown.
 
 mod ledger;
+mod text;
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
@@ -9,7 +10,7 @@ use std::fs::File;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use raftscope::audit::report::{AuditPlan, AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::doctor::{Doctor, DoctorReport, Mark};
@@ -24,7 +25,7 @@ use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::report::postmortem::PostMortem;
 use raftscope::report::track::Tracks;
-use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html};
+use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html, markdown};
 use raftscope::rows::LogBodies;
 use raftscope::types::text::cut;
 use raftscope::types::{Index, JobKey, Term};
@@ -45,12 +46,14 @@ const ENTRIES: usize = 60;
 const CHANGES: usize = 24;
 const LETTERS: usize = 160;
 
-/// One self-contained HTML page for a post-mortem: problems, their causes, and a timeline.
+/// A post-mortem as one HTML page or as Markdown: problems, their causes, and a timeline.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope report [OPTIONS] -o <FILE> [NAME] [PATH]",
+    override_usage = "raftscope report [OPTIONS] -o <FILE> [NAME] [PATH]
+       raftscope report [OPTIONS] --format markdown [NAME] [PATH]",
     before_help = "Examples:
   raftscope report -o report.html server/raft
+  raftscope report --format markdown --tz Europe/Berlin server/raft
   raftscope report --rules 2.0.5 -o report.html server/raft
   raftscope report --filter parent=report --prove -o report.html server/raft"
 )]
@@ -58,8 +61,17 @@ pub struct ReportCommand {
     #[command(flatten)]
     ask: AskFlags,
     /// The file to write; `-` is standard output. Of existing files, only earlier reports are overwritten.
-    #[arg(short = 'o', long, value_name = "FILE")]
-    output: PathBuf,
+    #[arg(
+        short = 'o',
+        long,
+        value_name = "FILE",
+        required_unless_present = "format",
+        required_if_eq("format", "html")
+    )]
+    output: Option<PathBuf>,
+    /// The output format; html by default.
+    #[arg(long, value_name = "FORMAT", ignore_case = true)]
+    format: Option<ReportFormat>,
     /// Test each cause: replay without the guilty entry, or with its fault removed, and see if the count is right then.
     #[arg(long)]
     prove: bool,
@@ -74,8 +86,17 @@ pub struct ReportCommand {
     unsafe_show_secrets: bool,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum ReportFormat {
+    /// One self-contained page with charts.
+    Html,
+    /// Text to paste into a ticket. Without -o, it goes to standard output.
+    #[value(alias = "md")]
+    Markdown,
+}
+
 struct MadePage {
-    html: String,
+    text: String,
     complete: bool,
     /// Nothing was checked.
     is_empty: bool,
@@ -89,24 +110,25 @@ fn fitted(draw: impl Fn(usize) -> String) -> String {
 impl ReportCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.ask.narrow(&mut self.query, "report")?;
-        let is_page = |page: File| {
+        let mark = if self.is_markdown() { markdown::MARK } else { html::MARK };
+        let is_report = |report: File| {
             let mut first = Vec::new();
-            let read = page.take(html::MARK.len() as u64).read_to_end(&mut first);
-            read.is_ok() && first == html::MARK.as_bytes()
+            report.take(mark.len() as u64).read_to_end(&mut first).is_ok() && first == mark.as_bytes()
         };
-        let is_file = self.output != Path::new("-");
-        let output = is_file.then(|| OutputFile::create(&self.output, is_page)).transpose();
-        let output = output.map_err(|e| cannot_write(&self.output, e))?;
-        let MadePage { html: page, complete, is_empty } = match LedgerFile::open(&path)? {
+        let name = self.output.as_deref().filter(|name| *name != Path::new("-"));
+        let create = |name| OutputFile::create(name, is_report).map_err(|e| cannot_write(name, e));
+        let output = name.map(create).transpose()?;
+        let MadePage { text, complete, is_empty } = match LedgerFile::open(&path)? {
             Some(ledger) => self.of_ledger(&ledger, &path, reporter)?,
+            None if self.is_markdown() => self.markdown_of_log(&path, reporter)?,
             None => self.of_log(&path, reporter)?,
         };
-        if let Some(mut output) = output {
-            let written = output.file.write_all(page.as_bytes()).and_then(|()| output.finish());
-            written.map_err(|e| cannot_write(&self.output, e))?;
-            reporter.note(format!("the report is in {}", self.output.display()));
+        if let Some((name, mut output)) = name.zip(output) {
+            let written = output.file.write_all(text.as_bytes()).and_then(|()| output.finish());
+            written.map_err(|e| cannot_write(name, e))?;
+            reporter.note(format!("the report is in {}", name.display()));
         } else {
-            print(page.as_bytes())?;
+            print(text.as_bytes())?;
         }
         if is_empty {
             reporter.warn("nothing was checked");
@@ -114,6 +136,10 @@ impl ReportCommand {
             reporter.warn("the evidence is incomplete: a fault could hide where it cannot be read");
         }
         Ok(if complete || self.query.replay.allow_incomplete { Exit::Success } else { Exit::Incomplete })
+    }
+
+    fn is_markdown(&self) -> bool {
+        self.format == Some(ReportFormat::Markdown)
     }
 
     fn of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {
@@ -125,11 +151,11 @@ impl ReportCommand {
             }
             None => (ReportPage::new(audit::of_nothing(path)?, LogView::default()), None),
         };
-        let html = fitted(|parts| {
+        let text = fitted(|parts| {
             mortem.as_ref().map_or_else(|| html::page(&full), |mortem| html::post_mortem(&full, mortem, parts))
         });
         let complete = mortem.is_some_and(|mortem| mortem.diagnosis().complete);
-        Ok(MadePage { html, complete, is_empty: full.report.nothing_checked.is_some() })
+        Ok(MadePage { text, complete, is_empty: full.report.nothing_checked.is_some() })
     }
 
     /// The first replay: wrong counts, problems and acts.

@@ -1,4 +1,4 @@
-//! Views of an audit for others: an HTML page, SARIF and JUnit.
+//! Views of an audit for others: an HTML page, Markdown, SARIF and JUnit.
 //!
 //! The audit and the doctor decide what is wrong; this room only shows it. For the page, [`postmortem`] joins problems and
 //! acts, [`track`] follows the counters along a replay, [`fit`] shortens what is too long, and [`html`] draws it.
@@ -17,6 +17,8 @@ pub mod fit;
 pub mod html;
 pub mod junit;
 mod lanes;
+#[doc(hidden)]
+pub mod markdown;
 pub mod postmortem;
 pub mod sarif;
 pub mod track;

@@ -7,8 +7,10 @@ use raftscope::error::Error;
 use raftscope::history::Wanted;
 use raftscope::ledger::LedgerFile;
 use raftscope::report::html::{self, LedgerEvidence};
+use raftscope::report::markdown::{self, ReportSource};
 use raftscope::report::postmortem::PostMortem;
 
+use super::text::not_listed_before;
 use super::{MadePage, ReportCommand, fitted};
 use crate::cli::ledger::{self, StoredDiagnosis};
 use crate::cli::terminal::Reporter;
@@ -34,8 +36,14 @@ impl ReportCommand {
         let (unlisted, complete) = (all_open - open(&report), report.complete);
         let mortem = PostMortem::of_acts(report, unlisted, &acts, Some(ledger.mark(first)?));
         let (path, is_filtered) = (path.display().to_string(), !rows.filter.is_empty());
-        let evidence = LedgerEvidence { path, gaps: &span.gaps, doubts: &doubts, is_filtered };
-        let html = fitted(|parts| html::of_ledger(&evidence, &mortem, parts));
-        Ok(MadePage { html, complete, is_empty: span.entries.is_none() })
+        let text = if self.is_markdown() {
+            let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));
+            let doubts = gaps.chain(doubts).chain(not_listed_before(ledger.first_examined()?.index, first)).collect();
+            markdown::post_mortem(&mortem, &ReportSource { path, doubts, is_filtered })
+        } else {
+            let evidence = LedgerEvidence { path, gaps: &span.gaps, doubts: &doubts, is_filtered };
+            fitted(|parts| html::of_ledger(&evidence, &mortem, parts))
+        };
+        Ok(MadePage { text, complete, is_empty: span.entries.is_none() })
     }
 }

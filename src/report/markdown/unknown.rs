@@ -1,0 +1,47 @@
+//! What the evidence does not show.
+
+use super::text::plain;
+use super::{NumberedIncident, ReportSource};
+use crate::doctor::Incident;
+use crate::words::first_of;
+
+const DOUBTS: usize = 20;
+
+pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
+    let those = |test: fn(&Incident<'_>) -> bool| {
+        let numbers =
+            Vec::from_iter(incidents.iter().filter(|one| test(&one.incident)).map(|one| one.number.to_string()));
+        let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
+        (!numbers.is_empty()).then(|| format!("{noun} {}", first_of(&numbers, 20)))
+    };
+    let mut lines = Vec::from_iter(source.doubts.iter().take(DOUBTS).map(|doubt| sentence(doubt)));
+    if let more @ 1.. = source.doubts.len().saturating_sub(DOUBTS) {
+        lines.push(format!("The evidence has {more} more such faults; see `raftscope info`."));
+    }
+    let without_cause = those(|incident| incident.problems.iter().all(|problem| problem.cause.is_none()));
+    lines.extend(without_cause.map(|those| format!("What caused {those}: the evidence links no act to the problems.")));
+    let without_sender = those(|incident| incident.cause.is_some_and(|cause| cause.by.is_none()));
+    lines.extend(
+        without_sender
+            .map(|those| format!("Who, if anyone, is behind the cause of {those}: the evidence names no sender.")),
+    );
+    let without_start = those(|incident| incident.since.or_earlier);
+    lines.extend(
+        without_start.map(|those| format!("When {those} began: the evidence gives only the latest possible time.")),
+    );
+    if source.is_filtered {
+        lines.push("The state of the jobs and nodes that the name or the filter leaves out.".to_owned());
+    }
+    lines.push(
+        "Whether running tasks answered requests, and what changed in Consul, Vault or an image. Nomad's log holds \
+         none of that."
+            .to_owned(),
+    );
+    format!("## What is unknown\n\n{}", String::from_iter(lines.iter().map(|line| format!("- {line}\n"))))
+}
+
+fn sentence(clause: &str) -> String {
+    let mut letters = clause.trim_end_matches('.').chars();
+    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
+    plain(&String::from_iter(first.into_iter().chain(letters))) + "."
+}
