@@ -21,6 +21,7 @@ mod needs;
 mod obstacles;
 mod places;
 mod problem;
+mod quiet;
 mod report;
 mod results;
 mod schedule;
@@ -108,15 +109,15 @@ impl<'b> Doctor<'b> {
 
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
-        self.problems_after(Duration::ZERO, state).1
+        self.problems_after(Duration::ZERO, state)
     }
 
-    /// The same if no entry comes for some time, with that moment. It changes nothing, so what the doctor says of an
-    /// entry never depends on when that was read.
-    fn problems_after(&self, quiet: Duration, state: &State) -> (Mark, Vec<Problem>) {
-        let now = Mark { time: self.now.time.map(|time| time.checked_add(quiet).unwrap_or(time)), ..self.now };
+    /// The same if no entry comes for some time. It changes nothing, so what the doctor says of an entry never depends
+    /// on when that was read.
+    fn problems_after(&self, quiet: Duration, state: &State) -> Vec<Problem> {
+        let now = self.now.after(quiet);
         let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, Occasion::Entry);
-        (now, self.episodes.problems(&cluster, &self.schedule.outstanding(now)))
+        self.episodes.problems(&cluster, &self.schedule.outstanding(now))
     }
 
     /// Each service and system job that is not stopped, in no order.

@@ -1,5 +1,7 @@
 //! A problem as outputs and ledgers have it.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
@@ -38,6 +40,11 @@ impl Mark {
 
     pub(super) fn at_the_latest(self) -> Self {
         Mark { or_earlier: true, ..self }
+    }
+
+    /// A moment between this entry and the next.
+    pub(super) fn after(self, duration: Duration) -> Self {
+        Mark { time: self.time.map(|time| time.checked_add(duration).unwrap_or(time)), ..self }
     }
 
     pub(super) fn nanos(self) -> Option<i64> {

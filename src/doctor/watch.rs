@@ -5,9 +5,10 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::checks::{family, wrong_count};
+use super::quiet::QuietClock;
 use super::{Doctor, DoctorReport, Problem};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
@@ -26,8 +27,7 @@ pub struct IncidentWatch {
     /// The same, by the ID under which this replay knows them.
     continued: HashMap<String, Problem>,
     base: Index,
-    /// The last entry, and when it was read.
-    last_read: Option<(Index, Instant)>,
+    clock: Option<QuietClock>,
 }
 
 impl IncidentWatch {
@@ -39,7 +39,7 @@ impl IncidentWatch {
             inherited: Vec::new(),
             continued: HashMap::new(),
             base: Index(0),
-            last_read: None,
+            clock: None,
         }
     }
 
@@ -77,9 +77,10 @@ impl IncidentWatch {
     ) -> DoctorReport {
         // After a hole that no snapshot bridges, the state is not that of the last entry.
         let is_current = replay.reached.index == replay.range.1;
-        let quiet = if is_current { self.quiet_since(doctor.now().index) } else { Duration::ZERO };
-        let (now, current) = doctor.problems_after(quiet, replay.state());
-        problems.extend(current);
+        let quiet =
+            is_current.then(|| QuietClock::read(&mut self.clock, doctor.now(), Instant::now())).unwrap_or_default();
+        let now = doctor.now().after(quiet.passed);
+        problems.extend(doctor.problems_after(quiet.known, replay.state()));
         problems.extend(wrong_counts.map(|problem| Problem { id: problem.own_id(), ..problem }));
         self.continue_inherited(&mut problems);
         let ended;
@@ -93,17 +94,6 @@ impl IncidentWatch {
         let needed: HashSet<_> = needed.map(|problem| &problem.id).collect();
         self.earlier.retain(|id, _| needed.contains(id));
         report
-    }
-
-    /// How long the follower has waited for the entry after this one. No clock but its own is trusted.
-    fn quiet_since(&mut self, entry: Index) -> Duration {
-        match self.last_read {
-            Some((index, read)) if index == entry => read.elapsed(),
-            _ => {
-                self.last_read = Some((entry, Instant::now()));
-                Duration::ZERO
-            }
-        }
     }
 
     /// Gives each problem whose start this replay lacks the ID, start and cause that were known before.

@@ -129,7 +129,7 @@ impl Drawing<'_> {
         html! {
             @for lane in shown { (self.lane(&lane.problems, &lane.marks)) }
             @if !rest.is_empty() {
-                (more(&format!("{} with the same cause", counted(rest.len(), "more lane")), html! {
+                (more(&format!("{} of this incident", counted(rest.len(), "more lane")), html! {
                     @for lane in folded { (self.lane(&lane.problems, &lane.marks)) }
                     (not_drawn(left_out.len()))
                 }))

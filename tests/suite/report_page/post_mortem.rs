@@ -115,7 +115,7 @@ fn a_gap_before_the_incidents_gives_no_all_clear() {
 fn a_dead_node_with_200_jobs_is_one_incident() {
     let page = page(0, &fixture("night-2/many-jobs/server.tar.xz"), &[]);
     assert_eq!(incidents(&page).len(), 1);
-    assert!(page.contains("195 more lanes with the same cause") && !page.contains("no room"));
+    assert!(page.contains("195 more lanes of this incident") && !page.contains("no room"));
     assert!(text(&page).contains("</title></script><img/src=x/onerror=window.owned=1>`\"&"));
     assert!(!page.contains("<img") && !page.contains("night2-secret"));
 }
