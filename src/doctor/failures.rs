@@ -207,8 +207,10 @@ impl<'e> CheckedJob<'e> {
 
     /// The attempts of the reschedule policy, if none was left when the allocation failed.
     pub fn spent_reschedules(&self, alloc: CheckedAlloc<'e>) -> Option<i64> {
-        let spec =
-            self.spec_of(alloc).filter(|_| alloc.row.followup_eval.is_empty() && !alloc.row.is_server_terminal())?;
+        if !alloc.row.followup_eval.is_empty() || alloc.row.is_server_terminal() {
+            return None;
+        }
+        let spec = self.spec_of(alloc)?;
         let policy = &named(&spec, "TaskGroups", &alloc.row.task_group)["ReschedulePolicy"];
         if policy["Unlimited"] == Row::Bool(true) {
             return None;

@@ -62,16 +62,16 @@ impl IncidentWatch {
 
     /// Makes the doctor forget its resolved problems.
     pub fn diagnose(&mut self, doctor: &mut Doctor<'_>, faults: &[Fault], replay: &Replay) -> DoctorReport {
-        let report = self.report(doctor, Vec::new(), faults.iter().map(wrong_count::problem), replay);
+        let report = self.report(doctor, None, faults.iter().map(wrong_count::problem), replay);
         doctor.forget_resolved();
         report
     }
 
-    /// `problems` are those that the doctor has forgotten since the last report.
+    /// `known` is what the doctor said after a new entry, if it was asked already. It has since forgotten what had ended.
     pub(crate) fn report(
         &mut self,
         doctor: &Doctor<'_>,
-        mut problems: Vec<Problem>,
+        known: Option<Vec<Problem>>,
         wrong_counts: impl Iterator<Item = Problem>,
         replay: &Replay,
     ) -> DoctorReport {
@@ -80,7 +80,12 @@ impl IncidentWatch {
         let quiet =
             is_current.then(|| QuietClock::read(&mut self.clock, doctor.now(), Instant::now())).unwrap_or_default();
         let now = doctor.now().after(quiet.passed);
-        problems.extend(doctor.problems_after(quiet.known, replay.state()));
+        let is_outdated = known.is_none() || !quiet.known.is_zero();
+        let mut problems = known.unwrap_or_default();
+        if is_outdated {
+            problems.retain(|problem| !problem.open);
+            problems.extend(doctor.problems_after(quiet.known, replay.state()));
+        }
         problems.extend(wrong_counts.map(|problem| Problem { id: problem.own_id(), ..problem }));
         self.continue_inherited(&mut problems);
         let ended;

@@ -32,8 +32,8 @@ pub struct Recorder<'b> {
     wrong_counts: Vec<Problem>,
     /// Each change in their description since then.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
-    /// The problems that had ended by the last commit, and not by the one before.
-    ended: Vec<Problem>,
+    /// The doctor's problems at the last commit, until a diagnosis takes them.
+    committed: Option<Vec<Problem>>,
     has_diagnosed: bool,
 }
 
@@ -59,8 +59,8 @@ impl<'b> Recorder<'b> {
         }
         let (history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
         doctor.keep_revisions();
-        let (wrong_counts, count_revisions, ended) = Default::default();
-        Ok(Recorder { writer, history, doctor, wrong_counts, count_revisions, ended, has_diagnosed: false })
+        let (wrong_counts, count_revisions, committed) = Default::default();
+        Ok(Recorder { writer, history, doctor, wrong_counts, count_revisions, committed, has_diagnosed: false })
     }
 
     /// Notes each change in the description of a wrong count.
@@ -108,10 +108,8 @@ impl<'b> Recorder<'b> {
         }
         let mut revisions = self.doctor.take_revisions();
         revisions.append(&mut self.count_revisions.borrow_mut());
-        let mut problems = self.doctor.problems(state);
-        self.ended = problems.iter().filter(|problem| !problem.open).cloned().collect();
-        problems.extend_from_slice(&self.wrong_counts);
-        self.writer.write_problems(problems, revisions);
+        let problems = self.committed.insert(self.doctor.problems(state));
+        self.writer.write_problems([&problems[..], &self.wrong_counts].concat(), revisions);
         self.doctor.forget_resolved();
         Ok(self.writer.commit(state, notes)?)
     }
@@ -122,7 +120,7 @@ impl<'b> Recorder<'b> {
         if !std::mem::replace(&mut self.has_diagnosed, true) {
             watch.inherit(self.writer.problems_before_base()?);
         }
-        Ok(watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay))
+        Ok(watch.report(&self.doctor, self.committed.take(), self.wrong_counts.iter().cloned(), replay))
     }
 
     #[doc(hidden)]
