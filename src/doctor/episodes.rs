@@ -187,6 +187,7 @@ impl Episodes {
             recent.find(|(_, old)| is_same(old) || ended_before(old)).filter(|(_, old)| is_same(old))
         {
             (episode.id, episode.cause) = (old.id.clone(), old.cause.clone().or(episode.cause.take()));
+            episode.lowest = old.links.lowest;
             if old.check == problem.check {
                 self.resolved.remove(at);
             }

@@ -42,12 +42,16 @@ impl AllocWait {
         let stage = |task: &str| needs.group(&alloc.row.task_group)?.stage(task);
         let pending =
             || tasks.iter().filter(|task| task.pending.is_some() && stage(&task.name) != Some(TaskStage::Poststop));
+        let prestart =
+            tasks.iter().find(|task| task.running_since.is_some() && stage(&task.name) == Some(TaskStage::Prestart));
         for own in pending() {
             let task = own.name.to_string();
             match &own.pending {
                 Some(TaskWait::Restart { due, is_routine }) => {
                     return AllocWait::Restart { task, due: Mark::at(Index(0), *due), is_routine: *is_routine };
                 }
+                // The client has not begun with this task. Its last event can only be a passed deadline.
+                Some(TaskWait::Step(_)) if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}
                 Some(TaskWait::Step(message)) => {
                     let message = job.spec_of(alloc).map(|spec| message.without_secrets_of(&spec));
                     if let Some(message) = message.filter(|message| !message.is_empty()) {
@@ -68,8 +72,6 @@ impl AllocWait {
                 task: running.map(|task| task.name.to_string()),
             };
         }
-        let prestart =
-            tasks.iter().find(|task| task.running_since.is_some() && stage(&task.name) == Some(TaskStage::Prestart));
         match pending().next().zip(prestart) {
             Some((task, prestart)) => {
                 AllocWait::Prestart { task: task.name.to_string(), prestart: prestart.name.to_string() }
