@@ -341,6 +341,29 @@ impl Replay {
         Ok(())
     }
 
+    /// Goes to a state of the same log that was saved earlier: the next run begins there.
+    #[doc(hidden)]
+    pub fn go_to(&mut self, state: State, (index, term): Position) {
+        self.fsm = start::with_state(&self.chosen, self.base, state, index);
+        self.reached = Reached { index, term, ..Reached::default() };
+    }
+
+    /// A second replay at the same entry. The two share the evidence, and the rows that neither changes.
+    #[doc(hidden)]
+    pub fn fork(&self) -> Replay {
+        Replay {
+            evidence: self.evidence.clone(),
+            altered: self.altered.clone(),
+            chosen: self.chosen.clone(),
+            holdings: self.holdings.clone(),
+            reached: self.reached.clone(),
+            fsm: start::with_state(&self.chosen, self.base, self.state().clone(), self.reached.index),
+            snapshots: SnapshotCache::default(),
+            mismatches: Vec::new(),
+            ..*self
+        }
+    }
+
     /// Another state machine for the same log, at the base or at a snapshot along the log, and where it stands.
     pub fn again(&self, snapshot: Option<Index>) -> Result<(Fsm, Position), EvidenceError> {
         let base = snapshot.map_or(self.base, Base::Snapshot);

@@ -64,19 +64,25 @@ pub(super) fn under(
     notes: impl Notes,
 ) -> Result<(Fsm, Position), EvidenceError> {
     let rules = chosen.rules_at(base.index());
-    let mut fsm = match base {
+    let state = match base {
         Base::Snapshot(index) => {
             let snapshot = cache.take(evidence, index, &rules)?;
             let is_foreign = chosen.foreign_snapshots.contains(&index);
             snapshot.warn(&Rules::for_version(if is_foreign { Version::NEWEST } else { rules.version }), notes);
-            Fsm::from_state(rules, snapshot.state)
+            snapshot.state
         }
-        Base::Empty | Base::Nothing(_) => Fsm::new(rules),
+        Base::Empty | Base::Nothing(_) => State::new(rules.node_pools),
     };
+    Ok((with_state(chosen, base, state, base.index()), (base.index(), base.term(evidence))))
+}
+
+/// A state machine with the state after entry `index` of a replay from `base`.
+pub(super) fn with_state(chosen: &Chosen, base: Base, state: State, index: Index) -> Fsm {
+    let mut fsm = Fsm::from_state(chosen.rules_at(index), state);
     fsm.blind = matches!(base, Base::Nothing(_));
-    let upgrades = chosen.upgrades().rev().filter(|first| *first > base.index());
+    let upgrades = chosen.upgrades().rev().filter(|first| *first > index);
     fsm.upgrades = upgrades.map(|first| (first, chosen.rules_at(first))).collect();
-    Ok((fsm, (base.index(), base.term(evidence))))
+    fsm
 }
 
 /// The snapshots above a base, to hold the replay against.
