@@ -18,7 +18,8 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let request = call.request;
     let allocs =
         call.state.allocs().filter(|alloc| request.matches_namespace(&alloc.job_key) && request.matches_id(&alloc.id));
-    call.reply_page(allocs, |alloc| call.position(&alloc.id, alloc.indexes), |alloc| stub(call, alloc))
+    let whole = |alloc: &Arc<Alloc>| call.build(StateRow::Alloc(alloc.clone()));
+    call.reply_stubs(allocs, |alloc| call.position(&alloc.id, alloc.indexes), whole, |alloc| stub(call, alloc))
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
@@ -57,6 +58,11 @@ pub(super) fn of_node(call: &ApiCall<'_>, id: &str) -> ApiResult {
 
 fn stubs<'s>(call: &ApiCall<'_>, allocs: impl Iterator<Item = &'s Arc<Alloc>>) -> ApiResult {
     call.reply_page(allocs, |alloc| PageToken::Id(alloc.id.clone()), |alloc| stub(call, alloc))
+}
+
+/// The stubs of those that still exist.
+pub(super) fn stubs_by_id<'i>(call: &ApiCall<'_>, ids: impl IntoIterator<Item = &'i Id>) -> ApiResult<Row> {
+    ids.into_iter().filter_map(|id| call.state.alloc(id)).map(|alloc| stub(call, alloc)).collect()
 }
 
 fn stub(call: &ApiCall<'_>, alloc: &Alloc) -> ApiResult<Row> {

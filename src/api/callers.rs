@@ -1,4 +1,4 @@
-//! What each client process has asked so far. Two answers depend on it.
+//! What each client has asked so far. A few answers depend on it.
 
 use std::cell::RefCell;
 use std::collections::{HashMap, HashSet};
@@ -7,19 +7,30 @@ use super::ApiCall;
 use super::reply::{ApiError, ApiResult};
 use super::request::ApiRequest;
 
-/// How often a process may ask whether one resource has changed.
+/// How often a client may ask whether one evaluation or deployment has finished.
 const POLLS: usize = 3;
+
+/// Who sent a request.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Caller {
+    Process(i32),
+    /// TCP does not name the process, but `nomad` keeps its connection open.
+    Connection(u64),
+    /// A page of the web UI.
+    Page,
+    Unknown,
+}
 
 #[derive(Default)]
 pub(super) struct Callers {
-    /// The processes whose last request looked up a node by its prefix.
-    looked_up_node: RefCell<HashSet<i32>>,
+    /// Those whose last request looked up a node by its prefix.
+    looked_up_node: RefCell<HashSet<Caller>>,
     polls: RefCell<HashMap<Poll, usize>>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
 struct Poll {
-    pid: Option<i32>,
+    caller: Caller,
     path: String,
 }
 
@@ -29,27 +40,32 @@ impl Callers {
     }
 
     pub fn remember(&self, request: &ApiRequest) {
-        let Some(pid) = request.pid else { return };
-        if request.path == "/v1/nodes" && request.text("prefix").is_some() {
-            self.looked_up_node.borrow_mut().insert(pid);
+        if request.caller != Caller::Unknown && request.path == "/v1/nodes" && request.text("prefix").is_some() {
+            self.looked_up_node.borrow_mut().insert(request.caller);
         } else {
-            self.looked_up_node.borrow_mut().remove(&pid);
+            self.looked_up_node.borrow_mut().remove(&request.caller);
         }
     }
 }
 
 impl ApiCall<'_> {
     /// `nomad node status` looks a node up and then reads it. Commands that dial a node take its ID from an allocation.
-    pub(super) fn follows_node_lookup(&self) -> bool {
-        self.request.pid.is_some_and(|pid| self.api.callers.looked_up_node.borrow().contains(&pid))
+    /// A page cannot dial one: its Content-Security-Policy forbids that.
+    pub(super) fn only_shows_node_address(&self) -> bool {
+        let caller = self.request.caller;
+        caller == Caller::Page || self.api.callers.looked_up_node.borrow().contains(&caller)
     }
 
-    /// Counts a request that waits for a change. The first ones are answered, so that a monitor can see that its work
-    /// is finished. Later ones fail, or it would ask forever.
+    /// Counts a request of a monitor for something unfinished. The first ones are answered, so that it can print the
+    /// progress. Later ones fail, or it would ask forever.
     pub(super) fn count_poll(&self) -> ApiResult<()> {
+        let caller = self.request.caller;
+        if caller == Caller::Page {
+            return Ok(());
+        }
         let mut polls = self.api.callers.polls.borrow_mut();
-        let count = polls.entry(Poll { pid: self.request.pid, path: self.request.path.clone() }).or_default();
+        let count = polls.entry(Poll { caller, path: self.request.path.clone() }).or_default();
         *count += 1;
-        if *count > POLLS { Err(ApiError::Frozen(self.api.replay.reached.index)) } else { Ok(()) }
+        if *count > POLLS { Err(ApiError::Frozen(self.index)) } else { Ok(()) }
     }
 }

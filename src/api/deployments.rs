@@ -8,6 +8,7 @@ use super::{ApiCall, jobs, progress_deadline};
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 use crate::rows::{Row, StateRow};
+use crate::types::JobKey;
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let request = call.request;
@@ -17,22 +18,31 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    call.reply(&build(call, call.state.deployment(&Id::new(id)).ok_or(ApiError::NotFound("deployment"))?)?)
+    let deployment = call.state.deployment(&Id::new(id)).ok_or(ApiError::NotFound("deployment"))?;
+    // `nomad deployment status -monitor` repeats this until the deployment ends.
+    if !deployment.is_terminal() && call.request.number("index")?.is_some_and(|index| index >= call.index.0) {
+        call.count_poll()?;
+    }
+    call.reply(&build(call, deployment)?)
 }
 
 pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    call.reply_page(belonging_to(call, id)?.iter(), |row| PageToken::Id(row.id.clone()), |row| build(call, row))
+    let rows = belonging_to(call, &call.request.job_key(id))?;
+    call.reply_page(rows.iter(), |row| PageToken::Id(row.id.clone()), |row| build(call, row))
 }
 
 pub(super) fn latest(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    let latest = belonging_to(call, id)?.into_iter().max_by_key(|row| row.indexes.create);
-    call.reply(&latest.map(|row| build(call, &row)).transpose()?.unwrap_or_default())
+    call.reply(&latest_row(call, &call.request.job_key(id))?.unwrap_or_default())
 }
 
-fn belonging_to(call: &ApiCall<'_>, job: &str) -> ApiResult<Vec<Arc<Deployment>>> {
-    let key = call.request.job_key(job);
-    let created = jobs::wanted_creation(call, &key)?;
-    let rows = call.state.deployments_of(&key).filter(|row| created.is_none_or(|index| index == row.job_create_index));
+pub(super) fn latest_row(call: &ApiCall<'_>, job: &JobKey) -> ApiResult<Option<Row>> {
+    let latest = belonging_to(call, job)?.into_iter().max_by_key(|row| row.indexes.create);
+    latest.map(|row| build(call, &row)).transpose()
+}
+
+fn belonging_to(call: &ApiCall<'_>, key: &JobKey) -> ApiResult<Vec<Arc<Deployment>>> {
+    let created = jobs::wanted_creation(call, key)?;
+    let rows = call.state.deployments_of(key).filter(|row| created.is_none_or(|index| index == row.job_create_index));
     Ok(rows.cloned().collect())
 }
 

@@ -23,10 +23,15 @@ const STUB: &str = "ID ParentID Name Namespace Datacenters NodePool Multiregion 
 const PAYLOAD_LIMIT: usize = 8 << 20;
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
+    list_some(call, |_| true)
+}
+
+pub(super) fn list_some(call: &ApiCall<'_>, is_wanted: impl Fn(&Job) -> bool) -> ApiResult {
     let request = call.request;
     let with_meta = request.flag("meta")?;
+    let whole = |job: &Arc<Job>| call.build(StateRow::Job(job.clone()));
     let stub = |job: &Arc<Job>| {
-        let row = call.build(StateRow::Job(job.clone()))?;
+        let row = whole(job)?;
         let mut stub = stub_of(&row, STUB);
         stub.set("Periodic", job.periodic.is_some());
         stub.set("ParameterizedJob", job.parameterized_block && !job.dispatched);
@@ -37,14 +42,17 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
         Ok(stub)
     };
     let jobs = call.state.jobs().filter(|job| request.matches_namespace(&job.key) && request.matches_name(&job.key.id));
-    call.reply_page(jobs, |job| PageToken::Name(job.key.clone()), stub)
+    call.reply_stubs(jobs.filter(|job| is_wanted(job)), |job| PageToken::Name(job.key.clone()), whole, stub)
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
-    let job = call.state.job(&call.request.job_key(id)).ok_or(ApiError::NotFound("job"))?;
-    let mut row = call.build(StateRow::Job(job.clone()))?;
+    let mut row = call.build(StateRow::Job(named(call, id)?.clone()))?;
     decompress_payload(&mut row);
     call.reply(&row)
+}
+
+pub(super) fn named<'s>(call: &ApiCall<'s>, id: &str) -> ApiResult<&'s Arc<Job>> {
+    call.state.job(&call.request.job_key(id)).ok_or(ApiError::NotFound("job"))
 }
 
 pub(super) fn summary(call: &ApiCall<'_>, id: &str) -> ApiResult {

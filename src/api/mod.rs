@@ -1,39 +1,56 @@
-//! Nomad's read API, answered from a replayed state and served on a Unix socket (docs/at.md).
+//! Nomad's read API, answered from a replayed state (docs/at.md), and its web UI on top of that (docs/ui.md).
 //!
 //! Rows are built when a request needs them, so the API is ready as soon as the replay ends.
 
+mod access;
 mod allocs;
 mod callers;
 mod deployments;
 mod evals;
+mod filter_expression;
+mod fuzzy_search;
 mod job_diff;
+mod job_statuses;
 mod jobs;
 mod namespaces;
+mod node_pools;
 mod nodes;
 mod paging;
+mod plugins;
 mod policies;
+mod port;
 mod progress_deadline;
 mod reply;
 mod request;
 mod routes;
+mod scaling;
 mod search;
 mod server;
+mod servers;
 mod services;
+mod session;
+mod socket;
+#[doc(hidden)]
+pub mod ui;
 mod variables;
+mod volumes;
 
 use std::cell::RefCell;
 
-pub use server::ApiSocket;
+#[doc(hidden)]
+pub use port::ApiPort;
+pub use socket::ApiSocket;
 
 use crate::entry::redact::Redactor;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{LogBodies, Row, StateRow};
-use crate::types::Version;
+use crate::types::{Index, Version};
 use callers::Callers;
 use reply::{ApiError, ApiResult};
 use request::ApiRequest;
+use servers::RaftConfigurations;
 
 /// Answers requests from the state that a replay has reached.
 pub struct ReadApi {
@@ -41,11 +58,12 @@ pub struct ReadApi {
     /// Shared by all requests, so that markers can be compared between answers.
     redactor: RefCell<Redactor>,
     callers: Callers,
+    configurations: RaftConfigurations,
 }
 
 impl ReadApi {
     pub fn new(replay: Replay, redactor: Redactor) -> Self {
-        ReadApi { replay, redactor: redactor.into(), callers: Callers::default() }
+        ReadApi { replay, redactor: redactor.into(), callers: Callers::default(), configurations: Default::default() }
     }
 
     /// Whether a client kept waiting for a change until it got an error.
@@ -53,9 +71,10 @@ impl ReadApi {
         self.callers.has_refused_poll()
     }
 
-    fn answer(&self, request: &ApiRequest) -> ApiResult {
+    /// `state` is the one after entry `index`.
+    fn answer(&self, request: &ApiRequest, state: &State, index: Index) -> ApiResult {
         let bodies = LogBodies::of(&self.replay.evidence);
-        let reply = routes::answer(&ApiCall { api: self, state: self.replay.state(), bodies, request });
+        let reply = routes::answer(&ApiCall { api: self, state, index, bodies, request });
         self.callers.remember(request);
         reply
     }
@@ -65,6 +84,8 @@ impl ReadApi {
 struct ApiCall<'a> {
     api: &'a ReadApi,
     state: &'a State,
+    /// The last entry of the state.
+    index: Index,
     bodies: LogBodies<'a>,
     request: &'a ApiRequest,
 }
@@ -73,7 +94,7 @@ impl ApiCall<'_> {
     fn build(&self, row: StateRow) -> ApiResult<Row> {
         let mut row = row.build(&self.bodies)?;
         if !self.is_old_server() {
-            unset_zero_bandwidth(&mut row);
+            unset_zeros(&mut row);
         }
         Ok(row)
     }
@@ -95,14 +116,16 @@ impl ApiCall<'_> {
     }
 }
 
-/// Newer servers leave it out of a network, and `nomad` then prints null instead of 0.
-fn unset_zero_bandwidth(row: &mut Row) {
-    for network in row.list_mut("Networks").iter_mut().filter(|network| network["MBits"].as_int() == Some(0)) {
-        network.set("MBits", Row::Null);
+/// Newer servers leave out a bandwidth or a mapped port of 0. `nomad` then prints null, and the web UI nothing.
+fn unset_zeros(row: &mut Row) {
+    for (list, key) in [("Networks", "MBits"), ("Ports", "To")] {
+        for item in row.list_mut(list).iter_mut().filter(|item| item[key].as_int() == Some(0)) {
+            item.set(key, Row::Null);
+        }
     }
     match row {
-        Row::Object(fields) => fields.iter_mut().for_each(|(_, value)| unset_zero_bandwidth(value)),
-        Row::List(items) => items.iter_mut().for_each(unset_zero_bandwidth),
+        Row::Object(fields) => fields.iter_mut().for_each(|(_, value)| unset_zeros(value)),
+        Row::List(items) => items.iter_mut().for_each(unset_zeros),
         _ => {}
     }
 }

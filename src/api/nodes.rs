@@ -15,14 +15,18 @@ const STUB: &str = "ID Datacenter Name NodeClass NodePool Drain SchedulingEligib
                     Drivers HostVolumes LastDrain CreateIndex ModifyIndex";
 
 pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
-    let nodes = call.state.nodes().filter(|node| call.request.matches_id(&node.id));
-    call.reply_page(nodes, |node| PageToken::Id(node.id.clone()), |node| stub(call, node))
+    list_some(call, |_| true)
+}
+
+pub(super) fn list_some(call: &ApiCall<'_>, is_wanted: impl Fn(&Node) -> bool) -> ApiResult {
+    let nodes = call.state.nodes().filter(|node| is_wanted(node) && call.request.matches_id(&node.id));
+    call.reply_stubs(nodes, |node| PageToken::Id(node.id.clone()), |node| build(call, node), |node| stub(call, node))
 }
 
 pub(super) fn read(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let mut row = build(call, call.state.node(&Id::new(id)).ok_or(ApiError::NotFound("node"))?)?;
     // `nomad alloc logs`, `fs` and `exec` would dial this address. Without one, they ask the server.
-    if !call.follows_node_lookup() {
+    if !call.only_shows_node_address() {
         row.set("HTTPAddr", "");
     }
     call.reply(&row)

@@ -1,8 +1,11 @@
 //! Answers as JSON with their secrets hidden, and the reasons for giving none.
 
+use std::time::Duration;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hyper::StatusCode;
+use serde_json::Value;
 
 use super::ApiCall;
 use crate::entry::json_text;
@@ -22,6 +25,10 @@ pub(super) struct ApiReply {
     pub next_token: Option<String>,
     /// For `X-Nomad-Index`; by default, the index of the whole state.
     pub index: Option<Index>,
+    /// How long a blocking query stays open before it gets this answer.
+    pub delay: Duration,
+    /// What the answer lacks because no log holds it. The time bar shows it.
+    pub caveat: Option<&'static str>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +38,10 @@ pub(super) enum ApiError {
     NotFound(&'static str),
     #[error("raftscope: {0}")]
     BadRequest(String),
+    #[error("raftscope: {0}")]
+    Forbidden(&'static str),
+    #[error("raftscope: {0}")]
+    Internal(String),
     #[error("raftscope: this is a read-only view of the past; nothing can be changed or planned")]
     ReadOnly,
     #[error("raftscope: a raft log does not hold {0}")]
@@ -50,9 +61,10 @@ impl ApiError {
         match self {
             ApiError::NotFound(_) => StatusCode::NOT_FOUND,
             ApiError::BadRequest(_) | ApiError::Frozen(_) => StatusCode::BAD_REQUEST,
+            ApiError::Forbidden(_) => StatusCode::FORBIDDEN,
             ApiError::ReadOnly => StatusCode::METHOD_NOT_ALLOWED,
             ApiError::NotRecorded(_) | ApiError::Encrypted | ApiError::NotServed(_) => StatusCode::NOT_IMPLEMENTED,
-            ApiError::Unreadable(_) => StatusCode::INTERNAL_SERVER_ERROR,
+            ApiError::Unreadable(_) | ApiError::Internal(_) => StatusCode::INTERNAL_SERVER_ERROR,
         }
     }
 }
@@ -78,33 +90,18 @@ impl ApiCall<'_> {
         json.push(b']');
         Ok(ApiReply { json, ..ApiReply::default() })
     }
+
+    /// Some fields of a row as an answer would show them.
+    pub(super) fn shown_fields(&self, row: &Row, is_wanted: &dyn Fn(&str) -> bool) -> ApiResult<Value> {
+        let mut json = Vec::new();
+        write_fields(row, is_wanted, Secrecy::ROW, &mut self.api.redactor.borrow_mut(), &mut json);
+        serde_json::from_slice(&json).map_err(|error| ApiError::Internal(format!("a row cannot be filtered: {error}")))
+    }
 }
 
 fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>) {
     match row {
-        Row::Object(fields) => {
-            let mut secrets = SecretCollector::default();
-            for (key, value) in fields.iter().filter(|(key, _)| !matches!(&**key, "Versions" | "Diffs")) {
-                value.collect_secrets(secrecy.value(key.as_bytes()).0, &mut secrets);
-            }
-            redactor.enter_record(secrets.finish());
-            out.push(b'{');
-            for (i, (key, value)) in fields.iter().enumerate() {
-                out.extend((i > 0).then_some(b','));
-                json_text::string_or_base64(out, key.as_bytes());
-                out.push(b':');
-                match &**key {
-                    "Job" | "JobSummary" | "Versions" => write(value, secrecy, redactor, out),
-                    "Payload" => write_payload(value, redactor, out),
-                    // Their secrets were hidden while they were made.
-                    "Diffs" => value.write(Secrecy::Open, redactor, out),
-                    key if VERBATIM.contains(&key) => value.write(Secrecy::Open, redactor, out),
-                    key => value.write(secrecy.value(key.as_bytes()).0, redactor, out),
-                }
-            }
-            out.push(b'}');
-            redactor.leave_record();
-        }
+        Row::Object(_) => write_fields(row, &|_| true, secrecy, redactor, out),
         Row::List(items) => {
             out.push(b'[');
             for (i, item) in items.iter().enumerate() {
@@ -115,6 +112,36 @@ fn write(row: &Row, secrecy: Secrecy, redactor: &mut Redactor, out: &mut Vec<u8>
         }
         scalar => scalar.write(secrecy, redactor, out),
     }
+}
+
+fn write_fields(
+    row: &Row,
+    is_wanted: &dyn Fn(&str) -> bool,
+    secrecy: Secrecy,
+    redactor: &mut Redactor,
+    out: &mut Vec<u8>,
+) {
+    let mut secrets = SecretCollector::default();
+    for (key, value) in row.fields().filter(|(key, _)| !matches!(&**key, "Versions" | "Diffs")) {
+        value.collect_secrets(secrecy.value(key.as_bytes()).0, &mut secrets);
+    }
+    redactor.enter_record(secrets.finish());
+    out.push(b'{');
+    for (i, (key, value)) in row.fields().filter(|(key, _)| is_wanted(key)).enumerate() {
+        out.extend((i > 0).then_some(b','));
+        json_text::string_or_base64(out, key.as_bytes());
+        out.push(b':');
+        match &**key {
+            "Allocations" | "Job" | "JobSummary" | "Versions" => write(value, secrecy, redactor, out),
+            "Payload" => write_payload(value, redactor, out),
+            // Their secrets were hidden while they were made.
+            "Diffs" => value.write(Secrecy::Open, redactor, out),
+            key if VERBATIM.contains(&key) => value.write(Secrecy::Open, redactor, out),
+            key => value.write(secrecy.value(key.as_bytes()).0, redactor, out),
+        }
+    }
+    out.push(b'}');
+    redactor.leave_record();
 }
 
 /// Clients reject a payload that is not base64, so its marker is encoded too.

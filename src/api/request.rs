@@ -1,11 +1,14 @@
 //! The path and the query parameters of a request.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use hyper::body::Bytes;
 use hyper::{Method, Uri};
+use jiff::SignedDuration;
 use percent_encoding::percent_decode_str;
 
+use super::callers::Caller;
 use super::reply::{ApiError, ApiResult};
 use crate::fsm::id::Id;
 use crate::types::JobKey;
@@ -13,26 +16,30 @@ use crate::types::JobKey;
 /// Clients send these to any endpoint.
 const COMMON_PARAMETERS: &str = "namespace region stale index wait pretty";
 
+/// How long a blocking query stays open, as on a server.
+const DEFAULT_WAIT: Duration = Duration::from_secs(300);
+const LONGEST_WAIT: Duration = Duration::from_secs(600);
+
 pub(super) struct ApiRequest {
     pub method: Method,
     /// Decoded. Job IDs contain slashes, whether or not the client escaped them.
     pub path: String,
     pub body: Bytes,
-    /// The process that sent it, if the system says so.
-    pub pid: Option<i32>,
+    pub caller: Caller,
     parameters: BTreeMap<String, String>,
 }
 
 impl ApiRequest {
-    pub fn new(method: Method, uri: &Uri, body: Bytes, pid: Option<i32>) -> Self {
+    pub fn new(method: Method, uri: &Uri, body: Bytes, caller: Caller) -> Self {
         let parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).into_owned().collect();
-        ApiRequest { method, path: percent_decode_str(uri.path()).decode_utf8_lossy().into(), body, pid, parameters }
+        ApiRequest { method, path: percent_decode_str(uri.path()).decode_utf8_lossy().into(), body, caller, parameters }
     }
 
     /// Refuses all other parameters: ignoring one would answer a different question.
     pub fn accept(&self, names: &str) -> ApiResult<()> {
         let known = || names.split_whitespace().chain(COMMON_PARAMETERS.split(' '));
-        let Some(name) = self.parameters.keys().find(|name| known().all(|known| known != *name)) else { return Ok(()) };
+        let mut given = self.parameters.keys().filter(|name| self.text(name).is_some());
+        let Some(name) = given.find(|name| known().all(|known| known != *name)) else { return Ok(()) };
         let hint = if name == "filter" { "; use -json and jq instead" } else { "" };
         Err(ApiError::BadRequest(format!("the query parameter {name:?} is not supported for {}{hint}", self.path)))
     }
@@ -56,6 +63,12 @@ impl ApiRequest {
             Some("true" | "t" | "1") => Ok(true),
             Some(text) => Err(invalid(name, text, "true or false")),
         }
+    }
+
+    pub fn wait(&self) -> ApiResult<Duration> {
+        let Some(text) = self.text("wait") else { return Ok(DEFAULT_WAIT) };
+        let wait = text.parse::<SignedDuration>().map_err(|_| invalid("wait", text, "a duration such as 30s"))?;
+        Ok(if wait.is_positive() { wait.unsigned_abs().min(LONGEST_WAIT) } else { DEFAULT_WAIT })
     }
 
     fn namespace(&self) -> &str {

@@ -9,8 +9,20 @@ use super::ApiCall;
 use super::reply::{ApiError, ApiResult};
 use super::request::invalid;
 use crate::entry::redact::Secrecy;
+use crate::fsm::table::TableName;
 
-const CONTEXTS: &[&str] = &["jobs", "allocs", "evals", "deployment", "nodes"];
+const CONTEXTS: &[&str] = &[
+    "jobs",
+    "allocs",
+    "evals",
+    "deployment",
+    "nodes",
+    "node_pools",
+    "plugins",
+    "volumes",
+    "host_volumes",
+    "scaling_policy",
+];
 const MATCH_LIMIT: usize = 20;
 
 #[derive(Deserialize)]
@@ -38,12 +50,22 @@ pub(super) fn by_prefix(call: &ApiCall<'_>) -> ApiResult {
 fn ids(call: &ApiCall<'_>, context: &str) -> ApiResult<Vec<String>> {
     let state = call.state;
     let visible = |key, id: &dyn ToString| call.request.matches_namespace(key).then(|| id.to_string());
+    let keys = |table| {
+        let rows = state.rows(table).map(|(key, _)| key);
+        let visible = rows.filter(|key| key.namespace.is_empty() || call.request.matches_namespace(key));
+        visible.map(|key| key.id.to_string()).collect()
+    };
     Ok(match context {
         "jobs" => state.jobs().filter_map(|job| visible(&job.key, &job.key.id)).collect(),
         "allocs" => state.allocs().filter_map(|alloc| visible(&alloc.job_key, &alloc.id)).collect(),
         "evals" => state.evals().filter_map(|eval| visible(&eval.job, &eval.id)).collect(),
         "deployment" => state.deployments().filter_map(|row| visible(&row.job, &row.id)).collect(),
         "nodes" => state.nodes().map(|node| node.id.to_string()).collect(),
+        "node_pools" => keys(TableName::NodePools),
+        "plugins" => keys(TableName::CsiPlugins),
+        "volumes" => keys(TableName::CsiVolumes),
+        "host_volumes" => keys(TableName::HostVolumes),
+        "scaling_policy" => keys(TableName::ScalingPolicies),
         other => return Err(invalid("search context", other, &format!("{} or all", CONTEXTS.join(", ")))),
     })
 }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use super::ApiCall;
 use super::paging::PageToken;
-use super::reply::ApiResult;
+use super::reply::{ApiError, ApiResult};
+use super::{ApiCall, jobs};
+use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
 use crate::rows::Row;
 
@@ -32,6 +33,19 @@ pub(super) fn read(call: &ApiCall<'_>, name: &str) -> ApiResult {
         |row| PageToken::Name(RowKey::new(row.text("Namespace"), row.text("ID"))),
         |row| Ok(row.clone()),
     )
+}
+
+pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
+    let job = jobs::named(call, id)?;
+    let mut rows = registrations(call)?;
+    rows.retain(|row| *row.text("JobID") == *job.key.id);
+    call.reply_list(rows.into_iter().map(Ok))
+}
+
+pub(super) fn of_alloc(call: &ApiCall<'_>, id: &str) -> ApiResult {
+    let alloc = call.state.alloc(&Id::new(id)).ok_or(ApiError::NotFound("alloc"))?;
+    let keys: BTreeSet<_> = call.state.services_of(&alloc.id).collect();
+    call.reply_list(keys.into_iter().map(|key| call.stored(TableName::ServiceRegistrations, key, "service")))
 }
 
 fn registrations(call: &ApiCall<'_>) -> ApiResult<Vec<Row>> {

@@ -48,6 +48,7 @@ mod spec;
 mod state;
 mod terminal;
 mod timeline;
+mod ui;
 mod usage;
 mod why;
 mod zone;
@@ -107,6 +108,7 @@ commands! {
     Spec(spec::SpecCommand),
     State(state::StateCommand),
     At(at::AtCommand),
+    Ui(ui::UiCommand),
     Logs(logs::LogsCommand),
     Timeline(timeline::TimelineCommand),
     Diff(diff::DiffCommand),

@@ -65,6 +65,11 @@ const THIRD_MOMENT: &str = "job status crash
     job allocs -all -json crash
     job history -p -namespace shop cart
     job inspect -json
+    job scaling-events -verbose web
+    eval list -filter TriggeredBy!=queued-allocs -per-page 4
+    node pool list
+    node pool nodes default
+    scaling policy list -verbose
     deployment list -json -namespace *
     node status -verbose -allocs -os -per-page 1";
 
@@ -228,7 +233,7 @@ fn hides_secrets_and_explains_refusals(agent: &Agent, evidence: &str) {
         ("alloc status -json DISPATCHED", "\"customer\": \"["),
         ("job stop -detach web", "read-only"),
         ("var get app/db", "encrypted"),
-        ("eval list -filter Priority==50", "\"filter\" is not supported"),
+        ("eval list -filter Nope==50", "there is no field \"Nope\""),
         ("eval status -monitor BLOCKED", "exit 1"),
         ("deployment status -monitor CANARY", "nothing to wait for"),
     ];

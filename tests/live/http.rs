@@ -15,8 +15,9 @@ pub struct Response {
 /// The error is the agent's answer, or why there is none.
 pub fn request(port: u16, secret: &str, method: &str, path: &str, body: &Value) -> Result<Response, String> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
-    let head = format!("{method} /v1/{path} HTTP/1.0\r\nX-Nomad-Token: {secret}\r\nContent-Length: {}", body.len());
-    let response = exchange(port, &format!("{head}\r\n\r\n{body}")).map_err(|error| error.to_string())?;
+    let head = format!("{method} /v1/{path} HTTP/1.0\r\nHost: 127.0.0.1:{port}\r\nX-Nomad-Token: {secret}");
+    let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+    let response = exchange(port, &request).map_err(|error| error.to_string())?;
     let (head, body) = response.split_once("\r\n\r\n").ok_or("no answer")?;
     if !head.starts_with("HTTP/1.0 2") {
         return Err(body.to_owned());

@@ -8,6 +8,9 @@ mod agent;
 mod alerts;
 mod at;
 mod backups;
+#[path = "../suite/support/browser.rs"]
+#[expect(dead_code, reason = "the tests of reports use the rest")]
+mod browser;
 mod checks;
 #[path = "../suite/support/dice.rs"]
 mod dice;
@@ -18,9 +21,12 @@ mod process;
 mod recorder;
 mod script;
 mod secrets;
+#[path = "../suite/support/served_ui.rs"]
+mod served_ui;
 #[path = "../suite/support/table_judge.rs"]
 mod table_judge;
 mod tables;
+mod ui;
 
 use agent::Agent;
 use checks::Checks;

@@ -117,7 +117,10 @@ fn the_examples_of_every_command_work() {
         assert!(lines.len() >= 3, "{command}: {lines:?}");
         for line in lines.into_iter().take(if crate::support::full() { usize::MAX } else { 1 }) {
             // It ends on Ctrl-C only; its own tests run it.
-            if line.contains("--follow") || command == "watch" || command == "export" && !cfg!(feature = "parquet") {
+            if line.contains("--follow")
+                || ["watch", "ui"].contains(&command)
+                || command == "export" && !cfg!(feature = "parquet")
+            {
                 continue;
             }
             let is_other = ["history", "restarts", "spec"].contains(&command) || line.contains("34b015a4");

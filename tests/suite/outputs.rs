@@ -123,6 +123,7 @@ outputs! {
     report: ["report -o OUT/report.html hidden_behind_sibling"],
     #[cfg(feature = "parquet")]
     export: ["export -o OUT/fleet real-2.0.5/s1"],
+    ui: ["ui 1609 horizontal_hey", "ui --help | head"],
     rules: ["rules | head"],
     completions: ["completions fish | head"],
     man: ["man | head"],

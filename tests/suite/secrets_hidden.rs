@@ -82,6 +82,11 @@ fn words(line: &str) -> Line {
     line.split(' ').map(str::to_owned).collect()
 }
 
+/// `spec` shows secrets on purpose. `ui` runs until it is ended; `at::ui` checks what it serves.
+fn hiding_commands() -> Vec<DeclaredCommand> {
+    declared::commands().into_iter().filter(|command| !["spec", "ui"].contains(&&*command.name)).collect()
+}
+
 /// What each command needs beside options, before the path; whether it takes a path.
 fn operands(command: &str, scene: &Scene) -> (Vec<Line>, bool) {
     let (lines, path): (Vec<Line>, bool) = match command {
@@ -223,7 +228,7 @@ fn required_lines(scene: &Scene) -> BTreeSet<Line> {
                                 OneTimeTokens ScalingEvents ScalingPolicies ServiceRegistrations Variables";
     let all_tables = Vec::from_iter(TableName::ALL.iter().map(|table| table.name())).join(",");
     let mut lines = BTreeSet::new();
-    for command in declared::commands().iter().filter(|command| command.name != "spec") {
+    for command in &hiding_commands() {
         let (usual, takes_path) = operands(&command.name, scene);
         let path = Vec::from_iter(takes_path.then(|| fixture("secrets/planted.ndjson")));
         for format in formats(command).into_iter().chain([Vec::new()]) {
@@ -248,7 +253,7 @@ fn required_lines(scene: &Scene) -> BTreeSet<Line> {
 
 /// Every line that is tried; the options in turn only on the first two forms.
 fn lines(scene: &Scene) -> BTreeSet<Line> {
-    let commands: Vec<_> = declared::commands().into_iter().filter(|command| command.name != "spec").collect();
+    let commands = hiding_commands();
     let mut lines = BTreeSet::new();
     for (number, form) in scene.forms().into_iter().enumerate() {
         for command in &commands {

@@ -1,6 +1,6 @@
 //! The command that `at` runs: its environment, its signals and its exit code.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
@@ -10,7 +10,7 @@ use std::{env, mem};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use raftscope::api::{ApiSocket, ReadApi};
+use raftscope::api::{ApiPort, ApiSocket, ReadApi};
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::replay::Replay;
@@ -19,28 +19,44 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 
+use super::AtCommand;
 use crate::cli::terminal::Reporter;
 
 type Signals = SignalsInfo<WithOrigin>;
 
-/// Runs `words`, or a shell if there are none, and returns the exit code that a shell would report.
-pub fn run_with_api(words: &[OsString], replay: Replay, redactor: Redactor, reporter: &Reporter) -> Result<i32, Error> {
-    let failed = |error: io::Error| Error::Room(format!("cannot serve the API on a temporary socket: {error}").into());
+enum Listener {
+    Socket(ApiSocket),
+    Port(ApiPort),
+}
+
+/// Runs the command, or a shell if there is none, and returns the exit code that a shell would report.
+pub fn run_with_api(at: &AtCommand, replay: Replay, redactor: Redactor, reporter: &Reporter) -> Result<i32, Error> {
+    let (words, place) = (&at.command, if at.tcp { "a loopback port" } else { "a temporary socket" });
+    let failed = |error: io::Error| Error::Room(format!("cannot serve the API on {place}: {error}").into());
     // Caught before the folder exists, so that none of them leaves it behind.
     let signals = Signals::new([SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM]).map_err(failed)?;
-    let socket = ApiSocket::bind().map_err(failed)?;
+    let listener = if at.tcp { ApiPort::bind(0).map(Listener::Port) } else { ApiSocket::bind().map(Listener::Socket) };
+    let listener = listener.map_err(failed)?;
     let index = replay.reached.index;
     let mut command = words.first().map_or_else(|| shell(index), Command::new);
     command.args(words.iter().skip(1));
     for (name, _) in env::vars_os().filter(|(name, _)| is_cluster_setting(&name.to_string_lossy())) {
         command.env_remove(name);
     }
-    command.env("NOMAD_ADDR", socket.address()).env("RAFTSCOPE_AT", index.to_string());
+    command.env("RAFTSCOPE_AT", index.to_string());
+    match &listener {
+        Listener::Socket(socket) => command.env("NOMAD_ADDR", socket.address()),
+        Listener::Port(port) => command.env("NOMAD_ADDR", port.address()).env("NOMAD_TOKEN", port.token()),
+    };
     let program = command.get_program().to_owned();
     // An interactive shell ignores SIGTERM.
     let terminate = if words.is_empty() { Signal::SIGHUP } else { Signal::SIGTERM };
     let api = Rc::new(ReadApi::new(replay, redactor));
-    let ended = socket.serve_during(api.clone(), move || supervise(command.spawn()?, signals, terminate));
+    let run = move || supervise(command.spawn()?, signals, terminate);
+    let ended = match listener {
+        Listener::Socket(socket) => socket.serve_during(api.clone(), run),
+        Listener::Port(port) => port.serve_during(api.clone(), run),
+    };
     // `nomad eval status -monitor` reports any error as a missing evaluation.
     if api.has_refused_poll() {
         reporter.note(format!("a command waited for a change and got an error: the state is fixed at entry {index}"));

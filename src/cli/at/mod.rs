@@ -39,6 +39,9 @@ pub struct AtCommand {
     /// The command and its arguments; $SHELL by default.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
+    /// Serve on a loopback port, for clients that cannot use a Unix socket. NOMAD_TOKEN holds its token.
+    #[arg(long)]
+    tcp: bool,
     /// Show environments, templates and other secrets.
     #[arg(long)]
     unsafe_show_secrets: bool,
@@ -76,7 +79,7 @@ impl AtCommand {
         let hint = if self.command.is_empty() { "; type `exit` to leave this shell" } else { "" };
         reporter.note(format!("nomad sees the cluster after {}{hint}", entry_words(&replay, reached)?));
         let redactor = if self.unsafe_show_secrets { Redactor::showing() } else { Redactor::hiding() };
-        Ok(match run_with_api(&self.command, replay, redactor, reporter)? {
+        Ok(match run_with_api(&self, replay, redactor, reporter)? {
             0 if is_accepted => Exit::Success,
             0 => Exit::Incomplete,
             code => {
@@ -95,6 +98,6 @@ pub fn entry_words(replay: &Replay, index: Index) -> Result<String, Error> {
 }
 
 #[cfg(not(unix))]
-fn run_with_api(_: &[OsString], _: Replay, _: Redactor, _: &Reporter) -> Result<i32, Error> {
+fn run_with_api(_: &AtCommand, _: Replay, _: Redactor, _: &Reporter) -> Result<i32, Error> {
     Err(Error::Usage("at needs Unix sockets; use `raftscope state` on this system".into()))
 }

@@ -1,10 +1,12 @@
 //! What the API answers, and what it refuses.
 
+use std::io::{ErrorKind, Read, Write};
+use std::os::unix::net::UnixStream;
 use std::process::Stdio;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{MONDAY, Served, at};
+use super::{Answer, MONDAY, Served, at};
 use crate::common::planted_secrets;
 
 const NIGHT: &str = "night-1/backup.snap";
@@ -62,8 +64,12 @@ fn a_refusal_says_why() {
         ("GET", "client/stats", 501, "does not hold live statistics"),
         ("GET", "var/app/db", 501, "encrypted"),
         ("GET", "acl/tokens", 501, "/v1/acl/tokens is not served"),
-        ("GET", "job/web/scale", 501, "is not served"),
-        ("GET", "jobs?filter=x", 400, "\"filter\" is not supported"),
+        ("GET", "job/web/actions", 501, "is not served"),
+        ("GET", "agent/self", 501, "does not hold the live state of an agent"),
+        ("GET", "namespaces?filter=x", 400, "\"filter\" is not supported"),
+        ("GET", "jobs?filter=x", 400, "invalid filter \"x\": expected =="),
+        ("GET", "jobs?filter=Nope==x", 400, "there is no field \"Nope\""),
+        ("GET", "jobs?index=24&wait=soon", 400, "invalid wait"),
         ("GET", "jobs?per_page=many", 400, "invalid per_page"),
         ("GET", "jobs?next_token=x", 400, "invalid next_token"),
         ("GET", "jobs?region=mars", 400, "from region \"global\""),
@@ -75,13 +81,78 @@ fn a_refusal_says_why() {
 }
 
 #[test]
-fn a_blocking_query_is_answered_at_once_and_a_loop_of_them_ends() {
-    let mut api = Served::start(at("-1", MONDAY).stderr(Stdio::piped()));
-    assert_eq!([(); 4].map(|()| api.request("GET", "jobs?index=24&wait=10m").status), [200, 200, 200, 400]);
+fn a_blocking_query_stays_open_until_its_time_is_up() {
+    let api = Served::start(&mut at("-1", MONDAY));
+    let mut waiting = UnixStream::connect(&api.socket).unwrap();
+    write!(waiting, "GET /v1/jobs?index=24 HTTP/1.0\r\n\r\n").unwrap();
+    for _ in 0..5 {
+        assert_eq!(api.ids("jobs?index=24&wait=10ms"), ["billing", "web"]);
+    }
     assert_eq!(api.ids("jobs?index=23"), ["billing", "web"]);
+    waiting.set_nonblocking(true).unwrap();
+    assert_eq!(waiting.read(&mut [0]).unwrap_err().kind(), ErrorKind::WouldBlock);
+}
+
+#[test]
+fn the_monitor_of_an_unfinished_deployment_ends() {
+    let mut api = Served::start(at("-1", NIGHT).stderr(Stdio::piped()));
+    let path =
+        format!("deployment/{}?index=9999&wait=1ms", api.ids("deployments?namespace=*&filter=Status==running")[0]);
+    assert_eq!([(); 4].map(|()| api.request("GET", &path).status), [200, 200, 200, 400]);
     let notes = api.process.stderr.take().unwrap();
     drop(api);
-    assert!(std::io::read_to_string(notes).unwrap().contains("the state is fixed at entry 24"));
+    assert!(std::io::read_to_string(notes).unwrap().contains("the state is fixed at entry"));
+}
+
+#[test]
+fn a_filter_sees_whole_rows_but_no_secrets() {
+    let api = Served::start(&mut at("-1", MONDAY));
+    assert_eq!(api.ids("jobs?namespace=*&filter=Namespace!=default"), ["cart"]);
+    assert_eq!(api.ids("jobs?filter=TaskGroups.0.Count==1+and+ID+contains+e"), ["web"]);
+    assert_eq!(api.ids("jobs?filter="), ["billing", "web"]);
+    let path = "jobs?filter=any+TaskGroups.0.Tasks.0.Env+as+k,v+%7Bv+not+matches+%22%5E.Env%23%22%7D";
+    let found = |flags: &[&str]| Served::start(at("23", "secrets/raft.db").args(flags)).ids(path).len();
+    assert!(found(&[]) == 0 && found(&["--unsafe-show-secrets"]) > 0);
+}
+
+#[test]
+fn job_statuses_list_parents_and_on_request_their_children() {
+    let api = Served::start(&mut at("1609", "horizontal_hey"));
+    let parent = &api.get("jobs/statuses?filter=ID==horizontal_hey")[0];
+    let children = api.ids("jobs/statuses?include_children=true&filter=ParentID==horizontal_hey");
+    assert_eq!(children[0], "horizontal_hey/periodic-1610940918");
+    assert_eq!(parent["ChildStatuses"].as_array().unwrap().len(), children.len());
+    let chosen = api.send("POST", "jobs/statuses", r#"{"jobs": [{"id": "horizontal_hey"}, {"id": "gone"}]}"#);
+    assert_eq!(chosen.json(), json!([parent]));
+}
+
+/// The values are those of Nomad 1.11.3 after it restored this backup.
+#[test]
+fn a_volume_has_its_claims_and_the_health_of_its_plugin() {
+    let api = Served::start(&mut at("-1", "reports/csi-stuck-claim/backup.snap"));
+    let volumes = api.get("volumes?type=csi");
+    let facts = |row: &Value| json!([row["ID"], row["CurrentWriters"], row["NodesHealthy"], row["Schedulable"]]);
+    assert_eq!(
+        [&volumes[0], &volumes[1]].map(facts),
+        [json!(["orders-data", 1, 1, true]), json!(["wiki-data", 0, 1, true])]
+    );
+    assert_eq!(api.get("plugin/csi/mockdisk")["Allocations"][1]["ID"], "d0fe8f65-a1d0-5f72-ca18-041e20591bb9");
+}
+
+/// As above. The job has two allocations and a canary.
+#[test]
+fn the_scale_of_a_job_leaves_out_canaries() {
+    let status = Served::start(&mut at("-1", NIGHT)).get("job/frontend/scale?namespace=prod");
+    assert_eq!(["Desired", "Placed", "Running", "Healthy"].map(|key| &status["TaskGroups"]["app"][key]), [2; 4]);
+}
+
+#[test]
+fn the_leader_is_known_only_if_it_is_the_only_voter() {
+    let alone = Served::start(&mut at("-1", MONDAY));
+    assert_eq!(json!([alone.get("status/leader")]), alone.get("status/peers"));
+    let three = Served::start(&mut at("-1", "real-2.0.5/s1"));
+    assert_eq!(three.get("agent/members")["Members"][2]["Status"], "unknown");
+    assert!(three.request("GET", "status/leader").body.contains("does not hold which server was the leader"));
 }
 
 #[test]
@@ -102,27 +173,37 @@ fn an_old_node_has_its_resources_in_the_current_form() {
     assert_eq!(node["ReservedResources"]["Memory"]["MemoryMB"], 0);
 }
 
-fn all_answers(api: &Served) -> String {
-    let mut paths = Vec::from(["vars", "services", "namespaces", "acl/policies"].map(String::from));
+/// The bodies of all that `get` answers for a path after `/v1/`.
+pub(super) fn all_answers(get: impl Fn(&str) -> Answer) -> String {
+    let lists = "vars services namespaces acl/policies node/pools jobs/statuses volumes/claims agent/members";
+    let mut paths = Vec::from_iter(lists.split(' ').map(String::from));
     for (list, details) in [
         ("jobs?meta=true", "job/* job/*/versions?diffs=true job/*/submission?version=0 job/*/allocations"),
-        ("allocations", "allocation/*"),
+        ("jobs", "job/*/scale job/*/services"),
+        ("scaling/policies", "scaling/policy/*"),
+        ("volumes?type=csi", "volume/csi/*"),
+        ("volumes?type=host", "volume/host/*"),
+        ("plugins?type=csi", "plugin/csi/*"),
+        ("allocations", "allocation/* allocation/*/services"),
         ("evaluations", "evaluation/*"),
         ("nodes", "node/* node/*/allocations"),
     ] {
         paths.push(list.into());
-        paths.extend(api.ids(list).iter().flat_map(|id| details.split(' ').map(|path| path.replace('*', id))));
+        for row in get(list).json().as_array().unwrap() {
+            paths.extend(details.split(' ').map(|path| path.replace('*', row["ID"].as_str().unwrap())));
+        }
     }
-    paths.iter().map(|path| api.request("GET", path).body).collect()
+    paths.iter().map(|path| get(path).body).collect()
 }
 
 #[test]
 fn secrets_are_hidden_unless_asked_for() {
     let found = |flags: &[&str]| {
-        let answers = all_answers(&Served::start(at("23", "secrets/raft.db").args(flags)));
+        let api = Served::start(at("23", "secrets/raft.db").args(flags));
+        let answers = all_answers(|path| api.request("GET", path));
         planted_secrets().into_iter().filter(|secret| answers.contains(secret)).collect::<Vec<_>>()
     };
     assert_eq!(found(&[]), [""; 0]);
-    // Those of the two jobs and their file. Tokens and keys are never served.
-    assert_eq!(found(&["--unsafe-show-secrets"]).len(), 10);
+    // Those of the two jobs, their file and the mount flags of a volume. Tokens and keys are never served.
+    assert_eq!(found(&["--unsafe-show-secrets"]).len(), 11);
 }

@@ -1,9 +1,12 @@
-//! `at`, without Nomad: the tests speak HTTP to its socket. `tests/live/at.rs` compares it with real servers.
+//! `at` and `ui`, without Nomad: the tests speak HTTP to them. `tests/live/` compares them with real servers.
 
 mod answers;
+mod port;
 mod process;
+mod ui;
 
 use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -33,6 +36,28 @@ struct Answer {
 }
 
 impl Answer {
+    fn to(request: &str, mut stream: impl Read + Write) -> Self {
+        stream.write_all(request.as_bytes()).unwrap();
+        let mut text = String::new();
+        stream.read_to_string(&mut text).unwrap();
+        let (head, body) = text.split_once("\r\n\r\n").unwrap();
+        Answer { status: head[9..12].parse().unwrap(), head: head.into(), body: body.into() }
+    }
+
+    /// `line` is a method and a path. `host` is the `Host` header too, unless `headers` has one.
+    fn over_tcp(host: &str, line: &str, headers: &[&str]) -> Self {
+        let own = format!("Host: {host}");
+        let has_host = headers.iter().any(|header| header.starts_with("Host:"));
+        let headers = Vec::from_iter(headers.iter().copied().chain((!has_host).then_some(&*own))).join("\r\n");
+        Answer::to(&format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n"), TcpStream::connect(host).unwrap())
+    }
+
+    #[track_caller]
+    fn json(&self) -> Value {
+        assert_eq!(self.status, 200, "{}", self.body);
+        serde_json::from_str(&self.body).unwrap()
+    }
+
     fn header(&self, name: &str) -> Option<&str> {
         self.head.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": "))
     }
@@ -47,19 +72,17 @@ impl Served {
     }
 
     fn request(&self, method: &str, path: &str) -> Answer {
-        let mut stream = UnixStream::connect(&self.socket).unwrap();
-        write!(stream, "{method} /v1/{path} HTTP/1.0\r\n\r\n").unwrap();
-        let mut text = String::new();
-        stream.read_to_string(&mut text).unwrap();
-        let (head, body) = text.split_once("\r\n\r\n").unwrap();
-        Answer { status: head[9..12].parse().unwrap(), head: head.into(), body: body.into() }
+        self.send(method, path, "")
+    }
+
+    fn send(&self, method: &str, path: &str, body: &str) -> Answer {
+        let request = format!("{method} /v1/{path} HTTP/1.0\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        Answer::to(&request, UnixStream::connect(&self.socket).unwrap())
     }
 
     #[track_caller]
     fn get(&self, path: &str) -> Value {
-        let answer = self.request("GET", path);
-        assert_eq!(answer.status, 200, "{path}: {}", answer.body);
-        serde_json::from_str(&answer.body).unwrap()
+        self.request("GET", path).json()
     }
 
     fn ids(&self, path: &str) -> Vec<String> {

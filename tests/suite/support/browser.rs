@@ -40,12 +40,16 @@ impl Browser {
         // A shell hands the pipes on as the descriptors that the browser wants, which is beyond std.
         let mut command = Command::new("sh");
         // One that hangs is ended, so that the tests are not.
-        command.args(["-c", "exec timeout -k 5 300 \"$0\" \"$@\" 3<&0 4>&1"]).arg(program).args([
+        command.args(["-c", "exec timeout -k 5 1200 \"$0\" \"$@\" 3<&0 4>&1"]).arg(program).args([
             "--headless",
             "--no-sandbox",
             "--disable-gpu",
             "--disable-dev-shm-usage",
             "--disable-component-update",
+            "--disable-background-networking",
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+            "--no-proxy-server",
+            "--disable-back-forward-cache",
             "--no-first-run",
             "--remote-debugging-pipe",
         ]);
@@ -113,8 +117,18 @@ impl Browser {
 
     /// Opens a file and waits until it is there.
     pub fn open(&mut self, file: &Path) {
+        self.visit(&format!("file://{}", file.display()));
+    }
+
+    /// The same for a URL.
+    pub fn visit(&mut self, url: &str) {
+        self.load_by("Page.navigate", json!({"url": url}));
+    }
+
+    /// Calls a method that leads to another page, and waits until that is there.
+    pub fn load_by(&mut self, method: &str, params: Value) {
         self.events.clear();
-        self.call("Page.navigate", json!({"url": format!("file://{}", file.display())}));
+        self.call(method, params);
         while !self.events.iter().any(|event| event["method"] == "Page.loadEventFired") {
             let event = self.next();
             self.events.push_back(event);
@@ -176,6 +190,13 @@ impl Browser {
             _ => false,
         });
         told.map(Value::to_string).collect()
+    }
+
+    /// The parameters of each event of this kind since the page was opened.
+    #[allow(dead_code, reason = "only the live tests need it")]
+    pub fn events(&mut self, method: &str) -> Vec<Value> {
+        self.call("Runtime.evaluate", json!({"expression": "0"}));
+        self.events.iter().filter(|event| event["method"] == method).map(|event| event["params"].clone()).collect()
     }
 
     /// Writes a picture of the window, for whoever wants to look (`RAFTSCOPE_SCREENSHOTS=DIR`).

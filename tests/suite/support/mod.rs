@@ -12,6 +12,8 @@ pub mod memory;
 pub mod readable;
 pub mod rows;
 pub mod run;
+#[cfg(unix)]
+pub mod served_ui;
 pub mod synth;
 pub mod table_judge;
 

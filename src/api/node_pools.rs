@@ -1,0 +1,32 @@
+//! Node pools, and their nodes and jobs.
+
+use super::paging::PageToken;
+use super::reply::ApiResult;
+use super::{ApiCall, jobs, nodes};
+use crate::fsm::table::{RowKey, TableName, global};
+use crate::rows::Row;
+
+/// The built-in pool that has every node.
+const ALL: &str = "all";
+
+pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
+    call.reply_page(call.keys(TableName::NodePools), |key| PageToken::Name(key.clone()), |key| build(call, key))
+}
+
+pub(super) fn read(call: &ApiCall<'_>, name: &str) -> ApiResult {
+    call.reply(&build(call, &global(name))?)
+}
+
+pub(super) fn nodes(call: &ApiCall<'_>, name: &str) -> ApiResult {
+    build(call, &global(name))?;
+    nodes::list_some(call, |node| name == ALL || *node.node_pool == *name)
+}
+
+pub(super) fn jobs(call: &ApiCall<'_>, name: &str) -> ApiResult {
+    build(call, &global(name))?;
+    jobs::list_some(call, |job| *job.node_pool == *name)
+}
+
+fn build(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
+    call.stored(TableName::NodePools, key, "node pool")
+}

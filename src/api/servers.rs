@@ -1,0 +1,108 @@
+//! The servers of the cluster. Raft records their IDs and addresses; everything else about them is gossip.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::callers::Caller;
+use super::reply::{ApiError, ApiReply, ApiResult};
+use super::{ApiCall, jobs};
+use crate::entry::redact::Secrecy;
+use crate::evidence::configuration::{self, Server};
+use crate::evidence::{Evidence, LogType};
+use crate::rows::RowError;
+use crate::types::Index;
+
+const UNKNOWN: &str = "unknown";
+const ONLY_ADDRESSES: &str =
+    "a raft log holds the IDs and RPC addresses of servers, but not their names, health, versions or gossip ports";
+const NO_LEADER: &str = "a raft log does not hold which server was the leader";
+
+/// The servers after each change. The first request for them reads the whole log.
+#[derive(Default)]
+pub(super) struct RaftConfigurations(OnceCell<BTreeMap<Index, Vec<Server>>>);
+
+impl RaftConfigurations {
+    fn at(&self, index: Index, evidence: &Evidence) -> ApiResult<&[Server]> {
+        if self.0.get().is_none() {
+            let snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info());
+            let mut all: BTreeMap<_, _> = snapshots.map(|info| (info.index, info.servers.clone())).collect();
+            let scanned = evidence.log.entries(Index(1)..=Index(u64::MAX), &mut |record| {
+                if record.kind == LogType::Configuration {
+                    all.extend(configuration::servers(record.data).map(|servers| (record.index, servers)));
+                }
+            });
+            scanned.map_err(RowError::from)?;
+            self.0.get_or_init(|| all);
+        }
+        let latest = self.0.get().and_then(|all| all.range(..=index).next_back());
+        Ok(latest.map_or(&[], |(_, servers)| servers))
+    }
+}
+
+fn servers<'a>(call: &ApiCall<'a>) -> ApiResult<&'a [Server]> {
+    call.api.configurations.at(call.index, &call.api.replay.evidence)
+}
+
+fn is_voter(server: &Server) -> bool {
+    server.suffrage == "Voter"
+}
+
+/// The log does not name the leader, so it is known only if no other server could vote.
+fn only_voter(servers: &[Server]) -> Option<&Server> {
+    let mut voters = servers.iter().filter(|server| is_voter(server));
+    voters.next().filter(|_| voters.next().is_none())
+}
+
+fn reply(call: &ApiCall<'_>, value: Value) -> ApiResult {
+    call.reply_as(&value.into(), Secrecy::Open)
+}
+
+pub(super) fn regions(call: &ApiCall<'_>) -> ApiResult {
+    reply(call, json!(Vec::from_iter(jobs::region(call)?)))
+}
+
+/// A server is named after its ID.
+pub(super) fn members(call: &ApiCall<'_>) -> ApiResult {
+    let (servers, region) = (servers(call)?, jobs::region(call)?.unwrap_or_else(|| UNKNOWN.into()));
+    let member = |server: &Server| {
+        let (host, port) = server.address.rsplit_once(':').unwrap_or((&server.address, ""));
+        let host = host.trim_matches(['[', ']']);
+        let tags = json!({
+            "id": server.id, "role": "nomad", "rpc_addr": host, "port": port, "region": region,
+            "dc": UNKNOWN, "build": UNKNOWN,
+        });
+        json!({"Name": server.id, "Addr": host, "Port": null, "Status": UNKNOWN, "Tags": tags})
+    };
+    let caveat =
+        if servers.is_empty() { "the evidence does not list the servers of this moment" } else { ONLY_ADDRESSES };
+    let members = json!({"ServerRegion": region, "Members": Vec::from_iter(servers.iter().map(member))});
+    Ok(ApiReply { caveat: Some(caveat), ..reply(call, members)? })
+}
+
+pub(super) fn leader(call: &ApiCall<'_>) -> ApiResult {
+    match only_voter(servers(call)?) {
+        Some(leader) => reply(call, json!(leader.address)),
+        // After an error, the web UI would not list the servers.
+        None if call.request.caller == Caller::Page => {
+            Ok(ApiReply { caveat: Some(NO_LEADER), ..reply(call, json!(""))? })
+        }
+        None => Err(ApiError::NotRecorded("which server was the leader")),
+    }
+}
+
+pub(super) fn peers(call: &ApiCall<'_>) -> ApiResult {
+    reply(call, servers(call)?.iter().map(|server| &*server.address).collect())
+}
+
+pub(super) fn raft_configuration(call: &ApiCall<'_>) -> ApiResult {
+    let servers = servers(call)?;
+    let listed = |server: &Server| {
+        json!({
+            "ID": server.id, "Node": UNKNOWN, "Address": server.address, "Voter": is_voter(server),
+            "Leader": only_voter(servers).map(|leader| leader == server), "RaftProtocol": UNKNOWN,
+        })
+    };
+    reply(call, json!({"Servers": Vec::from_iter(servers.iter().map(listed))}))
+}

@@ -1,0 +1,180 @@
+//! What the time bar marks: incidents, and what people did.
+
+use std::collections::HashSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use serde::Serialize;
+
+use super::moments::MomentRange;
+use crate::acts::senders::{Namesakes, Sender};
+use crate::acts::{Act, ActStanding};
+use crate::audit::report::{AuditPlan, FailOn};
+use crate::doctor::{Doctor, DoctorReport, Incident, ProblemSeverity};
+use crate::entry::message_type::MessageTypes;
+use crate::error::Error;
+use crate::filter::Filter;
+use crate::history::{ActHistory, Wanted};
+use crate::record::{self, AuditOptions};
+use crate::replay::{Replay, Subscriber};
+use crate::rows::LogBodies;
+use crate::types::Index;
+use crate::types::text::cut;
+use crate::words::Event;
+use crate::words::times::TimeStyle;
+
+/// A page gets so many marks of each kind on either side of its moment, and beyond them one in each slot of the bar.
+const NEARBY: usize = 100;
+const SLOTS: u64 = 300;
+const LONGEST_TEXT: usize = 400;
+
+#[derive(Clone, Copy, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum MarkKind {
+    Act,
+    Warning,
+    Error,
+}
+
+#[derive(Serialize)]
+pub(super) struct TimeMark {
+    kind: MarkKind,
+    /// The entry to go to. For an incident that began in a gap or before the evidence, the first one after that.
+    index: Index,
+    /// The entry at which an incident ended.
+    until: Option<Index>,
+    time: Option<String>,
+    text: String,
+}
+
+impl TimeMark {
+    fn new(kind: MarkKind, index: Index, time: Option<Timestamp>, text: &str) -> Self {
+        let time = time.map(|time| TimeStyle::DateAndClock.of(time));
+        TimeMark { kind, index, until: None, time, text: cut(text, LONGEST_TEXT).into_owned() }
+    }
+
+    fn is_open_at(&self, index: Index) -> bool {
+        self.kind != MarkKind::Act && self.index <= index && self.until.is_none_or(|until| index < until)
+    }
+}
+
+/// The marks, once another thread has found them. That takes several times as long as the first page.
+#[derive(Default)]
+pub struct PendingMarks(Arc<OnceLock<Result<TimeMarks, Error>>>);
+
+impl PendingMarks {
+    /// `replay` must be at its base.
+    pub fn find(replay: Replay, types: MessageTypes, range: MomentRange) -> Self {
+        let pending = PendingMarks::default();
+        let found = pending.0.clone();
+        thread::spawn(move || {
+            let marks = catch_unwind(AssertUnwindSafe(|| TimeMarks::find(replay, &types, &range)));
+            found.get_or_init(|| marks.unwrap_or_else(|_| Err(Error::Internal("see the terminal".into()))));
+        });
+        pending
+    }
+
+    pub(super) async fn wait(&self) -> &Result<TimeMarks, Error> {
+        loop {
+            match self.0.get() {
+                Some(marks) => return marks,
+                None => tokio::time::sleep(Duration::from_millis(50)).await,
+            }
+        }
+    }
+}
+
+/// Each list is in order of index.
+pub(super) struct TimeMarks {
+    acts: Vec<TimeMark>,
+    incidents: Vec<TimeMark>,
+}
+
+/// The marks as one page gets them.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct MarksAround<'m> {
+    previous_act: Option<&'m TimeMark>,
+    next_act: Option<&'m TimeMark>,
+    open_incidents: usize,
+    marks: Vec<&'m TimeMark>,
+    left_out: usize,
+}
+
+impl TimeMarks {
+    /// Runs the replay, which must be at its base.
+    fn find(mut replay: Replay, types: &MessageTypes, range: &MomentRange) -> Result<Self, Error> {
+        let evidence = replay.evidence.clone();
+        let bodies = LogBodies::of(&evidence);
+        let mut doctor = Doctor::new(&replay, &bodies);
+        let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
+        let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
+            let mut all: Vec<&mut dyn Subscriber> = vec![&mut doctor, &mut history];
+            all.extend(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
+            Ok(replay.run(&mut all)?)
+        };
+        let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types };
+        let audit = record::audit(&plan, &mut replay, AuditOptions::default(), run, ())?;
+        let (problems, path) = (doctor.problems(replay.state()), Path::new(&evidence.window.path));
+        let report = DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete, path);
+        Ok(TimeMarks::new(&report, &history.finish(), range))
+    }
+
+    /// Acts without a state are left out: no page could show their moment.
+    fn new(report: &DoctorReport, history: &[Act], range: &MomentRange) -> Self {
+        let namesakes = Namesakes::among(&Vec::from_iter(history.iter().map(Event::from)));
+        let is_marked = |act: &&Act| {
+            !matches!(act.sender, Sender::Server | Sender::Client)
+                && !act.is_gap()
+                && act.standing <= ActStanding::Unproven
+                && range.contains(act.index())
+        };
+        let act_mark = |act: &Act| {
+            let event = Event::from(act);
+            let by = namesakes.distinct(&event.by, &event.accessor);
+            let text = if by.is_empty() { event.sentence() } else { format!("{by}: {}", event.sentence()) };
+            TimeMark::new(MarkKind::Act, event.index, event.time.map(|at| at.time), &text)
+        };
+        // An open incident is also listed with those of its problems that ended.
+        let mut listed = HashSet::new();
+        let incidents = [true, false].into_iter().flat_map(|open| report.incidents(open));
+        let incidents = incidents.filter(|incident| listed.insert((incident.id, incident.text)));
+        let mut incidents: Vec<_> = incidents.filter_map(|incident| incident_mark(&incident, range)).collect();
+        incidents.sort_by_key(|mark| mark.index);
+        TimeMarks { acts: history.iter().filter(is_marked).map(act_mark).collect(), incidents }
+    }
+
+    pub(super) fn around(&self, index: Index, range: &MomentRange) -> MarksAround<'_> {
+        let slot = (range.last().0.saturating_sub(range.first().0) / SLOTS).max(1);
+        let mut marks: Vec<_> = thinned(&self.incidents, index, slot).chain(thinned(&self.acts, index, slot)).collect();
+        marks.sort_by_key(|mark| mark.index);
+        MarksAround {
+            previous_act: self.acts.iter().rfind(|act| act.index < index),
+            next_act: self.acts.iter().find(|act| act.index > index),
+            open_incidents: self.incidents.iter().filter(|mark| mark.is_open_at(index)).count(),
+            left_out: self.acts.len() + self.incidents.len() - marks.len(),
+            marks,
+        }
+    }
+}
+
+fn incident_mark(incident: &Incident<'_>, range: &MomentRange) -> Option<TimeMark> {
+    let kind = if incident.severity == ProblemSeverity::Error { MarkKind::Error } else { MarkKind::Warning };
+    let ends = incident.problems.iter().filter_map(|problem| problem.until).map(|until| until.index);
+    let until = ends.max().filter(|_| !incident.open);
+    let index = range.after(incident.since.index.prev()).filter(|index| until.is_none_or(|until| *index <= until))?;
+    Some(TimeMark { until, ..TimeMark::new(kind, index, incident.since.time, incident.text) })
+}
+
+/// Keeps every incident that is open at `index`.
+fn thinned(marks: &[TimeMark], index: Index, slot: u64) -> impl Iterator<Item = &TimeMark> {
+    let (here, mut slots) = (marks.partition_point(|mark| mark.index < index), HashSet::new());
+    let is_kept = move |(i, mark): &(usize, &TimeMark)| {
+        slots.insert(mark.index.0 / slot) || i.abs_diff(here) <= NEARBY || mark.is_open_at(index)
+    };
+    marks.iter().enumerate().filter(is_kept).map(|(_, mark)| mark)
+}

@@ -1,0 +1,87 @@
+//! Which moments the evidence has a state for, what people call them, and when they were.
+
+use std::ops::RangeInclusive;
+
+use crate::error::Error;
+use crate::replay::Replay;
+use crate::replay::base::Base;
+use crate::replay::clock::{self, EntryTime, TimeSource};
+use crate::replay::notes::Notes;
+use crate::replay::range::{LogMoment, Range};
+use crate::types::Index;
+
+/// Before Nomad 1.3, an entry without a time takes that of one of so many entries before it.
+const TIMELESS_ENTRIES: u64 = 200;
+
+/// The entries whose states can be replayed. A gap in the log parts two runs.
+#[derive(Clone)]
+pub struct MomentRange {
+    runs: Vec<RangeInclusive<Index>>,
+}
+
+impl MomentRange {
+    /// Without snapshots, a gap is known only after the replay has run into it.
+    pub fn of(replay: &Replay) -> Self {
+        let mut runs = match replay.base {
+            Base::Nothing(before) => vec![(before.next(), replay.last())],
+            _ => replay.holdings.reachable(),
+        };
+        if let ([(_, last)], Some(_)) = (&mut runs[..], &replay.reached.stopped_by) {
+            *last = replay.reached.index.min(*last);
+        }
+        MomentRange { runs: runs.into_iter().map(|(first, last)| first..=last).collect() }
+    }
+
+    pub(super) fn first(&self) -> Index {
+        self.runs.first().map(|run| *run.start()).unwrap_or_default()
+    }
+
+    pub fn last(&self) -> Index {
+        self.runs.last().map(|run| *run.end()).unwrap_or_default()
+    }
+
+    pub(super) fn contains(&self, index: Index) -> bool {
+        self.runs.iter().any(|run| run.contains(&index))
+    }
+
+    pub(super) fn before(&self, index: Index) -> Option<Index> {
+        self.runs.iter().rfind(|run| *run.start() < index).map(|run| index.prev().min(*run.end()))
+    }
+
+    pub(super) fn after(&self, index: Index) -> Option<Index> {
+        self.runs.iter().find(|run| *run.end() > index).map(|run| index.next().max(*run.start()))
+    }
+
+    /// The entry that `--until` means: a moment after the log is its last entry, with a note.
+    pub fn until(&self, moment: LogMoment, replay: &Replay, notes: impl Notes) -> Result<Index, Error> {
+        let range = Range { since: None, until: Some(moment) };
+        let span = range.resolve(&*replay.evidence.log, self.first(), replay.last(), notes)?;
+        Ok(span.map_or(self.last(), |(_, last)| last))
+    }
+
+    /// The entry that a URL or the time bar names. A moment after the log is refused.
+    pub(super) fn typed(&self, text: &str, replay: &Replay) -> Result<Index, Error> {
+        let moment: LogMoment = text.trim().parse().map_err(Error::Usage)?;
+        let (log, last) = (&*replay.evidence.log, replay.last());
+        let index = moment.resolve(log, self.first(), last)?;
+        if index == last && moment.is_past_end(log, self.first(), last)? {
+            return Err(Error::OutOfEvidence("the log ends before that time; type -1 for the last entry".into()));
+        }
+        Ok(index)
+    }
+}
+
+/// The time of the entry, or else that of its snapshot or of an entry shortly before it.
+pub(super) fn time_of(index: Index, replay: &Replay) -> Result<Option<EntryTime>, Error> {
+    let evidence = &replay.evidence;
+    let mut snapshots = evidence.snapshots.iter().map(|snapshot| snapshot.info());
+    let taken = snapshots.find(|info| info.index == index).and_then(clock::taken_at);
+    if let Some(time) = EntryTime::at(&*evidence.log, index)?.or(taken) {
+        return Ok(Some(time));
+    }
+    let mut earlier = None;
+    evidence.log.entries(Index(index.0.saturating_sub(TIMELESS_ENTRIES))..=index, &mut |record| {
+        earlier = EntryTime::of_record(&record).or(earlier);
+    })?;
+    Ok(earlier.map(|at| EntryTime { time_from: Some(TimeSource::Body), ..at }))
+}

@@ -1,0 +1,102 @@
+// Gives each request of Nomad's UI the token and the page's moment. This runs before the UI's own scripts.
+
+const TOKEN_KEY = 'raftscopeToken';
+const parameters = new URLSearchParams(location.search);
+if (parameters.has('token')) localStorage.setItem(TOKEN_KEY, parameters.get('token'));
+
+/** As in the URL: an index or a time. Empty for the moment that raftscope started with. */
+let moment = parameters.get('at') ?? '';
+
+/** @type {Map<string, number>} The index of the last answer for each path. */
+const answeredIndexes = new Map();
+
+/**
+ * @param {string} at
+ * @returns {[string, string][]}
+ */
+const headersFor = (at) => [
+  ['Authorization', `Bearer ${localStorage.getItem(TOKEN_KEY)}`],
+  ['X-Raftscope-At', encodeURIComponent(at)],
+];
+
+/**
+ * The UI asks a node directly for its logs and files. Such a request goes to raftscope instead.
+ * @param {string | URL} address
+ * @returns {URL}
+ */
+const ownUrl = (address) => {
+  const { pathname, search } = new URL(address, location.href);
+  return new URL(location.origin + pathname + search);
+};
+
+/**
+ * The past does not change, so a query that waits for a change is never sent. It would only take one of the six
+ * connections that all tabs share.
+ * @param {URL} url
+ * @returns {boolean}
+ */
+const waitsForChange = (url) => Number(url.searchParams.get('index')) >= answeredIndexes.get(url.pathname);
+
+/**
+ * Passes on to the time bar why an answer is missing or incomplete.
+ * @param {URL} url
+ * @param {number} status
+ * @param {(name: string) => string | null} header
+ * @param {() => Promise<string>} text
+ */
+const noteAnswer = async (url, status, header, text) => {
+  if (status === 200) answeredIndexes.set(url.pathname, Number(header('X-Nomad-Index')));
+  const [, kind, id] = decodeURIComponent(url.pathname).match(/^\/v1\/(job|allocation|node)\/(.+)$/) ?? [];
+  // Only for the page's own object: related ones are often gone.
+  if (status === 404 && id && decodeURIComponent(location.pathname).split(/\/ui\/\w+\//)[1]?.startsWith(id)) {
+    showNotice(`the ${kind} ${id} does not exist at this moment`);
+  }
+  const reason = status >= 400 && status !== 404 ? await text() : header('X-Raftscope-Caveat');
+  if (reason) noteReason(url.pathname, reason);
+};
+
+const nativeFetch = window.fetch.bind(window);
+
+window.fetch = async (resource, options) => {
+  const isRequest = resource instanceof Request;
+  const url = ownUrl(isRequest ? resource.url : resource);
+  const request = new Request(url, isRequest ? new Request(resource, options) : options);
+  if (waitsForChange(url)) {
+    request.signal.throwIfAborted();
+    return new Promise((_, reject) => request.signal.addEventListener('abort', () => reject(request.signal.reason)));
+  }
+  headersFor(moment).forEach(([name, value]) => request.headers.set(name, value));
+  const response = await nativeFetch(request);
+  noteAnswer(url, response.status, (name) => response.headers.get(name), () => response.clone().text());
+  return response;
+};
+
+window.XMLHttpRequest = class extends XMLHttpRequest {
+  /** @type {URL} */
+  #url;
+
+  /** @type {XMLHttpRequest['open']} */
+  open(method, address, ...rest) {
+    this.#url = ownUrl(address);
+    super.open(method, this.#url, ...rest);
+  }
+
+  /** @type {XMLHttpRequest['send']} */
+  send(body) {
+    if (waitsForChange(this.#url)) return;
+    headersFor(moment).forEach(([name, value]) => this.setRequestHeader(name, value));
+    const text = () => new Response(this.response).text();
+    this.addEventListener('load', () => noteAnswer(this.#url, this.status, (name) => this.getResponseHeader(name), text));
+    super.send(body);
+  }
+};
+
+// The UI opens a socket only to run a command in a task. Without the token, raftscope refuses it.
+window.WebSocket = class extends WebSocket {
+  /** @param {string | URL} address */
+  constructor(address) {
+    super(`ws://${location.host}${ownUrl(address).pathname}`);
+    showNotice('this is a read-only view of the past; no command can run in it');
+  }
+};
+

@@ -1,0 +1,149 @@
+//! CSI volumes, dynamic host volumes, and the claims on those.
+
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::paging::PageToken;
+use super::reply::{ApiError, ApiResult};
+use super::{ApiCall, allocs, plugins, stub_of};
+use crate::fsm::csi::Volume;
+use crate::fsm::id::Id;
+use crate::fsm::row::Alloc;
+use crate::fsm::table::{HostVolume, RowKey, TableName, TableRow};
+use crate::rows::Row;
+
+const CSI_STUB: &str = "ID Namespace Name ExternalID Topologies AccessMode AttachmentMode Schedulable PluginID \
+                        Provider ControllerRequired ControllersHealthy ControllersExpected NodesHealthy NodesExpected \
+                        ResourceExhausted CreateIndex ModifyIndex CreateTime ModifyTime";
+const HOST_STUB: &str = "ID Namespace Name PluginID NodePool NodeID CapacityBytes State CreateIndex CreateTime \
+                         ModifyIndex ModifyTime";
+
+pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
+    match call.request.text("type") {
+        Some("csi") => list_csi(call),
+        Some("host") => list_host(call),
+        _ => call.reply(&Row::List(Vec::new())),
+    }
+}
+
+/// The keys of the requested namespace and prefix whose rows are wanted.
+fn keys<'s>(call: &ApiCall<'s>, table: TableName, is_wanted: impl Fn(&TableRow) -> Option<bool>) -> Vec<&'s RowKey> {
+    let request = call.request;
+    let rows =
+        call.state.rows(table).filter(|(key, _)| request.matches_namespace(key) && request.matches_name(&key.id));
+    rows.filter(|(_, row)| is_wanted(row) == Some(true)).map(|(key, _)| key).collect()
+}
+
+fn position(key: &RowKey) -> PageToken {
+    PageToken::Name(key.clone())
+}
+
+fn list_csi(call: &ApiCall<'_>) -> ApiResult {
+    let is_used_on = |volume: &Volume, node: &str| {
+        let mut allocs = claiming_allocs(volume).into_iter().filter_map(|id| call.state.alloc(id));
+        allocs.any(|alloc| alloc.node_id == Id::new(node) && !alloc.is_client_terminal())
+    };
+    let keys = keys(call, TableName::CsiVolumes, |row| {
+        let volume = row.volume()?;
+        Some(
+            call.request.text("plugin_id").is_none_or(|plugin| *volume.plugin_id == *plugin)
+                && call.request.text("node_id").is_none_or(|node| is_used_on(volume, node)),
+        )
+    });
+    let stub = |key| {
+        let row = build_csi(call, key)?;
+        let mut stub = stub_of(&row, CSI_STUB);
+        stub.set("CurrentReaders", row["ReadAllocs"].fields().len());
+        stub.set("CurrentWriters", row["WriteAllocs"].fields().len());
+        Ok(stub)
+    };
+    call.reply_stubs(keys.into_iter(), position, |key| build_csi(call, key), stub)
+}
+
+pub(super) fn read_csi(call: &ApiCall<'_>, id: &str) -> ApiResult {
+    let key = call.request.job_key(id);
+    let volume = call.state.row(TableName::CsiVolumes, &key).and_then(|row| row.volume());
+    let allocs = claiming_allocs(volume.ok_or(ApiError::NotFound("volume"))?);
+    let mut row = build_csi(call, &key)?;
+    row.set("Allocations", allocs::stubs_by_id(call, allocs)?);
+    call.reply(&row)
+}
+
+fn claiming_allocs(volume: &Volume) -> BTreeSet<&Id> {
+    volume.read_allocs.iter().chain(&volume.write_allocs).collect()
+}
+
+/// The stored row has the health that its plugin had at the last claim. A server answers with the current one.
+fn build_csi(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {
+    let mut row = call.stored(TableName::CsiVolumes, key, "volume")?;
+    // A server never returns them.
+    row.set("Secrets", Row::Null);
+    let maps = ["ReadAllocs", "WriteAllocs", "Parameters", "Context"].map(|key| (key, json!({})));
+    let others = [("Topologies", json!([])), ("MountOptions", json!({"FSType": "", "MountFlags": null}))];
+    for (key, empty) in maps.into_iter().chain(others) {
+        if row[key].is_null() {
+            row.set(key, empty);
+        }
+    }
+    let Some(plugin) = plugins::named(call, row.text("PluginID")) else {
+        row.set("ControllersHealthy", 0);
+        row.set("NodesHealthy", 0);
+        row.set("Schedulable", false);
+        return Ok(row);
+    };
+    let (controllers, nodes) = (&plugin.controllers, &plugin.nodes);
+    row.set("Provider", &*plugin.provider);
+    row.set("ProviderVersion", &*plugin.version);
+    row.set("ControllerRequired", plugin.controller_required);
+    row.set("ControllersHealthy", controllers.healthy);
+    row.set("ControllersExpected", controllers.expected);
+    row.set("NodesHealthy", nodes.healthy);
+    row.set("NodesExpected", nodes.expected);
+    row.set("Schedulable", nodes.healthy > 0 && (!plugin.controller_required || controllers.healthy > 0));
+    Ok(row)
+}
+
+fn list_host(call: &ApiCall<'_>) -> ApiResult {
+    let table = TableName::HostVolumes;
+    let keys = keys(call, table, |row| {
+        let volume = row.host_volume()?;
+        Some(
+            call.request.text("node_id").is_none_or(|node| volume.node_id == Id::new(node))
+                && call.request.text("node_pool").is_none_or(|pool| *volume.node_pool == *pool),
+        )
+    });
+    let whole = |key| call.stored(table, key, "volume");
+    call.reply_stubs(keys.into_iter(), position, whole, |key| Ok(stub_of(&whole(key)?, HOST_STUB)))
+}
+
+pub(super) fn read_host(call: &ApiCall<'_>, id: &str) -> ApiResult {
+    let key = call.request.job_key(id);
+    let volume = call.state.row(TableName::HostVolumes, &key).and_then(|row| row.host_volume());
+    let volume = volume.ok_or(ApiError::NotFound("volume"))?;
+    let users = call.state.allocs().filter(|alloc| alloc.job_key.namespace == key.namespace && mounts(alloc, volume));
+    let allocs = allocs::stubs_by_id(call, BTreeSet::from_iter(users.map(|alloc| &alloc.id)))?;
+    let mut row = call.stored(TableName::HostVolumes, &key, "volume")?;
+    if !allocs.is_empty() {
+        row.set("Allocations", allocs);
+    }
+    call.reply(&row)
+}
+
+fn mounts(alloc: &Alloc, volume: &HostVolume) -> bool {
+    let groups = alloc.job.iter().flat_map(|job| &job.groups).filter(|group| group.name == alloc.task_group);
+    alloc.node_id == volume.node_id
+        && !alloc.is_client_terminal()
+        && groups.flat_map(|group| &group.host_volumes).any(|request| request.source == volume.name)
+}
+
+/// The claims of task groups on sticky host volumes.
+pub(super) fn claims(call: &ApiCall<'_>) -> ApiResult {
+    let table = TableName::TaskGroupHostVolumeClaims;
+    let keys = keys(call, table, |row| {
+        let claim = row.volume_claim()?;
+        let asked = [("job_id", &claim.job_id), ("task_group", &claim.task_group), ("volume_name", &claim.volume_name)];
+        Some(asked.iter().all(|(name, value)| call.request.text(name).is_none_or(|text| *text == ***value)))
+    });
+    call.reply_page(keys.into_iter(), position, |key| call.stored(table, key, "claim"))
+}

@@ -1,0 +1,50 @@
+//! Replays the log while Nomad's files are fetched, and then serves the pages.
+
+use std::path::Path;
+use std::thread;
+
+use raftscope::api::ui::{MomentRange, NomadProgram, PendingMarks, SavedStates, UiFiles, UiSite, UiSubject};
+use raftscope::api::{ApiPort, ReadApi};
+use raftscope::entry::redact::Redactor;
+use raftscope::error::Error;
+use raftscope::replay::Purpose;
+use raftscope::replay::range::Range;
+
+use super::UiCommand;
+use crate::cli::exit::Exit;
+use crate::cli::print;
+use crate::cli::terminal::Reporter;
+
+impl UiCommand {
+    pub(super) fn serve(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        let program = NomadProgram::find()?;
+        let number = self.port.unwrap_or_default();
+        let failed = |error| Error::Room(format!("cannot listen on 127.0.0.1:{number}: {error}").into());
+        let port = ApiPort::bind(number).map_err(failed)?;
+        let files = thread::spawn(|| UiFiles::start(program));
+        let subject = self.subject(path, reporter);
+        let files = files.join().map_err(|_| Error::Internal("see the message above".into()))?;
+        let (subject, marks) = subject?;
+        let site = UiSite::new(subject, marks, files?, &port)?;
+        // The command has no end that warnings could wait for.
+        reporter.release();
+        reporter.note("open this URL, and keep it to yourself; Ctrl-C ends raftscope");
+        print(format!("{}\n", site.url(&port)).as_bytes())?;
+        site.serve(port).map_err(failed)?;
+        Ok(Exit::Success)
+    }
+
+    fn subject(&self, path: &Path, reporter: &Reporter) -> Result<(UiSubject, PendingMarks), Error> {
+        let replay = self.replay.open(path, Range::default(), Purpose::History, &self.types.0, reporter)?;
+        let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
+        let until = self.until.map(|moment| MomentRange::of(&replay).until(moment, &replay, reporter)).transpose()?;
+        let (mut states, at_base) = (SavedStates::new(&replay), replay.fork());
+        reporter.run(&mut replay, &mut [&mut states])?;
+        replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
+        let range = MomentRange::of(&replay);
+        let marks = PendingMarks::find(at_base, self.types.0.clone(), range.clone());
+        let redactor = if self.unsafe_show_secrets { Redactor::showing() } else { Redactor::hiding() };
+        let start = until.unwrap_or(range.last());
+        Ok((UiSubject { api: ReadApi::new(replay, redactor), states, range, start }, marks))
+    }
+}
