@@ -66,7 +66,7 @@ const THIRD_MOMENT: &str = "job status crash
     job history -p -namespace shop cart
     job inspect -json
     job scaling-events -verbose web
-    eval list -filter TriggeredBy!=queued-allocs -per-page 4
+    eval list -filter Type!=batch -per-page 4
     node pool list
     node pool nodes default
     scaling policy list -verbose
