@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use super::checks::{family, wrong_count};
-use super::quiet::QuietClock;
+use super::quiet::{QuietClock, QuietTime};
 use super::{Doctor, DoctorReport, Problem};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
@@ -77,8 +77,10 @@ impl IncidentWatch {
     ) -> DoctorReport {
         // After a hole that no snapshot bridges, the state is not that of the last entry.
         let is_current = replay.reached.index == replay.range.1;
-        let quiet =
-            is_current.then(|| QuietClock::read(&mut self.clock, doctor.now(), Instant::now())).unwrap_or_default();
+        let quiet = match is_current {
+            true => QuietClock::read(&mut self.clock, doctor.now(), Instant::now()),
+            false => QuietTime::default(),
+        };
         let now = doctor.now().after(quiet.passed);
         let is_outdated = known.is_none() || !quiet.known.is_zero();
         let mut problems = known.unwrap_or_default();
