@@ -40,6 +40,9 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
                 was printed from"
             .to_owned();
     }
+    if let Some(message) = short_message(head) {
+        return format!("this is a text file, not a log or a backup; it says \"{message}\"");
+    }
     let what = if len == Some(0) {
         "the file is empty".to_owned()
     } else if head.iter().all(|&byte| byte == 0) {
@@ -57,6 +60,21 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
     format!("{what}; {GIVE}")
 }
 
+/// One short line of words. A server sends such an error in place of a backup, and `nomad operator api` passes it on.
+/// The line could be anything else too, so words that may be secrets are left out.
+fn short_message(head: &[u8]) -> Option<String> {
+    const LONGEST: usize = 400;
+    const LONGEST_WORD: usize = 15;
+    let line = std::str::from_utf8(head).ok()?.trim();
+    let is_message = line.len() <= LONGEST && line.contains(' ') && !line.contains(char::is_control);
+    let may_be_secret = |word: &str| {
+        let mut parts = word.split([':', '/', '.']);
+        word.contains(['=', '@']) || parts.any(|part| part.len() > LONGEST_WORD)
+    };
+    let words = line.split(' ').map(|word| if may_be_secret(word) { "…" } else { word });
+    (is_message && !json::looks_like(head)).then(|| Vec::from_iter(words).join(" "))
+}
+
 fn is_printed_state(head: &[u8]) -> bool {
     let text = String::from_utf8_lossy(head);
     let first_key = text.split_once('{').and_then(|(_, object)| object.split('"').nth(1));
@@ -71,4 +89,17 @@ fn is_text(head: &[u8]) -> bool {
         Err(_) => return false,
     };
     !valid.contains(&0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_in_place_of_a_backup_is_quoted_without_secrets() {
+        let said = |text: &str| describe(text.as_bytes(), None);
+        assert!(said("Permission denied\n").ends_with("it says \"Permission denied\""));
+        assert!(said("export TOKEN=hunter2 9eb97794-d5357a0fa05a").ends_with("it says \"export … …\""));
+        assert!(["hunter2", "two\nlines of text"].iter().all(|text| !said(text).contains("it says")));
+    }
 }
