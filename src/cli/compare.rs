@@ -19,7 +19,7 @@ use super::terminal::Reporter;
 /// So many differences are told in sentences.
 const SHOWN: usize = 20;
 
-/// Compare the servers of a cluster: their logs, and the jobs that each would load at its next start.
+/// Compare the logs and the states of a cluster's servers.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope compare [OPTIONS] PATH PATH...",

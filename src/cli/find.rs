@@ -48,7 +48,7 @@ static FIELDS: &[Field<Hit>] = &[
     Field::text("By", "by"),
 ];
 
-/// When a jq expression over the state first became true, or every value that it ever had.
+/// When a jq expression first became true, or each value that it had.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope find [OPTIONS] EXPR [PATH]",

@@ -113,10 +113,9 @@ pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
 }
 
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "Replay")]
+#[command(next_help_heading = "Evidence")]
 pub struct ReplayFlags {
-    /// Replay as this version of Nomad, such as 1.0.4. `auto`, the default, takes the newest that fits the log.
-    ///
+    /// Replay as this version of Nomad, such as 1.0.4. `auto`, the default, infers it from the log;
     /// `reset-child-status` tries a fix that Nomad never shipped.
     #[arg(long, value_name = "VERSION")]
     pub rules: Vec<RulesName>,
@@ -287,10 +286,8 @@ impl TypeNames {
 #[derive(Args)]
 #[command(next_help_heading = "Rows")]
 struct RowFlags {
-    /// Print only matching rows: KEY=VALUE or KEY!=VALUE, with `*` as a wildcard. Different keys must all match; of one
-    /// key given several times, one value is enough. Keys: parent, job (web, shop/web), namespace, type, term, index (5,
-    /// 5..9, 5.., ..9, ~10), status, by (the name or accessor of an ACL token), eval, alloc, node (a name or an ID),
-    /// deployment. The beginning of an ID is enough.
+    /// Print only rows that match KEY=VALUE or KEY!=VALUE; `*` is a wildcard. Keys: parent, job, namespace, type,
+    /// term, index (5, 5..9, ~10), status, by, eval, alloc, node, deployment.
     #[arg(long, value_name = "KEY=VALUE", value_parser = filter_of(StatusOwner::Job))]
     filter: Vec<String>,
     /// Print at most N rows.

@@ -1,4 +1,4 @@
-//! What every `--follow` shares: waiting for entries, signals, and warnings (`docs/follow.md`).
+//! What every `--follow` shares: waiting for entries, signals, and warnings (`docs/recorder.md`).
 
 pub mod metrics;
 

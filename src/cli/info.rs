@@ -57,7 +57,7 @@ static BUSIEST: &[Field<BusyName>] = &[
     Field::number("Index", "since"),
 ];
 
-/// What a log or snapshot holds, and who wrote it; with --types, which jobs and nodes fill it.
+/// What a log, a backup or a ledger holds.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope info [OPTIONS] [PATH]",

@@ -29,6 +29,7 @@ mod find;
 mod flags;
 mod follow;
 mod front;
+mod help;
 mod history;
 mod info;
 mod json_out;
@@ -58,10 +59,9 @@ use terminal::Reporter;
 
 const EXAMPLES: &str = "\
 Three examples:
-  raftscope audit server/raft              which counts are wrong now, since when, and why?
-  raftscope history report server/raft     who did what to the job `report`, and when?
-  raftscope state --last-index 1608 server/raft
-                                           the whole state right after entry 1608";
+  raftscope doctor server/raft                     what is wrong, since when, and why
+  raftscope history report server/raft             who did what to the job `report`
+  raftscope state --last-index 1608 server/raft    the whole state right after entry 1608";
 
 /// Reads the raft log of a Nomad server: what is wrong now, and who did what.
 #[derive(Debug, Parser)]
@@ -69,12 +69,12 @@ Three examples:
     name = "raftscope",
     version,
     before_help = EXAMPLES,
-    max_term_width = 110,
+    max_term_width = help::WIDEST,
     arg_required_else_help = true,
     override_usage = "raftscope [PATH]\n       raftscope COMMAND [OPTIONS] [PATH]",
-    after_help = "PATH is a server's data directory, a copy of its server/raft, or any file with a raft log or a snapshot; `.` by \
-                  default, `-` for standard input.\n\
-                  Exit codes: 0 fine, 1 something is wrong, 2 no answer, 3 part of the log is missing, 130 interrupted."
+    after_help = "PATH is a server's data directory, a copy of its server/raft, a backup or a ledger.\n\
+                  It is `.` by default, and `-` is standard input. `raftscope COMMAND --help` lists the options.\n\
+                  Exit codes: 0 fine, 1 something is wrong, 2 no answer, 3 incomplete, 130 interrupted."
 )]
 struct Cli {
     #[command(flatten)]
@@ -194,9 +194,9 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
                 Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
             }
         }
-        Err(e) if !e.use_stderr() => ended(&reporter, print(e.render().to_string().as_bytes())),
+        Err(e) if !e.use_stderr() => ended(&reporter, print(help::text(&e, command, &args).as_bytes())),
         Err(e) if e.kind() == clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            eprint!("{}", e.render());
+            eprint!("{}", help::text(&e, command, &args));
             Exit::Failure
         }
         Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),

@@ -46,7 +46,7 @@ const ENTRIES: usize = 60;
 const CHANGES: usize = 24;
 const LETTERS: usize = 160;
 
-/// A post-mortem as one HTML page or as Markdown: problems, their causes, and a timeline.
+/// Write a post-mortem as one HTML page or as Markdown.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope report [OPTIONS] -o <FILE> [NAME] [PATH]

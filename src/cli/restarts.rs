@@ -89,7 +89,7 @@ fn alloc(step: &RestartStep) -> &str {
     alloc.get(..8).unwrap_or(alloc)
 }
 
-/// Every job restart in the log: its batches and waits, and the lowest number of running allocations.
+/// Each job restart: its batches, and the fewest running allocations.
 ///
 /// A running allocation may not be serving yet: the log has no results of checks.
 #[derive(Args, Debug)]

@@ -85,8 +85,13 @@ fn first_line(error: &clap::Error) -> String {
     line.strip_prefix("error: ").unwrap_or(line).to_owned()
 }
 
+/// The commands of the first release still work, but no message recommends them.
+fn is_current(command: &clap::Command) -> bool {
+    !["watch", "blame"].contains(&command.get_name())
+}
+
 fn no_such_command(typed: &str, command: &clap::Command) -> String {
-    let names = || command.get_subcommands().map(clap::Command::get_name);
+    let names = || command.get_subcommands().filter(|one| is_current(one)).map(clap::Command::get_name);
     let hint = suggest::hint(typed, names());
     let path = Path::new(typed);
     if (path.exists() || typed == "-" || hint.is_empty() && typed.contains(['/', '.']))
@@ -105,7 +110,7 @@ fn no_such_option(typed: &str, command: &clap::Command, subcommand: Option<&clap
     let typed = typed.split('=').next().unwrap_or(typed);
     let own = [longs(subcommand.unwrap_or(command)), longs(command), vec!["--help".to_owned()]].concat();
     let mut hint = suggest::hint(typed, own.iter().map(String::as_str));
-    let others = command.get_subcommands().filter(|c| longs(c).iter().any(|long| long == typed));
+    let others = command.get_subcommands().filter(|c| is_current(c) && longs(c).iter().any(|long| long == typed));
     let others = others.map(clap::Command::get_name).collect::<Vec<_>>().join(", ");
     let called = called(command, subcommand);
     if !others.is_empty() {

@@ -34,7 +34,7 @@ use super::terminal::Reporter;
 const WHAT: &str = "An entry, a job, a node, the ID of an allocation or evaluation, an error as the server logs it, or \
                     a Go panic; then the log, `.` by default";
 
-/// What an entry did, or why an allocation or evaluation exists, ended or was replaced.
+/// Explain an entry, an allocation, an error or a panic.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope why [OPTIONS] WHAT [PATH]",

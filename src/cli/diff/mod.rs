@@ -49,7 +49,7 @@ struct RulesDocument<'d> {
     jobs: &'d [JobApart],
 }
 
-/// What changed in the state between two moments or two backups; or how the states of two Nomad versions differ after the same log.
+/// Compare two moments, two backups, or the rules of two Nomad versions.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope diff [OPTIONS] A B [PATH]\n       raftscope diff [OPTIONS] PATH PATH\n       raftscope diff [OPTIONS] --rules A --rules B [PATH]",

@@ -31,7 +31,7 @@ use text::ProblemText;
 /// The columns of a problem in CSV.
 const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next id incident";
 
-/// What is wrong with jobs, nodes and the cluster, since when, and what led to it.
+/// What is wrong with jobs, nodes and the cluster, since when, and why.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",

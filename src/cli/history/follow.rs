@@ -41,7 +41,7 @@ pub fn since(text: &str) -> Result<LogMoment, String> {
 
 impl clap::Args for FollowFlag {
     fn augment_args(command: Command) -> Command {
-        let help = "Keep printing acts as a running server logs them. With --format ndjson each has an ID, and \
+        let help = "Keep printing acts as a running server logs them. In NDJSON, each has an ID, and \
                     --since ID resumes after it";
         command.arg(Arg::new("follow").long("follow").action(ArgAction::SetTrue).help(help))
     }

@@ -20,7 +20,7 @@ use super::ledger::{committed, judge, unless_in_gap};
 use super::terminal::Reporter;
 pub use lines::EventLines;
 
-/// Who did what, and when: to the cluster, or to one job, allocation, node, policy or variable.
+/// Who did what to the cluster, or to one job, node or other object.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
