@@ -1,13 +1,34 @@
-//! raftscope: replay and forensics for the raft data of HashiCorp Nomad servers.
+//! Reads the raft log of a HashiCorp Nomad server, and says what is wrong, since when, and who did what.
 //!
-//! The engine in `engine/` reads the evidence and replays it. The rooms here answer from what they hear of it. Each
-//! uses only those above it; `tests/suite/house.rs` has the order.
+//! ```no_run
+//! use std::path::Path;
 //!
-//! - [`shell`] quotes suggested commands, [`jq`] runs jq expressions, and [`filter`] chooses rows.
-//! - [`questions`], [`compare`], [`restarts`], [`history`] and [`audit`] answer.
-//! - [`ledger`] keeps answers, and [`render`] and [`report`] show them.
+//! use raftscope::doctor::Doctor;
+//! use raftscope::replay::{ReplayPlan, ReplaySource};
+//! use raftscope::rows::LogBodies;
 //!
-//! The command line, `src/cli/`, belongs to the program, so a change there does not rebuild the library.
+//! # fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! // The `()` discards notes and warnings.
+//! let source = ReplaySource::open(Path::new("/opt/nomad/data"), ())?;
+//! let mut replay = source.replay(&ReplayPlan::default(), ())?.ok_or("the log is empty")?;
+//! let evidence = replay.evidence.clone();
+//! let bodies = LogBodies::of(&evidence);
+//! let mut doctor = Doctor::new(&replay, &bodies);
+//! replay.run(&mut [&mut doctor])?;
+//! for problem in doctor.problems(replay.state()).iter().filter(|problem| problem.open) {
+//!     println!("{} (since entry {})", problem.text, problem.since.index);
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! A [`replay`] runs the log through our own implementation of Nomad's state machine. Everything else subscribes to it:
+//!
+//! - [`doctor`] finds problems and their causes, and [`audit`] finds wrong counts.
+//! - [`history`], [`restarts`], [`questions`] and [`compare`] say who did what, and what the state was.
+//! - [`ledger`] keeps these answers in SQLite, and [`render`] and [`report`] write them.
+//!
+//! The library returns errors and never prints. It opens evidence read-only.
 
 pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;

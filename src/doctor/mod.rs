@@ -17,6 +17,8 @@ mod failures;
 mod health;
 mod incidents;
 mod links;
+#[cfg(test)]
+mod manual;
 mod needs;
 mod obstacles;
 mod places;

@@ -81,6 +81,12 @@ fn words(line: &str) -> Vec<String> {
     words
 }
 
+/// As GitHub makes it.
+fn anchor_of(heading: &str) -> String {
+    let letters = heading.trim_start_matches('#').trim().chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+    String::from_iter(letters).to_lowercase().replace(' ', "-")
+}
+
 #[test]
 fn every_page_that_is_named_is_there() {
     for page in pages() {
@@ -91,6 +97,15 @@ fn every_page_that_is_named_is_there() {
             }
             let target = page.parent().unwrap().join(link.split('#').next().unwrap());
             assert!(target.exists(), "{} links to {link}, which is not there", page.display());
+            if let Some((file, anchor)) = link.split_once('#') {
+                let linked = if file.is_empty() { text.clone() } else { std::fs::read_to_string(target).unwrap() };
+                let mut headings = linked.lines().filter_map(|line| line.strip_prefix('#')).map(anchor_of);
+                assert!(
+                    headings.any(|own| own == anchor),
+                    "{} links to {link}, which has no such heading",
+                    page.display()
+                );
+            }
         }
         let is_path = |name: &&str| {
             ["docs/", "engine/", "src/", "tests/", "fixtures/"].iter().any(|folder| name.starts_with(folder))
@@ -132,54 +147,16 @@ fn every_section_that_the_code_cites_is_there() {
     assert!(cited > 50, "{cited}");
 }
 
-/// `docs/rules.md` lists the switches as the code has them.
+/// How many logs the answers are held against, as the manual says it.
 #[test]
-fn the_page_of_the_rules_is_made_from_the_switches() {
-    use std::collections::BTreeMap;
-    use std::fmt::Write;
-
-    use raftscope::fsm::rules::{SWITCHES, Switch};
-    use raftscope::types::Version;
-    let mut releases: BTreeMap<Version, Vec<&Switch>> = BTreeMap::new();
-    for switch in SWITCHES {
-        releases.entry(switch.since[0]).or_default().push(switch);
-    }
-    let mut made = String::new();
-    for (release, switches) in &releases {
-        let _ = write!(
-            made,
-            "### {release}\n\n| what changed | also in | pull requests | switch |\n| --- | --- | --- | --- |\n"
-        );
-        for switch in switches {
-            let also: Vec<String> = switch.since[1..].iter().map(Version::to_string).collect();
-            let cell = |text: String| if text.is_empty() { "-".to_owned() } else { text };
-            let (also, requests) = (cell(also.join(", ")), cell(switch.pull_requests.to_owned()));
-            let _ = writeln!(made, "| {} | {also} | {requests} | `{}` |", switch.summary, switch.name);
-        }
-        made.push('\n');
-    }
-    let page = root().join("docs/rules.md");
-    let text = std::fs::read_to_string(&page).unwrap();
-    let (head, rest) = text.split_once("<!-- from the switches -->\n\n").unwrap();
-    let (there, tail) = rest.split_once("<!-- so far -->").unwrap();
-    if std::env::var_os("BLESS").is_some() {
-        let blessed = format!("{head}<!-- from the switches -->\n\n{made}<!-- so far -->{tail}");
-        std::fs::write(&page, blessed).unwrap();
-    } else {
-        assert_eq!(there, made, "run this test with BLESS=1");
-    }
-}
-
-/// How many logs the answers are held against, as README.md says it.
-#[test]
-fn the_readme_counts_the_recorded_logs_rightly() {
+fn the_manual_counts_the_recorded_logs_rightly() {
     let folders = std::fs::read_dir(root().join("fixtures")).unwrap().map(|entry| entry.unwrap().path());
     let cases = folders.filter(|path| path.join("case.json").is_file()).count();
     let random = crate::support::cases::random();
     let histories = crate::support::cases::below(random.path()).len();
-    let readme = std::fs::read_to_string(root().join("README.md")).unwrap();
-    let readme = readme.split_whitespace().collect::<Vec<_>>().join(" ");
+    let page = std::fs::read_to_string(root().join("docs/architecture.md")).unwrap();
+    let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
     for words in [format!("{cases} recorded cases"), format!("{histories} random histories")] {
-        assert!(readme.contains(&words), "README.md does not say {words:?}");
+        assert!(page.contains(&words), "the manual does not say {words:?}");
     }
 }

@@ -1,4 +1,4 @@
-//! The rules to replay by: those that somebody names, or those that the evidence shows (docs/rules.md).
+//! The rules to replay by: those that somebody names, or those that the evidence shows (docs/reference.md).
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -9,6 +9,14 @@ impl Check for AllocsLost {
         "allocs_lost"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "allocations on a node that is down or disconnected, until their replacements run",
+            severity: ManualSeverity::WarningIf("the replacements are placed"),
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -9,6 +9,11 @@ impl Check for AwaitingPromotion {
         "awaiting_promotion"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "healthy canaries without `auto_promote`", severity: ManualSeverity::Warning }
+    }
+
     fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let last = job.deployments().pop().filter(|last| last.status == "running")?;
         let groups =

@@ -9,6 +9,11 @@ impl Check for CannotStart {
         "cannot_start"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "an error of a driver, an artifact or a template", severity: ManualSeverity::Error }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -14,6 +14,15 @@ impl Check for ClaimStuck {
         "claim_stuck"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a claim on a CSI volume whose allocation has ended, after 90 seconds or ten attempts to \
+                    release it",
+            severity: ManualSeverity::Error,
+        }
+    }
+
     fn blocks_others(&self) -> bool {
         true
     }

@@ -10,6 +10,14 @@ impl Check for CrashLoop {
         "crash_loop"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a task that failed twice or more in a row, across restarts and reschedules",
+            severity: ManualSeverity::Error,
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

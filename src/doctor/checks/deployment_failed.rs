@@ -11,6 +11,11 @@ impl Check for DeploymentFailed {
         "deployment_failed"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a failed deployment of the current version", severity: ManualSeverity::Error }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -10,6 +10,11 @@ impl Check for DeploymentPaused {
         "deployment_paused"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a paused deployment", severity: ManualSeverity::Warning }
+    }
+
     fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let paused = job.deployments().pop().filter(|last| last.status == "paused")?;
         symptom(move || {

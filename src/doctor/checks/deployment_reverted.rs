@@ -31,6 +31,11 @@ impl Check for DeploymentReverted {
         "deployment_reverted"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "an automatic rollback, until it is done", severity: ManualSeverity::Warning }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -16,6 +16,14 @@ impl Check for DeploymentStalled {
         "deployment_stalled"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a running deployment in which nothing becomes healthy",
+            severity: ManualSeverity::WarningIf("it has stalled for less than 5 minutes, or health is set by hand"),
+        }
+    }
+
     fn rank(&self) -> CheckRank {
         CheckRank::Result
     }

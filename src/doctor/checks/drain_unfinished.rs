@@ -13,6 +13,11 @@ impl Check for DrainUnfinished {
         "drain_unfinished"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a drain, with the jobs that hold it up", severity: ManualSeverity::Warning }
+    }
+
     fn of_several(&self, tense: Tense) -> Option<&'static str> {
         Some(tense.pick("are draining", "were draining"))
     }

@@ -10,6 +10,16 @@ impl Check for DriverUnhealthy {
         "driver_unhealthy"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a driver that is unhealthy or no longer detected",
+            severity: ManualSeverity::WarningIf(
+                "the node has another, and no service or system job on it uses this one",
+            ),
+        }
+    }
+
     fn of_several(&self, tense: Tense) -> Option<&'static str> {
         Some(tense.pick("have a broken driver", "had a broken driver"))
     }

@@ -11,6 +11,11 @@ impl Check for DuplicateName {
         "duplicate_name"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "two live allocations of one version with the same name", severity: ManualSeverity::Error }
+    }
+
     fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         if job.is_on_every_node() {
             return None;

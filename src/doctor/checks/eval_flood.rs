@@ -14,6 +14,15 @@ impl Check for EvalFlood {
         "eval_flood"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "1,000 pending evaluations, or 50 of one job in a minute, apart from those of rollouts, drains \
+                    and nodes that change once",
+            severity: ManualSeverity::WarningIf("it is one job"),
+        }
+    }
+
     fn rank(&self) -> CheckRank {
         CheckRank::SideEffect
     }

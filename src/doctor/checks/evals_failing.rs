@@ -14,6 +14,14 @@ impl Check for EvalsFailing {
         "evals_failing"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "evaluations that the scheduler gave up, mostly after rejected plans",
+            severity: ManualSeverity::WarningIf("it has lasted for less than 5 minutes, or at most two failed"),
+        }
+    }
+
     fn rank(&self) -> CheckRank {
         CheckRank::SideEffect
     }

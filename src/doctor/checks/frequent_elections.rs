@@ -15,6 +15,14 @@ impl Check for FrequentElections {
         "frequent_elections"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "four leader elections, each within 5 minutes of the last",
+            severity: ManualSeverity::WarningIf("there were at most five"),
+        }
+    }
+
     fn servers<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let elections = cluster.tracker.elections.filter(|elections| elections.count >= TO_MENTION)?;
         if cluster.has_passed(elections.longest_gap.saturating_mul(3).clamp(MINUTE, LONGEST_GAP), elections.last) {

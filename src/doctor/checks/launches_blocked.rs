@@ -22,6 +22,14 @@ impl Check for LaunchesBlocked {
         "launches_blocked"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "launches that `prohibit_overlap` skipped, computed from the schedule",
+            severity: ManualSeverity::WarningIf("at most two were"),
+        }
+    }
+
     fn rank(&self) -> CheckRank {
         CheckRank::Result
     }

@@ -18,6 +18,14 @@ impl Check for LaunchesMissed {
         "launches_missed"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a periodic launch that is 30 seconds late for another reason than overlap",
+            severity: ManualSeverity::WarningIf("it has lasted for less than 5 minutes"),
+        }
+    }
+
     fn of_several(&self, tense: Tense) -> Option<&'static str> {
         Some(tense.pick("miss launches", "missed launches"))
     }

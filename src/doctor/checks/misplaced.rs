@@ -13,6 +13,14 @@ impl Check for Misplaced {
         "misplaced"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "an allocation on a node that its job's pool, datacenters or constraints exclude",
+            severity: ManualSeverity::Warning,
+        }
+    }
+
     fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);
         let (id, &since) = misplaced.iter().min_by_key(|(_, since)| (since.time, since.index))?;

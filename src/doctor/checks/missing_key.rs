@@ -13,6 +13,11 @@ impl Check for MissingKey {
         "missing_key"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a variable whose root key was removed", severity: ManualSeverity::Error }
+    }
+
     fn of_several(&self, tense: Tense) -> Option<&'static str> {
         Some(tense.pick("cannot be decrypted", "could not be decrypted"))
     }

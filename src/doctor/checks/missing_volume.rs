@@ -12,6 +12,14 @@ impl Check for MissingVolume {
         "missing_volume"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a claim on a deleted sticky host volume",
+            severity: ManualSeverity::WarningIf("some claim was deleted since; the log does not say which"),
+        }
+    }
+
     fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let claim = row.volume_claim()?;
         let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());

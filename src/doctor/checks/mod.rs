@@ -1,5 +1,5 @@
-//! The checks, one file each. To add one, implement [`Check`], list it in [`CHECKS`] and describe it in
-//! `docs/doctor.md`.
+//! The checks, one file each. To add one, implement [`Check`], list it in [`CHECKS`], and update the table of
+//! `docs/doctor.md` with `BLESS=1 cargo test --lib manual`.
 
 mod allocs_lost;
 mod awaiting_promotion;
@@ -46,6 +46,8 @@ pub(super) use node_flapping::NAME as FLAPPING;
 use super::checked_job::{CheckedAlloc, CheckedJob, TO_FAIL, TO_WARN};
 use super::diagnosis::{Diagnosis, Symptom, listed, symptom};
 use super::links::SharedError;
+#[cfg(test)]
+use super::manual::{ManualRow, ManualSeverity};
 use super::problem::{MINUTE, SECOND};
 use super::tracker::tokens::TrackedToken;
 use super::view::{CheckedNode, ClusterView};
@@ -59,6 +61,9 @@ use crate::words::{Tense, counted};
 pub(super) trait Check: Sync {
     /// The `check` of its problems, on which scripts rely.
     fn name(&self) -> &'static str;
+
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow;
 
     fn role(&self) -> CheckRole {
         CheckRole::Other

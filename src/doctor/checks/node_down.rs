@@ -12,6 +12,14 @@ impl Check for NodeDown {
         NAME
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a node that is down or disconnected, unless it was drained first",
+            severity: ManualSeverity::WarningIf("a newer node has its name"),
+        }
+    }
+
     fn rank(&self) -> CheckRank {
         CheckRank::SideEffect
     }

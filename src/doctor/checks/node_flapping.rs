@@ -15,6 +15,14 @@ impl Check for NodeFlapping {
         NAME
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a node that went down three times, each within 10 minutes of the last",
+            severity: ManualSeverity::Error,
+        }
+    }
+
     fn of_several(&self, tense: Tense) -> Option<&'static str> {
         Some(tense.pick("are flapping", "were flapping"))
     }

@@ -10,6 +10,14 @@ impl Check for NodeIneligible {
         "node_ineligible"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a node that is up but ineligible, also because the leader rejected its plans",
+            severity: ManualSeverity::Warning,
+        }
+    }
+
     fn of_several(&self, tense: Tense) -> Option<&'static str> {
         Some(tense.pick("are ineligible", "were ineligible"))
     }

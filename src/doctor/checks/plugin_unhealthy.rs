@@ -14,6 +14,14 @@ impl Check for PluginUnhealthy {
         "plugin_unhealthy"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a CSI plugin that has been unhealthy for a minute",
+            severity: ManualSeverity::WarningIf("it has healthy instances left, or no volumes"),
+        }
+    }
+
     fn blocks_others(&self) -> bool {
         true
     }

@@ -10,6 +10,14 @@ impl Check for Preempted {
         "preempted"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "preempted allocations, until their replacements run, with the job that took their place",
+            severity: ManualSeverity::WarningIf("the replacements are placed"),
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

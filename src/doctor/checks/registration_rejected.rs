@@ -9,6 +9,11 @@ impl Check for RegistrationRejected {
         "registration_rejected"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "`RejectJobRegistration`", severity: ManualSeverity::Warning }
+    }
+
     fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let switch = cluster.tracker.scheduler.rejecting.as_ref()?;
         symptom(move || {

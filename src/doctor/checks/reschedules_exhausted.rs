@@ -9,6 +9,11 @@ impl Check for ReschedulesExhausted {
         "reschedules_exhausted"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a failed allocation that its policy does not replace", severity: ManualSeverity::Error }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -11,6 +11,14 @@ impl Check for RunsFailing {
         "runs_failing"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a parent whose newest children all failed",
+            severity: ManualSeverity::WarningIf("only one did"),
+        }
+    }
+
     fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
         let runs = job.tracked.failed_runs.as_deref().filter(|_| !job.row.stop && job.row.is_parent())?;
         symptom(move || {

@@ -12,6 +12,11 @@ impl Check for SchedulerPaused {
         "scheduler_paused"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "`PauseEvalBroker`", severity: ManualSeverity::Warning }
+    }
+
     fn blocks_others(&self) -> bool {
         true
     }

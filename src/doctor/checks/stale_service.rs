@@ -16,6 +16,14 @@ impl Check for StaleService {
         "stale_service"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a service whose allocation is gone, or ended 10 seconds ago",
+            severity: ManualSeverity::WarningIf("its job was purged in the last 10 seconds"),
+        }
+    }
+
     fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let id = &row.service()?.alloc_id;
         let ended = cluster.tracker.alloc(id).changed;

@@ -10,6 +10,14 @@ impl Check for TaskFailed {
         "task_failed"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a failed task that no other check explains",
+            severity: ManualSeverity::WarningIf("it will be tried again"),
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -11,6 +11,11 @@ impl Check for TemplateWaiting {
         "template_waiting"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a template that waits for a variable, secret or service", severity: ManualSeverity::Error }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -14,6 +14,15 @@ impl Check for TokenExpired {
         "token_expired"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "an ACL token that sent requests over a minute or more, until shortly before it expired. It \
+                    ends after a day, or when another token takes its name or its work",
+            severity: ManualSeverity::Warning,
+        }
+    }
+
     fn token<'e>(&self, token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let uses = token.uses.filter(|_| !token.is_replaced)?;
         let (used_for, unused_for) = (uses.last.since(uses.first)?, token.expires.since(uses.last)?);

@@ -19,6 +19,15 @@ impl Check for TooFewRunning {
         "too_few_running"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "any difference that no other check explains, with the last task event or the evaluation that \
+                    it waits for",
+            severity: ManualSeverity::WarningIf("the job has been short for less than 5 minutes"),
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::LastResort
     }

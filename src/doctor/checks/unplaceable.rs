@@ -11,6 +11,15 @@ impl Check for Unplaceable {
         "unplaceable"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a group that fits no node, with the resource, constraint or driver, or the holder of the port \
+                    or volume. A reason that later acts have outdated is marked as old",
+            severity: ManualSeverity::WarningIf("a child waits for room while its siblings run"),
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

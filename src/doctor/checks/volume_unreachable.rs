@@ -9,6 +9,11 @@ impl Check for VolumeUnreachable {
         "volume_unreachable"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow { finds: "a dynamic host volume on a node that is down or gone", severity: ManualSeverity::Warning }
+    }
+
     fn row<'e>(&self, _: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
         let volume = row.host_volume()?;
         let node = cluster.node(&volume.node_id);

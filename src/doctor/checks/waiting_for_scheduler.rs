@@ -10,6 +10,14 @@ impl Check for WaitingForScheduler {
         "waiting_for_scheduler"
     }
 
+    #[cfg(test)]
+    fn manual(&self) -> ManualRow {
+        ManualRow {
+            finds: "a job with an evaluation that is due while the scheduler is paused",
+            severity: ManualSeverity::WarningIf("it has waited for less than 90 seconds"),
+        }
+    }
+
     fn role(&self) -> CheckRole {
         CheckRole::ExplainsShortfall
     }

@@ -79,11 +79,10 @@ checks! {
 }
 
 #[test]
-fn every_check_is_tested_and_documented() {
-    let manual = include_str!("../../../docs/doctor.md");
+fn every_check_is_tested() {
     for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/doctor/checks")).unwrap() {
         let name = file.unwrap().file_name().into_string().unwrap().replace(".rs", "");
-        assert!(name == "mod" || (COVERED.contains(&&*name) && manual.contains(&format!("| `{name}` |"))), "{name}");
+        assert!(name == "mod" || COVERED.contains(&&*name), "{name}");
     }
 }
 

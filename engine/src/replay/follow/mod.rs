@@ -1,4 +1,4 @@
-//! A replay that continues beside a running server (`docs/follow.md`).
+//! A replay that continues beside a running server (`docs/recorder.md`).
 //!
 //! ```text
 //! let mut follower = Follower::new(path, FollowPlan::default());

@@ -1,4 +1,4 @@
-//! Infers the version of Nomad from the evidence (docs/rules.md).
+//! Infers the version of Nomad from the evidence (docs/reference.md).
 //!
 //! [`survey`] finds the releases that write the keys in the evidence. [`probe`] keeps those whose state fits the later
 //! entries and snapshots. Both finish before any subscriber hears of an entry.
