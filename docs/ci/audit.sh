@@ -10,7 +10,7 @@
 #
 # RAFTSCOPE=program runs another program than `raftscope`.
 #
-# It ends with the exit code of `raftscope audit`: 0 nothing is wrong now, 1 something is, 2 no answer, 3 not sure.
+# It exits as `raftscope audit` does.
 set -eu
 
 if [ $# -lt 2 ]; then

@@ -133,16 +133,14 @@ fn the_script_fails_once_for_each_fault_if_asked_to() {
     }
 }
 
-/// The blocks of one language on the page.
-fn blocks(language: &str) -> Vec<String> {
+fn shell_examples() -> Vec<String> {
     let page = fs::read_to_string(root().join("docs/ci.md")).unwrap();
-    let fence = format!("```{language}\n");
-    page.split(&fence).skip(1).map(|rest| rest.split("\n```").next().unwrap().to_owned()).collect()
+    page.split("```sh\n").skip(1).map(|rest| rest.split("\n```").next().unwrap().to_owned()).collect()
 }
 
 #[test]
 fn every_shell_example_runs() {
-    let examples = blocks("sh");
+    let examples = shell_examples();
     assert!(examples.len() >= 3);
     let (runner, data) = (Runner::new(), data_dir("horizontal_hey"));
     for example in examples {
@@ -162,11 +160,10 @@ fn every_shell_example_runs() {
 
 #[test]
 fn the_pipelines_are_yaml_and_every_command_in_them_runs() {
-    let pipelines: Vec<Value> = blocks("yaml")
-        .iter()
-        .map(|text| serde_saphyr::from_str(text).unwrap_or_else(|e| panic!("{e}\n{text}")))
-        .collect();
-    let [github, gitlab] = &pipelines[..] else { panic!("{pipelines:#?}") };
+    let [github, gitlab]: [Value; 2] = ["github", "gitlab"].map(|name| {
+        let text = fs::read_to_string(root().join(format!("docs/ci/{name}.yml"))).unwrap();
+        serde_saphyr::from_str(&text).unwrap_or_else(|e| panic!("{e}\n{text}"))
+    });
 
     let steps = github["jobs"]["audit"]["steps"].as_array().unwrap();
     assert!(steps.iter().all(|step| step["run"].is_string() != step["uses"].is_string()), "{steps:#?}");

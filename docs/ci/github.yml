@@ -1,0 +1,38 @@
+# Audits a backup each night. Findings appear under "Code scanning", and close when they are gone.
+name: nomad audit
+on:
+  schedule:
+    - cron: "17 4 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+  security-events: write
+jobs:
+  audit:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: hashicorp/setup-nomad@v1.0.0
+      - name: Install raftscope
+        run: cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
+        env:
+          RAFTSCOPE_GIT_URL: ${{ vars.RAFTSCOPE_GIT_URL }} # set this repository variable
+      - name: Take a snapshot
+        run: nomad operator snapshot save backup.snap
+        env:
+          NOMAD_ADDR: ${{ vars.NOMAD_ADDR }}
+          NOMAD_TOKEN: ${{ secrets.NOMAD_TOKEN }}
+      - name: Audit it
+        run: sh docs/ci/audit.sh backup.snap reports
+      - name: Show the findings
+        if: always()
+        uses: github/codeql-action/upload-sarif@v3
+        with:
+          sarif_file: reports/audit.sarif
+          category: nomad
+      - name: Keep the reports
+        if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: nomad-audit
+          path: reports
