@@ -2,6 +2,9 @@
 //!
 //! [`ActReader`] subscribes to a replay and reads the acts of each entry. `senders.rs` is the registry of who sent
 //! what, and `tasks.rs` reads the task events that clients report.
+//!
+//! An act comes from its entry alone, because a server keeps thousands of entries that are older than its snapshots.
+//! Subscribers receive those as `unreplayed`, and `read/recall.rs` stands in for the state.
 
 mod act;
 pub mod carried;

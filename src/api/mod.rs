@@ -1,4 +1,4 @@
-//! Nomad's read API, answered from a replayed state (docs/at.md), and its web UI on top of that (docs/ui.md).
+//! Nomad's read API, answered from a replayed state, and its web UI on top of that (docs/at.md).
 //!
 //! Rows are built when a request needs them, so the API is ready as soon as the replay ends.
 

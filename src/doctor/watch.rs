@@ -2,6 +2,9 @@
 //!
 //! A doctor forgets the problems that have ended, and a new replay begins later than the last one did. Either would
 //! give an open incident another ID, so the watch remembers what they lose.
+//!
+//! Between entries, it examines what has become due on a copy of the open problems. The doctor itself moves only with
+//! entries, so a ledger does not depend on when its log was read.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;

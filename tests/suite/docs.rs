@@ -1,8 +1,7 @@
-//! The sessions in the manual are what the program prints, its links lead somewhere, and its numbers are right.
+//! Checks the manual's examples, links and numbers.
 //!
-//! A session is a block of `console`: `$ raftscope …`, and what that prints on standard output; a line `…` stands for
-//! lines left out. `; echo $?` behind a command shows its exit code. With BLESS set, what is printed is written into
-//! the blocks that leave nothing out.
+//! An example is a `console` block with `$ raftscope …` and its standard output. A line `…` skips lines, and
+//! `; echo $?` after the command adds its exit code. With BLESS set, the blocks without `…` are rewritten.
 
 use std::path::{Path, PathBuf};
 
@@ -147,9 +146,8 @@ fn every_section_that_the_code_cites_is_there() {
     assert!(cited > 50, "{cited}");
 }
 
-/// How many logs the answers are held against, as the manual says it.
 #[test]
-fn the_manual_counts_the_recorded_logs_rightly() {
+fn the_manual_has_the_right_number_of_recorded_logs() {
     let folders = std::fs::read_dir(root().join("fixtures")).unwrap().map(|entry| entry.unwrap().path());
     let cases = folders.filter(|path| path.join("case.json").is_file()).count();
     let random = crate::support::cases::random();

@@ -1,6 +1,10 @@
 //! Nomad's messages: from bytes to typed values, to JSON and back, and which of their fields are secret.
 //!
-//! This room knows the wire format, and nothing of files or of state.
+//! This module knows the wire format, but neither files nor state.
+//!
+//! Several decoders share one msgpack reader, because a single decoder would make each replay pay for printing.
+//! `body` reads only the fields that the state machine needs, `json` writes every field straight to text, and `writer`
+//! reads the keys that identify a release.
 
 pub mod body;
 pub(crate) mod content;

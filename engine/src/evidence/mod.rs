@@ -1,7 +1,27 @@
-//! Files: finds the stores that a path holds and hands out raft entries in order of index.
+//! Finds the stores at a path, and reads their raft entries in order of index.
 //!
-//! Knows bytes, pages and raft's envelope, and of Nomad only how to recognise its files. It distrusts every byte,
-//! opens read-only, takes no lock and writes nothing but temporary files.
+//! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
+//! before use, opens files read-only, takes no lock and writes nothing but temporary files.
+//!
+//! # Limits
+//!
+//! These bound what a hostile file can cost. `docs/security.md` has the limits of archives and folders.
+//!
+//! | what | limit | beyond it |
+//! | --- | --- | --- |
+//! | nesting of a msgpack value | 128 | the entry is undecodable |
+//! | items of a map or array | the bytes that are left | the entry is undecodable |
+//! | the decoded lists of an entry | 64 MiB | the entry is undecodable |
+//! | keys that are containers, within a key | 1 level as JSON; each level doubles the escapes | base64 of the msgpack |
+//! | a compressed payload (snappy) | 64 times its size, and 8 MiB | shown as it is |
+//! | a body printed as JSON | 32 MiB, 8 MiB for one string, 2,097,152 keys and values | reported as too large |
+//! | levels of a bolt tree; visits to one page | 32; once | the keys below are lost and reported |
+//! | a value in a bolt file | 64 MiB | lost and reported |
+//! | an entry in a segment | 64 MiB | the batch is damaged |
+//! | the search for the next batch after damage | 64 times the segment's length | the rest is lost and reported |
+//! | a record of a snapshot | 32 MiB | the snapshot is damaged |
+//! | an object of a JSON log | 32 MiB | skipped and reported |
+//! | the description of a snapshot | 4 MiB | the snapshot is not used |
 
 mod backend;
 pub mod bolt;

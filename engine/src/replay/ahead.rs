@@ -2,6 +2,8 @@
 //!
 //! Entries travel in batches, in order, each with what was decoded of it. Few batches wait at a time, so that a log of
 //! any length takes little memory.
+//!
+//! The replay itself stays on one thread, because each entry depends on all earlier ones.
 
 use std::ops::{ControlFlow, Range, RangeInclusive};
 use std::sync::mpsc::{channel, sync_channel};

@@ -1,4 +1,8 @@
 //! An empty Nomad agent that serves the files of the web UI. `nomad` also fetches them, so raftscope connects nowhere.
+//!
+//! The agent is a server without a client, and never becomes a leader. It listens on three ports of 127.0.0.1. HTTP and
+//! RPC require a client certificate, and gossip requires a key. Both are new for each run, and stay in a folder with mode
+//! 0700. Of our environment, `nomad` gets only `PATH` and `HOME`.
 
 use std::fs::{self, File};
 use std::net::{Ipv4Addr, TcpListener};

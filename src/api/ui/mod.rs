@@ -1,4 +1,4 @@
-//! Nomad's own web UI at any moment of a log (docs/ui.md).
+//! Nomad's own web UI at any moment of a log (docs/at.md).
 //!
 //! The UI's `files` come from an `agent` of the user's `nomad`. Each page gets the scripts in `page/`, which add the
 //! time bar and name the page's moment in every request. `states` has the state of that moment.

@@ -100,7 +100,7 @@ fn a_problem_opens_while_no_entry_comes_and_stays_out_of_the_ledger() {
     assert_eq!(early["incident"], served.samples("incident_open")[0].labels["incident"]);
     assert_eq!(run_to(0, &["doctor", "--json", &ledger]).json()["problems"], Value::Array(Vec::new()));
 
-    // The next entry opens the same problem, which is no news.
+    // The next entry opens the same problem, so nothing new is reported.
     barrier(&mut server, 32, 30, 62);
     assert_eq!(run_to(0, &["doctor", "--json", path]).json()["problems"][0]["id"], early["id"]);
     assert!(doctor.terminate().iter().all(|line| line["id"] != early["id"]));

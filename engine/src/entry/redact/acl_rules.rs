@@ -1,4 +1,6 @@
 //! Finds the few places in ACL rules and selectors where somebody can have left a secret.
+//!
+//! The rules stay intact. Only their comments, URLs and words of 24 or more characters are searched.
 
 use super::credentials::quoted;
 

@@ -1,4 +1,8 @@
 //! Finds copies of a record's secrets in its other fields. A record is one entry, or one row of the state.
+//!
+//! A secret of 8 bytes or more is hidden in every searched field, even inside a longer word. Names, IDs and images stay,
+//! so a job that has its own name in an environment variable keeps that name. A secret of 8 to 64 bytes is also hidden
+//! in later sentences, URLs and tags of the same output.
 
 use std::ops::Range;
 use std::sync::Arc;

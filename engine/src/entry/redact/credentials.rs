@@ -1,4 +1,12 @@
 //! The search for credentials in a text that is not secret as a whole.
+//!
+//! | found | example |
+//! | --- | --- |
+//! | the login in a URL or an image | `https://[Credential#1]@host/` |
+//! | a value after `=`, unless it is a number, a boolean or a download option such as `ref` | `?sig=[Credential#1]` |
+//! | after a credential's name: a quoted value, or 8 or more characters with letters and digits | `password: "[Credential#1]"` |
+//! | a bearer token, or a private key in PEM format | `Bearer [Credential#1]` |
+//! | in a message, tag or URL: 16 or more characters with upper case, lower case and digits | `denied: [Credential#1]` |
 
 use std::ops::Range;
 

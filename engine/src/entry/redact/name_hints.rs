@@ -1,4 +1,7 @@
 //! What the name of an unknown field, an attribute or a key in a text suggests about its value.
+//!
+//! `SigningKey`, `RegistryPassword` and `ExtraEnv` suggest a secret, and all text below such a field is hidden.
+//! `TokenTTL` and `SecretName` only describe one, and are searched.
 
 use std::collections::HashMap;
 use std::sync::LazyLock;

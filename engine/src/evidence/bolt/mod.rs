@@ -2,6 +2,9 @@
 //!
 //! Nomad's servers and clients write both with the same format. Reading needs no list of free pages; where there is one,
 //! it shows whether pages are missing.
+//!
+//! Each loss is reported as a range of indexes. The reader uses `pread`, because a memory map would kill the process if
+//! the server truncated the file.
 
 pub mod facts;
 pub mod meta;
