@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::message::message;
 use crate::rows::Row;
+use crate::types::sort::CompactSort;
 
 /// The `State` of a claim (docs/nomad/state-rows.md 6.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,7 +71,7 @@ pub(super) fn plugin_changes<'r>(before: &'r Row, after: &'r Row) -> Vec<(&'r st
             }
         }
     }
-    changes.sort_by_key(|(id, ..)| *id);
+    changes.compact_sort_by_key(|(id, ..)| *id);
     changes
 }
 

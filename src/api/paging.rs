@@ -11,6 +11,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Indexes;
 use crate::fsm::table::{RowKey, global};
 use crate::rows::Row;
+use crate::types::sort::CompactSort;
 
 /// A row's position in a list. All rows of a list use the same variant.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -75,15 +76,26 @@ impl ApiCall<'_> {
         whole: impl Fn(T) -> ApiResult<Row>,
         stub: impl Fn(T) -> ApiResult<Row>,
     ) -> ApiResult {
+        let (positions, rows): (Vec<_>, Vec<_>) = rows.map(|row| (position(row), row)).unzip();
+        self.reply_numbered(positions, &|n| whole(rows[n]), &|n| stub(rows[n]))
+    }
+
+    /// Takes rows by their number, so that it is compiled once for all lists.
+    fn reply_numbered(
+        &self,
+        positions: Vec<PageToken>,
+        whole: &dyn Fn(usize) -> ApiResult<Row>,
+        stub: &dyn Fn(usize) -> ApiResult<Row>,
+    ) -> ApiResult {
         let reverse = self.request.flag("reverse")?;
         let order = |a: &PageToken, b: &PageToken| if reverse { b.cmp(a) } else { a.cmp(b) };
-        let mut rows: Vec<_> = rows.map(|row| (position(row), row)).collect();
+        let mut rows: Vec<_> = positions.into_iter().zip(0..).collect();
         if let (Some(text), Some((any, _))) = (self.request.text("next_token"), rows.first()) {
             let first =
                 any.parse_alike(text).ok_or_else(|| invalid("next_token", text, "the previous page's token"))?;
             rows.retain(|(token, _)| order(token, &first).is_ge());
         }
-        rows.sort_by(|a, b| order(&a.0, &b.0));
+        rows.compact_sort_by(|a, b| order(&a.0, &b.0));
         let size = self.request.number("per_page")?.filter(|size| *size > 0);
         let size = size.and_then(|size| size.try_into().ok()).unwrap_or(usize::MAX);
         if let Some(text) = self.request.text("filter") {

@@ -48,6 +48,10 @@ impl ApiPort {
         api: Rc<ReadApi>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
+        server::with_result(work, |work| self.serve(api, work))
+    }
+
+    fn serve(self, api: Rc<ReadApi>, work: server::Work) -> io::Result<()> {
         let token = self.token.clone();
         let respond = move |request: Request<Incoming>, caller| {
             let (api, has_token) = (api.clone(), token.is_in(request.headers()));

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::rc::Rc;
+use std::sync::mpsc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt, Full, Limited};
@@ -28,6 +29,18 @@ pub(super) type HttpResponse = Response<Full<Bytes>>;
 pub(super) fn run<T>(server: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build()?;
     LocalSet::new().block_on(&runtime, server)
+}
+
+pub(super) type Work = Box<dyn FnOnce() + Send>;
+
+/// Passes `work` to a server that is not generic, so that hyper and tokio are not compiled again for each caller.
+pub(super) fn with_result<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+    serve: impl FnOnce(Work) -> io::Result<()>,
+) -> io::Result<T> {
+    let (sender, receiver) = mpsc::channel();
+    serve(Box::new(move || drop(sender.send(work()))))?;
+    receiver.recv().map_err(io::Error::other)
 }
 
 /// An accept fails if there are no file descriptors left: let open connections finish.

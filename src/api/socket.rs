@@ -51,6 +51,10 @@ impl ApiSocket {
         api: Rc<ReadApi>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
+        server::with_result(work, |work| self.serve(api, work))
+    }
+
+    fn serve(self, api: Rc<ReadApi>, work: server::Work) -> io::Result<()> {
         server::run(async {
             task::spawn_local(accept(tokio::net::UnixListener::from_std(self.listener)?, api));
             Ok(task::spawn_blocking(work).await?)

@@ -18,6 +18,7 @@ use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::types::JobKey;
+use crate::types::sort::CompactSort;
 
 /// `[pending, running, dead]`.
 type Counts = [i64; 3];
@@ -107,7 +108,7 @@ fn concerned(entry: &Replayed<'_>) -> Vec<(JobKey, Counts)> {
             moves.push((parent, [0, 1, 2].map(|i| if at == Some(i) { step } else { 0 })));
         }
     }
-    moves.sort_by(|(a, _), (b, _)| a.cmp(b));
+    moves.compact_sort_by(|(a, _), (b, _)| a.cmp(b));
     moves.dedup_by(|(next, more), (key, counts)| {
         let same = next == key;
         (0..3).filter(|_| same).for_each(|i| counts[i] += more[i]);

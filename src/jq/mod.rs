@@ -1,7 +1,7 @@
 //! jq expressions over our own JSON, run by jaq.
 //!
 //! An expression sees no environment, no files and no further inputs, and only values whose secrets are hidden already.
-//! This room adds what jaq lacks: definitions of jq's own, errors with a column and a suggestion, numbers printed as jq
+//! This module adds what jaq lacks: definitions of jq's own, errors with a column and a suggestion, numbers printed as jq
 //! prints them, and what of its input an expression looks at.
 
 use std::fmt;
@@ -127,6 +127,11 @@ impl fmt::Debug for Program {
 impl Program {
     /// `say` prints a line of `debug`, `stderr` and `halt_error`.
     pub fn compile(code: &str, say: impl Fn(&str) + 'static) -> Result<Self, CompileError> {
+        Self::compile_boxed(code, Box::new(say))
+    }
+
+    /// Not generic, so that jaq's compiler and library are built only once.
+    fn compile_boxed(code: &str, say: Box<dyn Fn(&str)>) -> Result<Self, CompileError> {
         let arena = Arena::default();
         let modules = Loader::new(definitions())
             .load(&arena, File { code, path: () })
@@ -141,7 +146,7 @@ impl Program {
         let reach = term.as_ref().map_or(Reach::Everything, reach::of);
         Ok(Program {
             entry: filter.id,
-            data: Data { lut: filter.lut, say: Box::new(say) },
+            data: Data { lut: filter.lut, say },
             code: code.to_owned(),
             streams_rows,
             reach,
@@ -155,6 +160,11 @@ impl Program {
 
     /// Gives each output to `sink`. Fails with [`Error::Jq`] or [`Error::Halt`] only after the outputs before it.
     pub fn run(&self, input: Value, mut sink: impl FnMut(&Value) -> Result<(), Error>) -> Result<(), Error> {
+        self.run_into(input, &mut sink)
+    }
+
+    /// Not generic, so that jaq's interpreter is built only once.
+    fn run_into(&self, input: Value, sink: &mut dyn FnMut(&Value) -> Result<(), Error>) -> Result<(), Error> {
         let cx = Ctx::<Jaq>::new(&self.data, Vars::new([]));
         for output in self.entry.run((cx, input.0)) {
             let value = output.map_err(failure)?;

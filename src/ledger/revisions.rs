@@ -90,7 +90,8 @@ fn insert(conn: &Connection, revisions: &[ProblemRevision]) -> Result<()> {
 
 fn block(row: &Row<'_>) -> Result<Vec<ProblemRevision>> {
     let bytes: Vec<u8> = row.get(0)?;
-    let decode = || Ok(serde_json::from_slice(&zstd::decode_all(&*bytes)?)?);
+    // From text, as in the table `problem`, so that one parser of problems is compiled.
+    let decode = || Ok(serde_json::from_str(&io::read_to_string(zstd::Decoder::new(&*bytes)?)?)?);
     decode().map_err(|error: io::Error| {
         rusqlite::Error::FromSqlConversionFailure(0, rusqlite::types::Type::Blob, error.into())
     })

@@ -8,6 +8,7 @@ use crate::acts::object::ObjectKind;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
+use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 use crate::words::Event;
 
@@ -98,7 +99,7 @@ impl PostMortem {
                 acts.push(PersonAct { at: cause.at(), by, text: cause.text.clone(), target: LaneKey::of(problem) });
             }
         }
-        acts.sort_by_key(|act| act.at.index);
+        acts.compact_sort_by_key(|act| act.at.index);
         PostMortem { doctor, unlisted, acts, start }
     }
 

@@ -26,6 +26,7 @@ use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::replay::clock::written_at;
 use crate::replay::{Rebased, Replayed, Subscriber};
+use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Term};
 
 #[derive(Debug, Default)]
@@ -77,20 +78,20 @@ impl Collector {
 
     /// The restarts so far. `min_running` asks for the time below a threshold.
     pub fn finish(&self, min_running: Option<Amount>) -> FoundRestarts {
-        self.finish_among(self.jobs.iter(), min_running)
+        self.finish_among(&mut self.jobs.iter(), min_running)
     }
 
     /// Those of one job, or of all.
     pub(crate) fn restarts_of(&self, job: Option<&JobKey>) -> Vec<Restart> {
         match job {
-            Some(job) => self.finish_among(self.jobs.get_key_value(job).into_iter(), None).restarts,
+            Some(job) => self.finish_among(&mut self.jobs.get_key_value(job).into_iter(), None).restarts,
             None => self.finish(None).restarts,
         }
     }
 
     fn finish_among<'c>(
         &self,
-        jobs: impl Iterator<Item = (&'c JobKey, &'c RestartTraces)>,
+        jobs: &mut dyn Iterator<Item = (&'c JobKey, &'c RestartTraces)>,
         min_running: Option<Amount>,
     ) -> FoundRestarts {
         let (mut found, mut singles) = (Vec::new(), Vec::new());
@@ -134,7 +135,7 @@ impl Collector {
             found.extend(books.iter().map(|book| book.restart(&bench, &traces.signals, &traces.stops)));
         }
         for list in [&mut found, &mut singles] {
-            list.sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
+            list.compact_sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
         }
         FoundRestarts { restarts: found, singles, notes: self.notes() }
     }

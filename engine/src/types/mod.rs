@@ -1,4 +1,4 @@
-//! What every room uses and what knows no other room: raft positions, names of jobs, releases, hints for mistyped words.
+//! Types that all other modules share: raft positions, names of jobs, releases, hints for mistyped words.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -8,6 +8,8 @@ use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize, Serializer};
 
+#[doc(hidden)]
+pub mod sort;
 pub mod suggest;
 pub mod text;
 mod version;

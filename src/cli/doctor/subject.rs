@@ -67,7 +67,7 @@ impl DoctorCommand {
         let range = Range { since: None, ..self.query.range.get() };
         let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
         let mut acts = Vec::new();
-        ledger.acts(&wanted, &ledger.event_span(&range, ())?, |page| {
+        ledger.acts(&wanted, &ledger.event_span(&range, ())?, &mut |page| {
             acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
             Ok(())
         })?;

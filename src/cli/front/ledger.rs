@@ -56,7 +56,7 @@ impl FrontPage {
         let since = last.checked_sub(LAST_ENTRIES).map(LogMoment::At);
         let span = ledger.event_span(&Range { since, ..self.query.range.get() }, ())?;
         let (wanted, mut acts) = (Wanted::default(), VecDeque::new());
-        ledger.acts(&wanted, &span, |page| {
+        ledger.acts(&wanted, &span, &mut |page| {
             acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
             acts.drain(..acts.len().saturating_sub(LAST_ACTS));
             Ok(())

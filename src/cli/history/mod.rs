@@ -124,7 +124,7 @@ impl HistoryCommand {
         if span.entries.is_some() {
             lines.begin(ledger.began()?, "ledger")?;
         }
-        ledger.acts(&asked, &span, |mut acts| {
+        ledger.acts(&asked, &span, &mut |mut acts| {
             acts.retain(|act| {
                 !self.replay.committed_only || matches!(act.standing(), ActStanding::Current | ActStanding::Undone)
             });

@@ -29,7 +29,7 @@ impl ReportCommand {
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
         report.problems.truncate(rows.limit.unwrap_or(usize::MAX));
         let (wanted, mut acts) = (Wanted::default(), Vec::new());
-        ledger.acts(&wanted, &span, |page| {
+        ledger.acts(&wanted, &span, &mut |page| {
             acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
             Ok(())
         })?;

@@ -30,7 +30,7 @@ impl WhyCommand {
                 let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
                 ledger.unrecorded_acts(&wanted)?.into_iter().for_each(|what| reporter.warn(what));
                 let mut lines = self.lines(Wanted { subject: Some(subject), ..Wanted::default() });
-                ledger.acts(&wanted, &all, |acts| lines.print(acts, &namesakes))?;
+                ledger.acts(&wanted, &all, &mut |acts| lines.print(acts, &namesakes))?;
                 lines.finish()?;
             }
             (_, Some(moment)) => return self.stored_entry(moment, ledger, &namesakes, reporter),

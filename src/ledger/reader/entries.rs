@@ -58,7 +58,7 @@ impl LedgerFile {
         let mut acts: Vec<Act> = acts.into_iter().map(|placed| placed.act).collect();
         let moment = Some(LogMoment::At(at.0));
         let span = self.event_span(&Range { since: moment, until: moment }, ())?;
-        self.acts(&Wanted { all: true, ..Wanted::default() }, &span, |page| {
+        self.acts(&Wanted { all: true, ..Wanted::default() }, &span, &mut |page| {
             let is_own = |act: &Act| act.at.index == at && act.standing <= ActStanding::Unproven;
             acts.extend(page.into_iter().filter(|act| is_own(act) && !matches!(act.action, Action::Summary(..))));
             Ok(())

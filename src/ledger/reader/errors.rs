@@ -13,6 +13,7 @@ use crate::history::panic::{PanicCandidate, PanicClue};
 use crate::history::{ErrorText, best_fitting};
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
+use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 use crate::words::kind;
 
@@ -20,7 +21,7 @@ impl LedgerFile {
     /// The requests that were refused with the error `text`, as far as the ledger has them.
     #[doc(hidden)]
     pub fn refusals(&self, text: &str) -> Result<Vec<Act>, LedgerError> {
-        let mut acts = self.acts_where(|act| match &act.action {
+        let mut acts = self.acts_where(&mut |act| match &act.action {
             Action::Released(event) => event.kind == kind::REFUSED,
             action => matches!(action, Action::Refused(_)),
         })?;
@@ -30,7 +31,7 @@ impl LedgerFile {
         let mut others = self.read(|conn| Ok(conn.rows(sql, [], refusal)?))?;
         others.retain(|other| acts.binary_search_by_key(&other.at.index, Act::index).is_err());
         acts.extend(others);
-        acts.sort_by_key(Act::index);
+        acts.compact_sort_by_key(Act::index);
         let (error, mut found) = (ErrorText::new(text), Vec::new());
         for act in acts {
             let sql = "SELECT type FROM entry WHERE idx = ?";

@@ -19,6 +19,7 @@ use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, migrate};
 use crate::replay::clock::EntryTime;
 use crate::types::Index;
+use crate::types::sort::CompactSort;
 use crate::words::{Event, kind};
 
 /// A page has the acts of so many entries.
@@ -79,7 +80,7 @@ impl LedgerFile {
     ) -> Result<(), Error> {
         // The caller chooses among the events, so nothing else may be folded.
         let wanted = Wanted { subject: subject.cloned(), all: true, ..Wanted::default() };
-        self.acts(&wanted, span, |acts| take(acts.iter().map(Event::from).collect()))
+        self.acts(&wanted, span, &mut |acts| take(acts.iter().map(Event::from).collect()))
     }
 
     /// The same as acts. They include all that are wanted, and can include others.
@@ -88,7 +89,7 @@ impl LedgerFile {
         &self,
         wanted: &Wanted,
         span: &LedgerSpan,
-        mut take: impl FnMut(Vec<Act>) -> Result<(), Error>,
+        take: &mut dyn FnMut(Vec<Act>) -> Result<(), Error>,
     ) -> Result<(), Error> {
         let mut more = self.read_from_schema(migrate::WITH_FACTS, |_| self.undone_acts(span))?;
         let Some((from, to)) = span.entries else { return take(more.into_iter().map(|undone| undone.act).collect()) };
@@ -104,7 +105,7 @@ impl LedgerFile {
         };
         let others = others.chain(silences).map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
-        self.each_page(subject, from..=to, more, |mut page| {
+        self.each_page(subject, from..=to, more, &mut |mut page| {
             page.retain(|act| act.standing != ActStanding::Current || !summaries.stand_for(act));
             for act in page.iter_mut().filter(|act| act.standing == ActStanding::Current && !act.is_gap()) {
                 if unproven.iter().any(|entries| entries.contains(&act.at.index)) {
@@ -115,15 +116,15 @@ impl LedgerFile {
         })
     }
 
-    pub(super) fn acts_where(&self, mut keep: impl FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
+    pub(super) fn acts_where(&self, keep: &mut dyn FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
         let (all, mut kept) = (Index(0)..=Index(u64::MAX), Vec::new());
         let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| {
             self.summaries(None, Folding::Restarts, Index(0), self.last)
         })?;
         let acts = summaries.listed.acts;
         let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
-        self.each_page(None, all, more, |page| {
-            kept.extend(page.into_iter().filter(&mut keep));
+        self.each_page(None, all, more, &mut |page| {
+            kept.extend(page.into_iter().filter(&mut *keep));
             Ok::<_, LedgerError>(())
         })?;
         Ok(kept)
@@ -136,19 +137,19 @@ impl LedgerFile {
         subject: Option<&Subject>,
         entries: RangeInclusive<Index>,
         mut more: Vec<PlacedAct>,
-        mut take: impl FnMut(Vec<Act>) -> Result<(), E>,
+        take: &mut dyn FnMut(Vec<Act>) -> Result<(), E>,
     ) -> Result<(), E> {
         let specs = self.read_from_schema(migrate::WITH_EVENTS, bare_specs)?.into_iter();
         more.extend(
             specs.filter(|act| entries.contains(&act.at.index)).map(|act| PlacedAct { place: act.at.index, act }),
         );
-        more.sort_by_key(|other| other.place);
+        more.compact_sort_by_key(|other| other.place);
         let mut more = VecDeque::from(more);
         let mut pass = |rows: Vec<ActRow>, last: Index| {
             let own = rows.into_iter().filter(|row| row.until.is_none());
             let mut page: Vec<_> = own.map(|row| PlacedAct { place: row.act.at.index, act: row.act }).collect();
             page.extend(more.drain(..more.partition_point(|other| other.place <= last)));
-            page.sort_by_key(|placed| placed.place);
+            page.compact_sort_by_key(|placed| placed.place);
             take(page.into_iter().map(|placed| placed.act).collect())
         };
         let (mut first, end) = entries.into_inner();

@@ -21,7 +21,7 @@ impl LedgerFile {
     /// Enough events to look `text` up with [`Haystack::Ledger`](crate::history::subject::Haystack::Ledger).
     pub fn haystack(&self, text: &str, namespace: Option<&str>) -> Result<Vec<Event>, LedgerError> {
         let mut search = Search::new(text, namespace);
-        let mut events: Vec<_> = self.acts_where(|act| search.learns_from(act))?.iter().map(Event::from).collect();
+        let mut events: Vec<_> = self.acts_where(&mut |act| search.learns_from(act))?.iter().map(Event::from).collect();
         for owner in self.tokens()? {
             let sender = Sender::Token(owner.clone());
             if search.learns_from(&Act::new(Stamp::default(), sender, Action::Cluster(ClusterAction::Elected))) {
@@ -54,7 +54,7 @@ impl LedgerFile {
     pub fn nodes(&self) -> Result<Vec<Subject>, LedgerError> {
         let mut nodes = self.read_from_schema(migrate::WITH_SOURCES, nodes_of_problems)?;
         if self.schema < migrate::WITH_FACTS {
-            nodes.extend(self.acts_where(|act| act.target().kind == TargetKind::Node)?.iter().map(Act::target));
+            nodes.extend(self.acts_where(&mut |act| act.target().kind == TargetKind::Node)?.iter().map(Act::target));
         }
         let sql = "SELECT object_kind, '', '', object, name FROM name WHERE object_kind = 'node'";
         nodes.extend(self.read_from_schema(migrate::WITH_FACTS, |conn| conn.rows(sql, [], target))?);
@@ -67,7 +67,7 @@ impl LedgerFile {
         self.tokens()?.iter().for_each(|owner| search.token(&owner.accessor, &owner.name));
         self.read_from_schema(migrate::WITH_SOURCES, nodes_of_problems)?.iter().for_each(|node| search.target(node));
         if self.schema < migrate::WITH_FACTS {
-            self.acts_where(|act| search.learns_from(act))?;
+            self.acts_where(&mut |act| search.learns_from(act))?;
             return Ok(search);
         }
         self.read(|conn| {

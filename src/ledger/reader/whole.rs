@@ -22,7 +22,7 @@ impl LedgerReader {
     /// `None` if `path` is not a SQLite file.
     pub fn open(path: &Path) -> Result<Option<Self>, LedgerError> {
         let Some(file) = LedgerFile::open(path)? else { return Ok(None) };
-        let events = file.acts_where(|_| true)?.iter().map(Event::from).collect();
+        let events = file.acts_where(&mut |_| true)?.iter().map(Event::from).collect();
         Ok(Some(LedgerReader { file, events }))
     }
 

@@ -12,6 +12,7 @@ use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
 use crate::ledger::sql::{CachedQueries, int};
 use crate::replay::{Rebased, Replayed};
+use crate::types::sort::CompactSort;
 use crate::types::{JobKey, Position};
 
 /// A table in which each row holds until the next one of the same job.
@@ -88,7 +89,7 @@ impl LedgerWriter<'_> {
         let mut keys: Vec<&JobKey> = state.jobs().map(|job| &job.key).collect();
         // A summary can outlive its job.
         keys.extend(state.summaries().map(|(key, _)| key));
-        keys.sort_unstable();
+        keys.compact_sort();
         keys.dedup();
         for key in keys {
             let job = JobPair::now(key, state);
