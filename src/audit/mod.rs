@@ -1,7 +1,7 @@
 //! Judgement: what is wrong in a replayed history, since when, and which entry did it.
 //!
 //! An [`Audit`] subscribes to a replay. Its detectors watch the changes of each entry, one file each; a new one goes into
-//! the list of [`detectors`]. [`cause`](self) names the mechanism behind a wrong count, and [`prove`] tests it by an altered
+//! the list of `detectors`. [`cause`](self) names the mechanism behind a wrong count, and [`prove`] tests it by an altered
 //! replay. [`fault`] joins what was wrong with one job, [`remedy`] tests the repair, [`words`] says it in sentences, and
 //! [`report`] sums up. This room prints nothing and reads no files.
 
@@ -34,6 +34,7 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
+use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Term};
 use fault::{Fault, FaultEnd};
 use finding::{Finding, FindingKind, Until};
@@ -153,7 +154,7 @@ impl<'b> Audit<'b> {
             matches!(finding.kind, FindingKind::Negative | FindingKind::Drift | FindingKind::GroupDrift)
         };
         let mut findings: Vec<Finding> = self.findings.list.values().filter(is_count).cloned().collect();
-        findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        findings.compact_sort_by(|a, b| a.order().cmp(&b.order()));
         observer(self.last, &fault::join(findings, state).0);
     }
 
@@ -196,7 +197,7 @@ impl<'b> Audit<'b> {
             findings.extend(restarts.iter().filter_map(|restart| restarts::finding(restart, &self.types)));
         }
         findings.iter_mut().for_each(|finding| finding.committed = self.committed(&finding.at));
-        findings.sort_by(|a, b| a.order().cmp(&b.order()));
+        findings.compact_sort_by(|a, b| a.order().cmp(&b.order()));
         let parents = state.jobs().filter(|job| job.is_parent()).map(|job| job.key.clone());
         let parents: BTreeSet<JobKey> = findings.iter().filter_map(Finding::parent_key).chain(parents).collect();
         let (faults, findings) = fault::join(findings, state);

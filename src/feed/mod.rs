@@ -1,7 +1,7 @@
 //! What is new while a log is followed (`docs/recorder.md`).
 //!
 //! A follower's replay starts over from time to time, and its subscribers then repeat themselves. A feed outlasts them:
-//! it passes each act, problem, finding or step on once. All feeds remember through [`printed::PrintedLines`].
+//! it passes each act, problem, finding or step on once. All feeds remember through `PrintedLines`.
 
 mod acts;
 mod findings;

@@ -1,6 +1,6 @@
 //! The report as one HTML page. It fetches nothing, and shows everything without JavaScript too.
 //!
-//! Names on the page come from others. The template escapes them, and so does [`data`] for the script. The page's
+//! Names on the page come from others. The template escapes them, and so does `data.rs` for the script. The page's
 //! Content-Security-Policy allows only its own style and script, by their hashes.
 
 use base64::Engine;
