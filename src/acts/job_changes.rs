@@ -42,7 +42,12 @@ pub(crate) enum JobChange {
         key: String,
         how: MapKeyChange,
     },
-    /// So many other fields.
+    /// Any other field or block of a job, group or task, by Nomad's name for it.
+    Field {
+        within: Option<String>,
+        name: String,
+    },
+    /// The number of further such fields.
     Others(usize),
 }
 
@@ -129,12 +134,16 @@ pub(crate) enum MapKeyChange {
     Changed,
 }
 
+const NAMED_FIELDS: usize = 3;
+
 /// The changes between two rows of one job; empty if it stayed the same.
 pub(crate) fn changes(before: &Row, after: &Row) -> Vec<JobChange> {
     let was_stopped = before["Stop"] == Row::Bool(true);
-    let mut diff = JobDiff { changes: Vec::new(), others: 0, was_stopped, redactor: Redactor::hiding() };
-    diff.object(before, after, Secrecy::ROW, None);
-    diff.changes.extend((diff.others > 0).then_some(JobChange::Others(diff.others)));
+    let mut diff = JobDiff { changes: Vec::new(), others: Vec::new(), was_stopped, redactor: Redactor::hiding() };
+    diff.object(before, after, Secrecy::ROW, JobPlace::default());
+    let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
+    diff.changes.extend(diff.others.into_iter().take(NAMED_FIELDS));
+    diff.changes.extend((unnamed > 0).then_some(JobChange::Others(unnamed)));
     diff.changes
 }
 
@@ -149,16 +158,23 @@ pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
     }
 }
 
+#[derive(Clone, Copy, Default)]
+struct JobPlace<'r> {
+    /// The group or task, if there are several.
+    within: Option<&'r str>,
+    /// The outermost block below the job, group or task.
+    block: Option<&'r str>,
+}
+
 struct JobDiff {
     changes: Vec<JobChange>,
-    others: usize,
+    others: Vec<JobChange>,
     was_stopped: bool,
     redactor: Redactor,
 }
 
 impl JobDiff {
-    /// `at` names the group or task if there are several.
-    fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: Option<&str>) {
+    fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
         for (key, new, old) in after.beside(before) {
             let (old, new) = (old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
             match key {
@@ -173,19 +189,20 @@ impl JobDiff {
         }
     }
 
-    fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: Option<&str>) {
-        let within = at.map(str::to_owned);
-        match (old, new) {
-            _ if key == "Env" => self.keys(JobMap::Env, old, new, at),
-            _ if key == "Meta" => self.keys(JobMap::Meta, old, new, at),
-            (Row::List(old), Row::List(new)) if matches!(key, "TaskGroups" | "Tasks") => {
-                self.named(key, old, new, secrecy.item(), at);
+    fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
+        let (within, outermost) = (at.within.map(str::to_owned), at.block.unwrap_or(key));
+        let inside = JobPlace { block: Some(outermost), ..at };
+        match (old, new, ChangedBlock::of(key)) {
+            _ if key == "Env" => self.keys(JobMap::Env, old, new, at.within),
+            _ if key == "Meta" => self.keys(JobMap::Meta, old, new, at.within),
+            (Row::List(old), Row::List(new), _) if matches!(key, "TaskGroups" | "Tasks") => {
+                self.named(key, old, new, secrecy.item(), at.within);
             }
-            (Row::Object(_), Row::Object(_)) if key == "Config" && old["image"] != new["image"] => {
-                self.object(old, new, secrecy, at);
+            (Row::Object(_), Row::Object(_), _) if key == "Config" && old["image"] != new["image"] => {
+                self.object(old, new, secrecy, inside);
             }
-            _ if let Some(block) = ChangedBlock::of(key) => self.changes.push(JobChange::Block { within, block }),
-            (Row::Object(_), Row::Object(_)) => self.object(old, new, secrecy, at),
+            (_, _, Some(block)) => self.changes.push(JobChange::Block { within, block }),
+            (Row::Object(_), Row::Object(_), _) => self.object(old, new, secrecy, inside),
             _ => match JobField::of(key)
                 .and_then(|field| Some((field, self.text(old, secrecy)?, self.text(new, secrecy)?)))
             {
@@ -193,8 +210,19 @@ impl JobDiff {
                     let [from, to] = [from, to].map(|text| Some(text).filter(|text| !text.is_empty()));
                     self.changes.push(JobChange::Value { within, field, from, to });
                 }
-                None => self.others += 1,
+                None => self.other(within, outermost),
             },
+        }
+    }
+
+    /// The fields of one block follow each other, and count as one change.
+    fn other(&mut self, within: Option<String>, name: &str) {
+        let change = match ChangedBlock::of(name) {
+            Some(block) => JobChange::Block { within, block },
+            None => JobChange::Field { within, name: name.to_owned() },
+        };
+        if self.others.last() != Some(&change) {
+            self.others.push(change);
         }
     }
 
@@ -250,7 +278,8 @@ impl JobDiff {
                 before.set("Count", 0);
                 after.set("Count", 0);
             }
-            self.object(&before, &after, secrecy, if is_only { at } else { Some(&name) });
+            let within = if is_only { at } else { Some(&*name) };
+            self.object(&before, &after, secrecy, JobPlace { within, block: None });
         }
     }
 }

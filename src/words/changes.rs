@@ -29,6 +29,7 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
             };
             format!("{}{map} {key} {how}", at(within))
         }
+        JobChange::Field { within, name } => at(within) + name,
         JobChange::Others(count) if changes.len() == 1 => counted(count, "field"),
         JobChange::Others(count) => format!("and {}", counted(count, "more field")),
     };
@@ -129,5 +130,30 @@ pub(crate) fn object_change(change: &ObjectChange) -> String {
             (removed, "") => format!("rules reduced by `{removed}`"),
             (removed, added) => format!("rules `{removed}` → `{added}`"),
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use crate::acts::job_changes::changes;
+    use crate::rows::Row;
+
+    fn described(before: Value, after: Value) -> String {
+        let job = |task: Value| Row::from(json!({"TaskGroups": [{"Name": "web", "Count": 1, "Tasks": [task]}]}));
+        super::job_changes(&changes(&job(before), &job(after))).join(", ")
+    }
+
+    #[test]
+    fn any_changed_block_of_a_job_is_named() {
+        let artifact = json!({"Artifacts": [{"GetterSource": "https://example.com/index.tar.gz"}]});
+        assert_eq!(described(json!({}), artifact), "Artifacts");
+        let policy = |n: u8| json!({"RestartPolicy": {"Attempts": n, "Delay": n}});
+        assert_eq!(described(policy(1), policy(2)), "RestartPolicy");
+        let config = |n: u8| json!({"Config": {"image": format!("web:{n}"), "args": [n]}});
+        assert_eq!(described(config(1), config(2)), "image web:1 → 2, driver configuration");
+        let many = json!({"KillSignal": "INT", "KillTimeout": 1, "Leader": true, "ShutdownDelay": 1, "User": "web"});
+        assert_eq!(described(json!({}), many), "KillSignal, KillTimeout, Leader, and 2 more fields");
     }
 }
