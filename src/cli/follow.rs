@@ -110,7 +110,7 @@ pub struct Following {
 
 impl Following {
     pub fn open(path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Self, Error> {
-        if path.as_os_str() == "-" || path.metadata().is_ok_and(|about| !about.is_file() && !about.is_dir()) {
+        if super::pipe::is_pipe(path) {
             return Err(Error::Usage("--follow cannot watch standard input; give the server's directory".into()));
         }
         pager::never();

@@ -22,6 +22,7 @@ use super::doctor::text::ProblemText;
 use super::exit::Exit;
 use super::flags::{MessageFlags, Output, PathArg, Query};
 use super::history::print_last;
+use super::pipe;
 use super::terminal::Reporter;
 
 /// What this is, and what is wrong now.
@@ -52,7 +53,7 @@ impl FrontPage {
         if let Some(ledger) = LedgerFile::open(&path)? {
             return self.of_ledger(&ledger, &path, reporter);
         }
-        let shown = path.display();
+        let shown = pipe::heading(&path);
         let Some(mut replay) = self.query.open(&path, Purpose::History, &reporter.quieter())? else {
             let report = audit::of_nothing(&path)?;
             match self.output.style.format {
@@ -95,12 +96,13 @@ impl FrontPage {
             let overview = text::overview(&report, words.open_count().as_deref(), &self.output.style);
             self.output.ready_text(&(words.text + &overview))?;
             print_last(history, &self.output)?;
-            let shown = shell::quote(&shown.to_string()).into_owned();
+            let shown = shell::quote(&path.to_string_lossy()).into_owned();
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
             let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
             self.output.ready_text(&format!(
                 "\nNext:\n{why}  raftscope doctor {shown}\n  raftscope history {shown}\n  raftscope report -o report.html {shown}\n  raftscope --help\n"
             ))?;
+            pipe::explain_suggestions(&path, reporter);
         }
         Ok(self.query.replay.exit(report.verdict))
     }

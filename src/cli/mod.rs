@@ -39,6 +39,7 @@ mod logs;
 mod man;
 mod operands;
 mod pager;
+mod pipe;
 mod progress;
 mod report;
 mod restarts;

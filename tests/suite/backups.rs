@@ -1,4 +1,4 @@
-//! `diff` of two backups, and `spec --all`.
+//! `diff` of two backups, `spec --all`, and a backup on standard input.
 
 use std::fs;
 use std::path::Path;
@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::common::{Output, check_schema, fixture, refused, run_to};
-use crate::support::run::stamps;
+use crate::support::run::{cost, stamps};
 
 fn backups() -> [String; 2] {
     ["monday", "tuesday"].map(|day| fixture(&format!("reports/two-backups/{day}.snap")))
@@ -115,4 +115,16 @@ fn spec_all_gives_every_id_a_file_of_its_own_and_skips_children() {
     spec_all(0, &out, &[&log_of(&dir.path().join("log"), jobs)]);
     let names = ["%2Dflag", "%2E.%2Fup", "%C3%A9%2A", "Web", "web~2", &long, &format!("{long}~2")];
     assert_eq!(files(&out), names.map(|name| format!("default/{name}.json")));
+}
+
+#[test]
+fn a_piped_backup_gets_a_name_and_advice_on_the_next_command() {
+    const ADVICE: &str = "pipe the same input into it";
+    let [monday, _] = backups();
+    let piped = |arguments: &[&str]| cost(arguments, Some(Path::new(&monday))).output;
+    assert!(piped(&["doctor", "-"]).stderr.contains(ADVICE));
+    assert!(!run_to(1, &["doctor", &monday]).stderr.contains(ADVICE));
+    let front = piped(&["-"]);
+    assert!(front.stdout.starts_with("standard input: a snapshot") && front.stderr.contains(ADVICE));
+    assert!(piped(&["report", "--format", "markdown", "-"]).stdout.starts_with("# raftscope report on standard input"));
 }

@@ -108,6 +108,9 @@ impl DoctorCommand {
         } else {
             self.print(report, state, Some(&replay), replay.since(), reporter)
         };
+        if self.output.style.format == Format::Table && matches!(exit, Ok(Exit::Findings)) {
+            super::pipe::explain_suggestions(&path, reporter);
+        }
         // To free a large state takes a while, and the program ends now.
         std::mem::forget((replay, doctor));
         exit
