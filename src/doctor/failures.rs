@@ -15,7 +15,7 @@ use super::view::CheckedNode;
 use super::{Mark, ProblemObject, causes};
 use crate::acts::tasks::{TaskFailure, TaskWait};
 use crate::doctor::problem::MINUTE;
-use crate::entry::body::details::AllocDetails;
+use crate::entry::body::details::{AllocDetails, GroupDetails, JobDetails};
 use crate::fsm::id::Id;
 use crate::rows::Row;
 use crate::types::sort::CompactSort;
@@ -209,6 +209,12 @@ impl<'e> CheckedJob<'e> {
     /// The attempts of the reschedule policy, if none was left when the allocation failed.
     pub fn spent_reschedules(&self, alloc: CheckedAlloc<'e>) -> Option<i64> {
         if !alloc.row.followup_eval.is_empty() || alloc.row.is_server_terminal() {
+            return None;
+        }
+        // Most policies are unlimited, and that is much cheaper to read than the whole job with its defaults.
+        let job = self.cluster.stored.value(alloc.row.job.as_ref()?.origin);
+        let is_own = |group: &&GroupDetails<'_>| *group.name == *alloc.row.task_group;
+        if job.read::<JobDetails<'_>>().groups.iter().find(is_own).is_some_and(|group| group.reschedule.is_unlimited) {
             return None;
         }
         let spec = self.spec_of(alloc)?;

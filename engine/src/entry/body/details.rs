@@ -105,6 +105,11 @@ wire_struct! {
         volumes: Pairs<WireText<'a>, RequestedVolume<'a>> = "Volumes",
         networks: Vec<RequestedNetwork<'a>> = "Networks",
         update: UpdateDetails<'a> = "Update",
+        reschedule: RescheduleDetails<'a> = "ReschedulePolicy",
+    }
+    #[doc(hidden)]
+    RescheduleDetails {
+        is_unlimited: bool = "Unlimited",
     }
     #[doc(hidden)]
     TaskDetails {
