@@ -51,6 +51,22 @@ pub fn is_plain(raw: &[u8]) -> bool {
     special(raw) & ESCAPED == 0
 }
 
+/// [`is_plain`], but faster for the names of fields: it first tests for letters, eight at a time.
+#[inline]
+pub(crate) fn is_plain_key(key: &[u8]) -> bool {
+    let has_only_letters = match (key.first_chunk(), key.last_chunk(), key.first_chunk::<4>(), key.last_chunk::<4>()) {
+        (Some(first), Some(last), ..) if key.len() <= 16 => are_letters(*first) & are_letters(*last),
+        (None, _, Some(&[a, b, c, d]), Some(&[e, f, g, h])) => are_letters([a, b, c, d, e, f, g, h]),
+        _ => false,
+    };
+    has_only_letters || is_plain(key)
+}
+
+#[inline]
+fn are_letters(bytes: [u8; 8]) -> bool {
+    bytes.iter().fold(true, |all, byte| all & byte.is_ascii_alphabetic())
+}
+
 pub(crate) fn is_word(raw: &[u8]) -> bool {
     special(raw) == 0
 }
@@ -186,6 +202,17 @@ fn string_length(json: &[u8]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_key_is_plain_exactly_if_any_other_text_is() {
+        for (length, at) in (1..20).flat_map(|length| (0..length).map(move |at| (length, at))) {
+            for byte in 0..=u8::MAX {
+                let mut key = vec![b'k'; length];
+                key[at] = byte;
+                assert_eq!(is_plain_key(&key), is_plain(&key), "{key:?}");
+            }
+        }
+    }
 
     fn text(write: impl FnOnce(&mut Vec<u8>)) -> String {
         let mut out = Vec::new();

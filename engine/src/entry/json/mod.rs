@@ -88,7 +88,7 @@ impl<'a> BodyTokens<'a> {
         Ok(tokens)
     }
 
-    #[inline]
+    #[inline(always)]
     fn add(&mut self, r: &mut Reader<'a>, depth: usize) -> Result<Token<'a>> {
         let (from, own) = (r.position(), self.list.len());
         let token = r.short_raw().map_or_else(|| r.token(), |raw| Ok(Token::Raw(raw)))?;
@@ -105,14 +105,15 @@ impl<'a> BodyTokens<'a> {
         Ok(token)
     }
 
-    /// Adds what is inside of a container. Only this calls itself: most tokens are no containers.
+    /// Adds what is inside of a container. Only this calls itself: most tokens are not containers.
+    #[inline(never)]
     fn add_items(&mut self, r: &mut Reader<'a>, own: usize, items: u64, is_map: bool, depth: usize) -> Result<()> {
         let (mut sorted, mut last) = (is_map, None);
         for _ in 0..items {
             if is_map {
                 sorted &= match self.add(r, depth)? {
                     Token::Raw(key) => {
-                        json_text::is_plain(key) && last.replace(key).is_none_or(|last| is_before(last, key))
+                        json_text::is_plain_key(key) && last.replace(key).is_none_or(|last| is_before(last, key))
                     }
                     _ => false,
                 };
@@ -213,8 +214,7 @@ impl<'a> BodyTokens<'a> {
         }
     }
 
-    /// The secrecy and form of the value at a position, as the field `key` of a map. Most values are empty, which saves
-    /// looking up their class.
+    /// The secrecy and form of the value at a position, as the field `key` of a map. Empty values have no class.
     #[inline]
     fn secrecy_of(&self, at: usize, map: Secrecy, key: &[u8]) -> (Secrecy, Form) {
         match self.token(at) {
@@ -227,9 +227,10 @@ impl<'a> BodyTokens<'a> {
     }
 }
 
-/// Compares two keys; most differ in their first letters.
+/// Most keys differ in their first letters, where a loop is faster than a call of `memcmp`.
+#[inline]
 fn is_before(a: &[u8], b: &[u8]) -> bool {
-    a.first() < b.first() || a < b
+    a.iter().zip(b).find(|(a, b)| a != b).map_or(a.len() < b.len(), |(a, b)| a < b)
 }
 
 struct BodyWriter<'a, 'o> {
@@ -294,7 +295,7 @@ impl BodyWriter<'_, '_> {
         Ok(())
     }
 
-    #[inline]
+    #[inline(always)]
     fn pair(
         &mut self,
         i: usize,
@@ -306,7 +307,16 @@ impl BodyWriter<'_, '_> {
         self.out.push(if i == 0 { b'{' } else { b',' });
         write_key(self.out, key);
         self.out.push(b':');
-        self.value(value, self.tokens.secrecy_of(value, secrecy, key))
+        // Most values are empty, which saves a call and the lookup of their class.
+        match self.tokens.token(value) {
+            _ if self.out.len() > self.limit => return Err(DecodeError::TooLarge),
+            Token::Nil => self.out.extend_from_slice(b"null"),
+            Token::False => self.out.extend_from_slice(b"false"),
+            Token::Int(0) | Token::Uint(0) => self.out.push(b'0'),
+            Token::Raw([]) => self.out.extend_from_slice(b"\"\""),
+            _ => self.value(value, self.tokens.secrecy_of(value, secrecy, key))?,
+        }
+        Ok(())
     }
 
     fn time(&mut self, time: GoTime) {
