@@ -153,8 +153,12 @@ pub fn untried_version<'e>(
                 || running.is_some_and(|since| trouble.since(since) > Some(STEADY))
         })
     };
-    // Garbage collection can have removed the allocations in which it worked.
-    let is_all_known = was_never_healthy || trouble.since(version.at).is_some_and(|time| time < RECENT);
+    // Garbage collection can have removed the allocations in which it worked. A snapshot can be much later than the
+    // trouble; then a successful deployment or a missing predecessor hints at such allocations.
+    let is_recent = |at: Mark| at.since(version.at).is_some_and(|time| time < RECENT);
+    let previous = &alloc.row.previous;
+    let may_have_worked = version.was_stable || (!previous.is_empty() && job.cluster.state.alloc(previous).is_none());
+    let is_all_known = was_never_healthy || (is_recent(trouble) && (is_recent(job.cluster.now) || !may_have_worked));
     let is_untried = !version.at.is_after(trouble)
         && alloc.version() >= version.number
         && is_all_known

@@ -60,3 +60,10 @@ fn a_volume_that_is_taken_names_its_holder() {
     assert_eq!((&claim["since"]["index"], &cause(&claim)["by"]), (&58.into(), &"tobias".into()));
     assert_eq!(job["incident"], claim["incident"]);
 }
+
+/// The job worked until its variable was deleted, which a backup does not show.
+#[test]
+fn a_version_is_not_blamed_once_its_working_allocation_is_collected() {
+    let mailer = problem("production/good-run-collected.snap", "template_waiting mailer");
+    assert_eq!(cause(&mailer), &Value::Null);
+}
