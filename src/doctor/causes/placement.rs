@@ -4,6 +4,7 @@ use super::versions::{self, PLACEMENT};
 use super::{ActWords, nodes, storage, tasks};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::tracker::acts::ActTarget;
+use crate::doctor::tracker::tasks::STEADY;
 use crate::doctor::view::{CheckedNode, ClusterView};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::{Alloc, Eval};
@@ -107,9 +108,11 @@ fn unplaced_version(job: &CheckedJob<'_>, group: &str, since: Mark) -> Option<Pr
             && (version.at.index..=since.index).contains(&eval.indexes.create)
             && (eval.status == "pending" || eval.indexes.modify >= since.index)
     };
+    let is_within = |at: Mark, limit| at.since(version.at).is_some_and(|time| time < limit);
+    // In a much later snapshot, only trouble that began at once rules out an earlier run.
+    let limit = if is_within(job.cluster.now, tasks::RECENT) { tasks::RECENT } else { STEADY };
     // Otherwise it may have had allocations that were collected. A scaling copies the flag `Stable`.
     let is_all_known = job.cluster.state.evals_of(&job.row.key).any(|eval| is_its_own(eval))
-        || ((!version.was_stable || job.is_on_every_node())
-            && since.since(version.at).is_some_and(|time| time < tasks::RECENT));
+        || ((!version.was_stable || job.is_on_every_node()) && is_within(since, limit));
     (is_short && is_all_known).then_some(version.cause)
 }
