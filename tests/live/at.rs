@@ -174,6 +174,11 @@ struct Moment {
 
 impl Moment {
     fn record(agent: &Agent, further_lines: &str) -> Self {
+        Self::record_with(agent, further_lines, || {})
+    }
+
+    /// Also runs `also` while the log stands still.
+    fn record_with(agent: &Agent, further_lines: &str, also: impl Fn()) -> Self {
         let attempt = |_| {
             let index = eventually(|| {
                 let index = agent.last_index();
@@ -182,6 +187,7 @@ impl Moment {
             })?;
             let lines = with_ids(agent, &format!("{EVERY_MOMENT}\n{further_lines}"));
             let outputs = transcript(&mut real(agent), &agent.version, &lines);
+            also();
             (agent.last_index() == index).then_some(Moment { index, lines, outputs })
         };
         (0..8).find_map(attempt).expect("the cluster does not come to rest")
@@ -294,9 +300,9 @@ fn prints_the_same(version: &str) {
     wait_for(&agent, "allocations?namespace=*", 2, "/ClientStatus", "running");
     let third = Moment::record(&agent, THIRD_MOMENT);
     differences.extend(third.differences(&agent, &agent.copy_raft("third")));
-    act(&agent, "operator snapshot save third.snap");
+    let saved = Moment::record_with(&agent, THIRD_MOMENT, || act(&agent, "operator snapshot save third.snap"));
     let backup = agent.path("third.snap");
-    differences.extend(third.differences(&agent, &backup));
+    differences.extend(saved.differences(&agent, &backup));
     assert!(differences.is_empty(), "{}", differences.join("\n"));
     never_dials_the_node(agent, &backup);
 }
