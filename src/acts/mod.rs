@@ -4,7 +4,7 @@
 //! what, and `tasks.rs` reads the task events that clients report.
 //!
 //! An act comes from its entry alone, because a server keeps thousands of entries that are older than its snapshots.
-//! Subscribers receive those as `unreplayed`, and `read/recall.rs` stands in for the state.
+//! Subscribers receive them as `unreplayed`, without a state. `read/recall.rs` supplies what other evidence shows.
 
 mod act;
 pub mod carried;
