@@ -1,7 +1,7 @@
 //! What is done with hostile bytes: one module for each kind of input, each with a function `run` that takes the bytes
 //! and panics where something does not hold.
 //!
-//! The fuzz targets call these functions, and so does `tests/suite/fuzzed.rs`, which takes this room in by path.
+//! The fuzz targets call these functions, and so does `tests/suite/evidence/fuzzed.rs`, which takes this room in by path.
 
 pub mod apply;
 pub mod archive;

@@ -1,7 +1,7 @@
 //! Each check fires, ends, and leaves a healthy look-alike alone.
 
 use super::{DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, POST_MORTEM, names, problem, problems, says};
-use crate::common::{fixture, run_to};
+use crate::support::commands::{fixture, run_to};
 
 const CLAIM: &str = "night-2/claim/server.tar.gz";
 const DUPLICATE: &str = "night-2/duplicate-name/server.tar.gz";

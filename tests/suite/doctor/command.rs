@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::{NIGHT_1, names, problems, report};
-use crate::common::{fixture, refused, run, run_to};
+use crate::support::commands::{fixture, refused, run, run_to};
 
 #[test]
 fn a_dead_node_with_200_jobs_is_one_item() {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{DEPENDENCIES, NIGHT_1, report, says};
-use crate::common::{fixture, run_to};
 use crate::support::cases::{self, read_text};
+use crate::support::commands::{fixture, run_to};
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()

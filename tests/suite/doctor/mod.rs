@@ -10,7 +10,7 @@ mod subjects;
 
 use serde_json::Value;
 
-use crate::common::{check_schema, fixture, run};
+use crate::support::commands::{check_schema, fixture, run};
 
 const NIGHT_1: &str = "night-1/server.tar.gz";
 const NIGHT_2: &str = "night-2/server.tar.gz";

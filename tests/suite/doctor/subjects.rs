@@ -1,7 +1,7 @@
 //! `doctor NAME` always answers.
 
 use super::{DEPENDENCIES, LONG_NIGHT, report};
-use crate::common::{fixture, run, run_to};
+use crate::support::commands::{fixture, run, run_to};
 
 fn first_line(name: &str, options: &[&str], path: &str) -> String {
     run(&[&["doctor", name], options, &[path]].concat()).stdout.lines().next().unwrap().to_owned()

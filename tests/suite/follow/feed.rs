@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::program::Following;
 use super::{BACKENDS, server};
-use crate::common::{check_schema, fixture, refused};
+use crate::support::commands::{check_schema, fixture, refused};
 use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::server::{Backend, StandInServer};
 

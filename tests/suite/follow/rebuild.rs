@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::program::Following;
 use super::{BACKENDS, server};
-use crate::common::{check_schema, fixture, refused};
+use crate::support::commands::{check_schema, fixture, refused};
 use crate::support::synth::dispatches::Dispatches;
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};

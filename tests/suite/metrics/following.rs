@@ -10,9 +10,9 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::Metrics;
-use crate::common::{fixture, run, run_to};
 use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
+use crate::support::commands::{fixture, run, run_to};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
 

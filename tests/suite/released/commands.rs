@@ -10,7 +10,7 @@ use std::thread;
 
 use serde_json::Value;
 
-use crate::common::{Output, fixture, run_to};
+use crate::support::commands::{Output, fixture, run_to};
 use crate::support::full;
 use crate::support::run::interrupt;
 

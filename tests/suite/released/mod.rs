@@ -2,7 +2,6 @@
 
 mod api;
 mod commands;
-mod ledgers;
 mod library;
 mod options;
 mod plan;

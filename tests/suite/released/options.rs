@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::commands::run_line;
-use crate::common::{Output, check_schema, fixture};
+use crate::support::commands::{Output, check_schema, fixture};
 
 struct Scratch(TempDir);
 

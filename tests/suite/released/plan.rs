@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::common::{check_schema, fixture, refused, run_to};
+use crate::support::commands::{check_schema, fixture, refused, run_to};
 use crate::support::run::Output;
 
 const RESET: &str = "reset-child-status";

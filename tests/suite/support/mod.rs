@@ -5,11 +5,13 @@ pub mod answers;
 #[cfg(unix)]
 pub mod browser;
 pub mod cases;
+pub mod commands;
 pub mod declared;
 pub mod dice;
 pub mod findings;
 pub mod memory;
 pub mod readable;
+pub mod restart_log;
 pub mod rows;
 pub mod run;
 #[cfg(unix)]

@@ -1,0 +1,89 @@
+//! `audit --follow` beside a log that grows: each finding once, as it comes, and the summary at Ctrl-C.
+
+use crate::follow::program::Following;
+use crate::support::commands::fixture;
+use crate::support::synth::bolt::{Db, Layout, Transaction};
+use crate::support::synth::history::{Entry, History, LogType, Plot};
+use crate::support::synth::{put, write_bolt, write_entries};
+use serde_json::Value;
+
+#[test]
+fn a_tail_that_a_new_leader_replaced_by_one_as_long_is_looked_at() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("raft.db");
+    let fault = Some("register_with_status@400".parse().unwrap());
+    let mut history = History::new(Plot { seed: 1, fault, ..Plot::default() });
+    let mut entries: Vec<Entry> = history.by_ref().take(500).collect();
+    let planted = history.planted().unwrap().index;
+    let at = entries.iter().position(|entry| entry.index == planted).unwrap();
+    entries.truncate(at + 1);
+    let term = entries[at].term;
+    let mut before = entries.clone();
+    (before[at].kind, before[at].data) = (LogType::Noop, Vec::new());
+    write_entries(&path, Layout::default(), &before, term).unwrap();
+    let following = Following::with(&["audit", "--follow"], &path);
+    let mut transaction = Transaction::default();
+    entries[at].term += 1;
+    put(&mut transaction, &entries[at]);
+    Db::open(&path).unwrap().commit(transaction).unwrap();
+    let finding = following.next();
+    assert_eq!((finding["index"].as_u64(), finding["term"].as_u64()), (Some(planted), Some(term + 1)), "{finding}");
+    assert!(following.end().iter().all(|finding| finding["term"] == term + 1));
+}
+
+#[test]
+fn a_finding_is_told_once_when_its_entry_comes_and_ctrl_c_ends_with_the_summary() {
+    prints_each_new_finding_once(&["audit", "--follow"]);
+}
+
+#[test]
+fn watch_follows_a_growing_log() {
+    prints_each_new_finding_once(&["watch", "--interval", "50ms"]);
+}
+
+fn prints_each_new_finding_once(command: &[&str]) {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("raft.db");
+    let fault = Some("register_with_status@400".parse().unwrap());
+    let mut history = History::new(Plot { seed: 1, fault, ..Plot::default() });
+    write_bolt(&path, Layout::default(), &mut history, 350).unwrap();
+
+    let following = Following::with(command, &path);
+    let mut findings: Vec<Value> = Vec::new();
+    for _ in 0..2 {
+        let mut transaction = Transaction::default();
+        history.by_ref().take(200).for_each(|entry| put(&mut transaction, &entry));
+        Db::open(&path).unwrap().commit(transaction).unwrap();
+        if findings.is_empty() {
+            findings.push(following.next());
+        }
+    }
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    findings.extend(following.end());
+    let planted = history.planted().unwrap().index;
+    assert!(planted > 350 && findings.iter().any(|f| f["index"] == planted), "{planted}: {findings:#?}");
+    let mut places: Vec<String> = findings
+        .iter()
+        .map(|f| ["kind", "parent", "job", "counter", "index"].map(|k| f[k].to_string()).join(" "))
+        .collect();
+    let all = places.len();
+    places.sort();
+    places.dedup();
+    assert_eq!(places.len(), all, "{findings:#?}");
+}
+
+#[test]
+fn a_log_that_is_exchanged_for_another_one_is_told() {
+    let dir = tempfile::tempdir().unwrap();
+    let (path, new) = (dir.path().join("raft.db"), dir.path().join("new"));
+    let grown = |entries| write_bolt(&new, Layout::default(), &mut History::new(Plot::default()), entries).unwrap();
+    std::fs::copy(fixture("real-1.0.4/s2/raft.db"), &path).unwrap();
+    let following = Following::with(&["audit", "--follow"], &path);
+    grown(300);
+    std::fs::rename(&new, &path).unwrap();
+    following.waits_for("this is the log of another cluster now");
+    grown(200);
+    std::fs::rename(&new, &path).unwrap();
+    following.waits_for("the log was replaced: it ended with entry 300 ");
+    following.end();
+}

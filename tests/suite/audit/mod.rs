@@ -1,0 +1,10 @@
+//! `audit`: the wrong counts that it finds, their causes, and its options and formats.
+
+mod command;
+mod findings;
+#[cfg(unix)]
+mod following;
+mod investigation;
+mod mutations;
+mod production;
+mod prove;

@@ -1,0 +1,101 @@
+//! The audit names the entries and the cause of each fault.
+
+use serde_json::{Value, json};
+
+use crate::support::commands::{check_schema, fixture, run_to};
+
+/// The output, with wrapped lines joined.
+fn text(code: i32, args: &[&str]) -> String {
+    run_to(code, args).stdout.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+fn report(code: i32, args: &[&str]) -> Value {
+    let report = run_to(code, &[&["audit", "--json"], args].concat()).json();
+    check_schema("audit", &report);
+    report
+}
+
+#[test]
+fn text_and_page_name_the_cause_and_the_first_negative_count() {
+    let path = fixture("hidden_behind_sibling");
+    let negative = "(term 3, JobRegister); Running first went negative at about 2021-01-18 05:45:44 UTC, entry";
+    assert!(text(1, &["audit", &path]).contains(&format!("entry 17 {negative} 38 (term 3,")));
+    assert!(
+        text(0, &["report", "-o", "-", &path])
+            .contains(&format!("17</a> {negative} <a href=\"#entry-38\">38</a> (term 3,"))
+    );
+}
+
+#[test]
+fn collected_allocations_explain_wrong_group_counts() {
+    let report = report(1, &["--prove", &fixture("real-1.10.5/raft.db.xz")]);
+    let causes: Vec<&Value> = report["faults"].as_array().unwrap().iter().map(|fault| &fault["causes"][0]).collect();
+    assert_eq!(causes.iter().filter(|cause| cause.is_object()).count(), 16);
+    let collected: Vec<&Value> =
+        causes.into_iter().filter(|cause| cause["rule"] == "collected_while_counted").collect();
+    assert_eq!(
+        Value::from_iter(collected.iter().map(|cause| cause["index"].clone())),
+        json!([2882, 5810, 1401, 1922, 5808, 5808])
+    );
+    assert!(collected.iter().all(|cause| cause["proof"]["symptom"] == "gone" && cause["by"].is_null()));
+    assert!(collected[0]["explanation"].as_str().unwrap().contains("2 stopped allocations that were still pending"));
+}
+
+#[test]
+fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
+    let path = fixture("restored_fault/raft.tar.xz");
+    let report = report(1, &[&path]);
+    assert_eq!(json!([report["complete"], report["evidence"]["gaps"], report["restores"]]), json!([true, [], [30]]));
+    let (back, undone) = (&report["faults"][0], &report["faults"][2]);
+    assert_eq!(
+        json!([back["parent"], back["since"]["entry"], back["leader_change"]]),
+        json!(["back", "restore", null])
+    );
+    assert_eq!(undone["until"], back["since"]);
+    let page = text(0, &["report", "-o", "-", &path]);
+    assert!(page.contains("No leader election."));
+    for output in [page, text(1, &["audit", &path])] {
+        for words in
+            ["01:40:26 UTC, the snapshot restore at index 30", "brought back a wrong count", "restore ended it"]
+        {
+            assert!(output.contains(words), "{words}");
+        }
+    }
+}
+
+#[test]
+fn an_audit_of_nothing_is_no_all_clear_in_any_format() {
+    let path = fixture("hidden_behind_sibling");
+    for (args, reason) in
+        [(["--since", "2030-01-01", &path], "no_entries"), (["--filter", "job!=*", &path], "no_match")]
+    {
+        let report = report(3, &args);
+        assert_eq!(json!([report["verdict"], report["nothing_checked"]]), json!(["inconclusive", reason]));
+        for (command, words) in [
+            (["audit", "--format", "table"], "Nothing was checked."),
+            (["audit", "--format", "junit"], r#"tests="1" failures="0" errors="1""#),
+            (["audit", "--format", "sarif"], r#""executionSuccessful":false"#),
+            (["report", "-o", "-"], "?</span> Nothing was checked"),
+        ] {
+            assert!(text(3, &[command, args].concat()).contains(words), "{command:?} {args:?}");
+        }
+    }
+}
+
+#[test]
+fn a_filter_does_not_clear_the_jobs_that_it_hides() {
+    let args = ["audit", "--filter", "parent=invoice_mailer", &fixture("horizontal_hey")];
+    assert!(
+        text(0, &args).starts_with("No wrong count matches the filter. 1 job outside the filter is counted wrong.")
+    );
+    let junit = text(0, &[&args[..], &["--format", "junit"]].concat());
+    assert!(junit.contains(r#"name="invoice_mailer""#) && !junit.contains(r#"name="horizontal_hey""#), "{junit}");
+}
+
+#[test]
+fn the_audit_names_enterprise_entries_and_the_releases_that_fit() {
+    let path = fixture("reports/enterprise-entry/logs.ndjson");
+    let text = text(3, &["audit", &path]);
+    assert!(text.contains("a Nomad Enterprise entry (type 71)") && text.contains(" to 1.7.7 fit)"), "{text}");
+    assert_eq!(report(3, &[&path])["versions"][0]["newest"], "1.7.7");
+}

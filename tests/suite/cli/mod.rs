@@ -1,0 +1,12 @@
+//! What all commands share: operands, errors, help, and output on a terminal or in a pipe.
+
+mod bad_input;
+#[cfg(unix)]
+mod help_examples;
+mod mistakes;
+mod options;
+mod output_safety;
+mod outputs;
+#[cfg(unix)]
+mod terminal;
+mod usage;

@@ -1,0 +1,139 @@
+//! What each command prints, as snapshots in `snapshots/` that a reviewer can read.
+//!
+//! `INSTA_UPDATE=always cargo test --test suite -- outputs::` rewrites them.
+
+use std::fmt::Write;
+use std::process::{Command, Stdio};
+
+use crate::support::cases;
+use crate::support::commands::run_to;
+
+/// Runs command lines in `fixtures/`. `OUT` stands for a scratch folder, and `| head` keeps the first 30 lines.
+fn transcript(lines: &[&str]) -> String {
+    let scratch = tempfile::tempdir().unwrap();
+    let out = scratch.path().to_str().unwrap();
+    let mut text = String::new();
+    for line in lines {
+        let (words, most) = line.strip_suffix(" | head").map_or((*line, usize::MAX), |words| (words, 30));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        command.args(shlex::split(words).unwrap().iter().map(|word| word.replace("OUT", out)));
+        for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS"] {
+            command.env_remove(setting);
+        }
+        let ran = command.current_dir(cases::fixtures()).stdin(Stdio::null()).output().unwrap();
+        writeln!(text, "$ raftscope {line}").unwrap();
+        String::from_utf8_lossy(&ran.stdout).lines().take(most).for_each(|line| writeln!(text, "{line}").unwrap());
+        String::from_utf8_lossy(&ran.stderr).lines().for_each(|line| writeln!(text, "[stderr] {line}").unwrap());
+        writeln!(text, "[exit {}]\n", ran.status.code().unwrap()).unwrap();
+    }
+    text.replace(out, "OUT").replace(env!("CARGO_PKG_VERSION"), "VERSION")
+}
+
+macro_rules! outputs {
+    ($($(#[$attribute:meta])* $command:ident: $lines:expr,)*) => {
+        const COVERED: &[&str] = &[$(stringify!($command)),*];
+
+        $(
+            #[test]
+            $(#[$attribute])*
+            fn $command() {
+                insta::with_settings!({omit_expression => true, prepend_module_to_snapshot => false}, {
+                    insta::assert_snapshot!(stringify!($command), transcript(&$lines));
+                });
+            }
+        )*
+    };
+}
+
+outputs! {
+    front_page: ["horizontal_hey", "night-1/server.tar.gz", "production/run-4.tar.xz", "reports/not-nomad/vault.snap"],
+    doctor: [
+        "doctor --all night-1/server.tar.gz",
+        "doctor night-1/backup.snap",
+        "doctor night-3/server.tar.gz",
+        "doctor horizontal_hey",
+        "doctor --pretty --filter job=payments night-1/server.tar.gz",
+        "doctor --format csv reports/stale-service/raft.tar.gz",
+    ],
+    audit: [
+        "audit hidden_behind_sibling",
+        "audit --all --prove real-1.0.4/s2",
+        "audit --all real-2.0.5/s1",
+        "audit production/after-restore.tar.xz",
+        "audit unknown_types",
+        "audit --pretty dispatch_running",
+        "audit --format csv dispatch_running",
+        "audit --format junit dispatch_running",
+        "audit --format sarif --pretty dispatch_running",
+    ],
+    history: [
+        "history night-1/server.tar.gz",
+        "history checkout night-1/server.tar.gz",
+        "history db-backup night-1/server.tar.gz",
+        "history cart night-1/backup.snap",
+        "history --since 943 production/run-4.tar.xz",
+        "history --all --since 1004 --until 1022 production/run-4.tar.xz",
+        "history --since 90 production/after-restore.tar.xz",
+        "history reports/login-senders/raft.tar.gz",
+        "history acts/1.7.7.tar.xz",
+        "history acts/1.11.3.tar.xz",
+        "history web --format ndjson reports/scale-called-refused/raft.tar.gz",
+        "history --by ci --format csv production/small.tar.xz",
+    ],
+    why: [
+        "why 1609 horizontal_hey",
+        "why 1021 production/run-4.tar.xz",
+        "why --pretty 187 night-1/server.tar.gz",
+        "why 34b015a4 real-2.0.5/s1",
+        "why ea387bd3 night-1/backup.snap",
+        "why 'can not be deleted' reports/server-error-text/raft.tar.gz",
+    ],
+    spec: [
+        "spec plain reports/spec-not-runnable/backup.snap",
+        "spec withfile reports/spec-not-runnable/backup.snap",
+        "spec late production/after-restore.tar.xz",
+    ],
+    state: [
+        "state --last-index 1609 --tables JobSummaries --filter job=horizontal_hey --pretty horizontal_hey",
+        "state --format table reports/scale-called-refused/raft.tar.gz",
+    ],
+    at: ["at 1609 horizontal_hey -- sh -c 'exit 7'", "at -1 night-1/backup.snap -- true", "at 9999 horizontal_hey -- true"],
+    logs: [
+        "logs reports/scale-called-refused/raft.tar.gz",
+        "logs --filter parent=horizontal_hey --since 1600 --limit 5 horizontal_hey",
+        "logs --format ndjson --filter index=1021 production/run-4.tar.xz",
+    ],
+    timeline: ["timeline dispatch_running", "timeline --format ndjson --limit 3 dispatch_running"],
+    diff: [
+        "diff 1608 1609 horizontal_hey",
+        "diff --pretty 412 413 night-1/server.tar.gz",
+        "diff --rules 1.0.3 --rules 2.0.5 dispatch_running",
+    ],
+    find: ["find '.JobSummaries[] | .Children.Running < 0' horizontal_hey"],
+    info: [
+        "info --types production/run-4.tar.xz",
+        "info production/after-restore.tar.xz",
+        "info --pretty reports/peers-recovery/recovered.tar.gz",
+    ],
+    restarts: ["restarts real-2.0.5/s1", "restarts --pretty restart_inplace"],
+    compare: [
+        "compare real-2.0.5/s1 real-2.0.5/s2.tar.gz real-2.0.5/s3.tar.gz",
+        "compare reports/peers-recovery/recovered.tar.gz reports/peers-recovery/old-peer.tar.gz",
+    ],
+    report: ["report -o OUT/report.html hidden_behind_sibling"],
+    #[cfg(feature = "parquet")]
+    export: ["export -o OUT/fleet real-2.0.5/s1"],
+    ui: ["ui 1609 horizontal_hey", "ui --help | head"],
+    rules: ["rules | head"],
+    completions: ["completions fish | head"],
+    man: ["man | head"],
+    help: ["--help"],
+}
+
+#[test]
+fn every_command_has_a_snapshot() {
+    let help = run_to(0, &["--help"]).stdout;
+    let first_words = help.lines().filter_map(|line| line.strip_prefix("  ")?.split_once("  ")).map(|(word, _)| word);
+    let commands: Vec<&str> = first_words.filter(|w| !w.is_empty() && w.chars().all(char::is_lowercase)).collect();
+    assert!(commands.len() > 10 && commands.iter().all(|command| COVERED.contains(command)), "{commands:?}");
+}

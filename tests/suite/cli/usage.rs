@@ -1,0 +1,118 @@
+//! What the command line says to those who mistype it, and the commands that need no evidence.
+
+use std::process::Command;
+
+use crate::support::commands::{fixture, refused, run_to};
+
+#[test]
+fn a_mistyped_command_is_told_its_likeness() {
+    refused(&["completion", "bash"], &["completion", "`completions`"]);
+    refused(&["frobnicate"], &["no command `frobnicate`", "completions"]);
+    refused(&["./some/where"], &["./some/where", "no such file or directory"]);
+}
+
+#[test]
+fn a_mistyped_option_or_value_is_told_its_likeness() {
+    refused(&["completions", "bsh"], &["`bsh`", "`bash`"]);
+    refused(&["completions", "bash", "--nonsense"], &["raftscope completions", "--nonsense", "--help"]);
+    refused(&["completions"], &["SHELL", "raftscope completions --help"]);
+    refused(&["man", "completion"], &["`completions`"]);
+}
+
+#[test]
+fn without_arguments_the_log_here_is_shown_or_else_the_help() {
+    let empty = tempfile::tempdir().unwrap();
+    let run_in =
+        |dir: &std::path::Path| Command::new(env!("CARGO_BIN_EXE_raftscope")).current_dir(dir).output().unwrap();
+    let told = run_in(empty.path());
+    assert_eq!(told.status.code(), Some(2));
+    assert!(String::from_utf8(told.stderr).unwrap().contains("Usage:"));
+    let told = run_in(fixture("horizontal_hey").as_ref());
+    assert_eq!(told.status.code(), Some(1));
+    assert!(String::from_utf8(told.stdout).unwrap().contains("Running is -18, should be 0"));
+}
+
+#[test]
+fn a_path_alone_is_answered_with_what_it_is_and_what_is_wrong() {
+    let hey = fixture("horizontal_hey");
+    let page = run_to(1, &[&hey]);
+    assert!(
+        page.stdout.starts_with(&format!("{hey}: the raft log of a Nomad server, up to entry 3045")),
+        "{}",
+        page.stdout
+    );
+    assert!(page.stdout.contains("Running is -18, should be 0") && page.stdout.contains("raftscope why 1609"));
+    let healthy = run_to(0, &["--quiet", &fixture("healthy")]);
+    assert_eq!((&*healthy.stdout, &*healthy.stderr), ("", ""));
+    refused(&[&fixture("README.md")], &["this is a text file"]);
+    assert_eq!(run_to(1, &[&hey, "--json"]).json()["wrong_now"], 1);
+}
+
+#[test]
+fn help_starts_with_worked_examples() {
+    assert!(run_to(0, &["--help"]).stdout.starts_with("Three examples:"));
+    assert!(run_to(0, &["-help"]).stdout.starts_with("Three examples:"));
+    assert!(run_to(0, &["--version"]).stdout.starts_with("raftscope "));
+}
+
+#[test]
+fn completions_and_manual_are_printed() {
+    for shell in ["bash", "zsh", "fish"] {
+        assert!(run_to(0, &["completions", shell]).stdout.contains("raftscope"));
+    }
+    assert!(run_to(0, &["man"]).stdout.contains(".TH"));
+    assert!(run_to(0, &["man", "completions"]).stdout.contains("raftscope\\-completions"));
+}
+
+#[cfg(unix)]
+#[test]
+fn a_closed_pipe_ends_quietly_with_success() {
+    use std::process::Stdio;
+    let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
+        .args(["completions", "bash"])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    drop(child.stdout.take());
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(output.stderr, b"");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_full_disk_is_an_error() {
+    use std::process::Command;
+
+    let log = fixture("healthy");
+    for line in [
+        "info LOG",
+        "info --types --json LOG",
+        "logs LOG",
+        "logs --format csv LOG",
+        "logs --jq .[0] LOG",
+        "audit LOG",
+        "audit --format junit LOG",
+        "audit --format sarif LOG",
+        "state LOG",
+        "state --format table LOG",
+        "timeline LOG",
+        "diff 1 20 LOG",
+        "why 20 LOG",
+        "find .Jobs LOG",
+        "restarts --json LOG",
+        "report -o - LOG",
+        "rules",
+        "completions bash",
+        "man",
+        "--help",
+        "--version",
+    ] {
+        let words = line.split(' ').map(|word| if word == "LOG" { &log } else { word });
+        let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+        let output = Command::new(env!("CARGO_BIN_EXE_raftscope")).args(words).stdout(full).output().unwrap();
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.code() == Some(2) && stderr.contains("No space left"), "{line}: {stderr}");
+    }
+}

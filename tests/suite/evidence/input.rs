@@ -1,0 +1,235 @@
+//! Files, moments and filters as people bring and type them.
+
+use std::fs;
+use std::io::{Cursor, Write};
+use std::path::Path;
+
+use flate2::write::GzEncoder;
+use raftscope::replay::range::LogMoment;
+use serde_json::{Value, json};
+use tempfile::{TempDir, tempdir};
+use zip::write::SimpleFileOptions;
+
+use crate::support::commands::{check_schema, fixture, refused, run, run_to};
+use crate::support::run::cost;
+
+pub fn bytes(name: &str) -> Vec<u8> {
+    fs::read(fixture(name)).unwrap()
+}
+
+/// Writes a file below `dir` and returns its path.
+pub fn put(dir: &TempDir, name: &str, content: &[u8]) -> String {
+    let path = dir.path().join(name);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(&path, content).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+pub fn info(path: impl AsRef<Path>) -> Value {
+    let document = run_to(0, &["info", "--types", "--json", path.as_ref().to_str().unwrap()]).json();
+    check_schema("info", &document);
+    document
+}
+
+fn zipped(name: &str, content: &[u8]) -> Vec<u8> {
+    let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    archive.start_file(name, SimpleFileOptions::default().compression_method(zip::CompressionMethod::Stored)).unwrap();
+    archive.write_all(content).unwrap();
+    archive.finish().unwrap().into_inner()
+}
+
+#[test]
+fn zip_and_bzip2_archives_are_read() {
+    let [zip, bzip2] = ["raft.zip", "raft.tar.bz2"].map(|name| fixture(&format!("production/{name}")));
+    let entries = run_to(0, &["logs", "--json", &zip]).json();
+    assert_eq!(entries[0]["LogType"], "LogConfiguration");
+    assert_eq!(entries, run_to(0, &["logs", "--json", &bzip2]).json());
+    let dir = tempdir().unwrap();
+    let windows = put(&dir, "a.zip", &zipped(r"server\raft\raft.db", &bytes("healthy/raft.db")));
+    assert_eq!(info(&windows)["path"], format!("{windows}/server/raft/raft.db"));
+    let nested = put(&dir, "b.zip", &zipped("raft.tar.xz", &bytes("production/run-1.tar.xz")));
+    assert_eq!(info(nested)["last_index"], 765);
+}
+
+#[test]
+fn a_bad_zip_is_refused_or_incomplete() {
+    let (dir, log) = (tempdir().unwrap(), bytes("healthy/raft.db"));
+    let mut whole = zipped("raft.db", &log);
+    refused(&["audit", &put(&dir, "cut", &whole[..whole.len() / 2])], &["cut off"]);
+    refused(&["audit", &put(&dir, "outside", &zipped("../raft.db", &log))], &["no raft log in this archive"]);
+    let deep = (0..5).fold(whole.clone(), |inner, _| zipped("inner.zip", &inner));
+    refused(&["audit", &put(&dir, "deep", &deep)], &["packed more than 5 times"]);
+    // Only the archive's checksum covers the unused part of a meta page.
+    whole[2000] ^= 1;
+    assert!(run_to(3, &["info", &put(&dir, "flipped", &whole)]).stderr.contains("raft.db is damaged"));
+}
+
+#[test]
+fn a_folder_of_backups_means_the_newest_one_of_nomad() {
+    assert_eq!(info(fixture("production/backups"))["snapshots"][0]["index"], 95);
+    let dir = tempdir().unwrap();
+    put(&dir, "a", &bytes("reports/not-nomad/vault.snap"));
+    refused(&["audit", dir.path().to_str().unwrap()], &["Vault"]);
+    put(&dir, "b", &bytes("production/backups/b1.snap"));
+    assert_eq!(info(&dir)["snapshots"][0]["index"], 19);
+}
+
+#[test]
+fn a_folder_with_one_json_log_is_read_and_several_are_named() {
+    let dir = tempdir().unwrap();
+    put(&dir, "notes.txt", b"the cluster is down");
+    let first = put(&dir, "s1.gz", &bytes("real-2.0.5/s1.logs.ndjson.gz"));
+    assert_eq!(info(&dir)["last_index"], 303);
+    let second = put(&dir, "s2.json", &bytes("production/first-line.ndjson"));
+    refused(&["audit", dir.path().to_str().unwrap()], &["several logs", &first, &second]);
+}
+
+#[test]
+fn a_compressed_log_keeps_the_snapshots_beside_it() {
+    let (dir, packed) = (tempdir().unwrap(), bytes("production/run-1.tar.xz"));
+    tar::Archive::new(lzma_rust2::XzReader::new(&packed[..], true)).unpack(&dir).unwrap();
+    let plain = dir.path().join("raft.db");
+    let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
+    gzip.write_all(&fs::read(&plain).unwrap()).unwrap();
+    fs::remove_file(plain).unwrap();
+    let file = put(&dir, "raft.db.gz", &gzip.finish().unwrap());
+    for found in [info(file), info(&dir)] {
+        assert_eq!(found["window"]["states"], json!([{"first": 640, "last": 765}]));
+    }
+}
+
+#[test]
+fn stray_first_lines_are_skipped() {
+    let (dir, text) = (tempdir().unwrap(), fs::read_to_string(fixture("production/first-line.ndjson")).unwrap());
+    let (warning, log) = text.split_once('\n').unwrap();
+    for stray in [warning, "Password:", "$ nomad operator raft logs ${DATA}", "==> \"unclosed {"] {
+        let path = put(&dir, "log", format!("{stray}\n{log}").as_bytes());
+        assert_eq!(info(path)["entries"], log.lines().count(), "{stray}");
+    }
+}
+
+#[test]
+fn other_files_are_called_what_they_are() {
+    refused(&["audit", &fixture("production/snapshot-state.json")], &["printed state", ".snap"]);
+    let dir = tempdir().unwrap();
+    refused(&["audit", &put(&dir, "a", b"7z\xbc\xaf\x27\x1c\0\x04")], &["7z", "unpack"]);
+    refused(&["audit", &put(&dir, "b", br#"{"Job": {}}"#)], &["without JSON log entries"]);
+    refused(&["audit", &put(&dir, "c", br#"{"LogType":"LogNoop","Index":"1"}"#)], &["byte 0", "string \"1\""]);
+}
+
+#[test]
+fn commands_read_standard_input_like_a_file() {
+    let path = fixture("production/small.tar.xz");
+    for line in [
+        "",
+        "audit",
+        "logs",
+        "info",
+        "state",
+        "timeline",
+        "restarts",
+        "why 13",
+        "diff 11 13",
+        "diff --rules 1.7.7 --rules 1.11.3",
+    ] {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let file = run(&[&words[..], &[&path, "--json"]].concat());
+        let piped = cost(&[&words[..], &["-", "--json"]].concat(), Some(path.as_ref())).output.expect_code(file.code);
+        assert!(file.code < 2, "{line}: {}", file.stderr);
+        assert_eq!(piped.stdout, file.stdout.replace(&path, "standard input"), "{line}");
+    }
+    refused(&["-"], &["standard input", "empty"]);
+}
+
+#[test]
+fn moments_are_read_as_people_type_them() {
+    for (meant, spellings) in [
+        ("1609", &["1,609", "1_609", " 1609 "][..]),
+        ("10m", &["10 minutes ago", "10 Minutes", "10m ago", "-10m"]),
+        ("1h", &["an hour ago"]),
+        ("09:30:00", &["9:30", "9:30:00", "9:30am", "9:30 AM", "09:30Z", "9:30 UTC", "T09:30"]),
+        ("13:06:00", &["14:06+01:00", "14:06 +0100", "8:06-05:00", "1:06 pm", "14:06 UTC+01:00"]),
+        ("23:00:00", &["00:00+01:00", "11pm"]),
+        ("09:30:01.5", &["09:30:01.500"]),
+        ("2026-11-30T08:30:00Z", &["2026-11-30 8:30", "2026/11/30 08:30 UTC", "2026-11-30 09:30:00 +0100 CET"]),
+        ("yesterday 00:00:00", &["yesterday", "Yesterday"]),
+        ("0", &["now"]),
+    ] {
+        for text in spellings {
+            assert_eq!(text.parse::<LogMoment>().map(|moment| moment.to_string()).as_deref(), Ok(meant), "{text}");
+        }
+    }
+    for (text, cause) in [
+        ("14:06 CET", "time zone"),
+        ("01/02/26", "invalid date"),
+        ("30.11.2026 14:06", "invalid date"),
+        ("14:00-15:00", "invalid time"),
+        ("25:00:00", "invalid time"),
+        ("2 months ago", "no fixed length"),
+        ("16,09", "invalid index"),
+        ("1M", "invalid index"),
+    ] {
+        assert!(text.parse::<LogMoment>().expect_err(text).contains(cause), "{text}");
+    }
+    refused(&["audit", "--since", "10", "minutes", "ago", &fixture("healthy")], &["--since '10 minutes ago'"]);
+    for since in ["10 minutes ago", "yesterday"] {
+        assert!(run_to(1, &["audit", "--since", since, &fixture("horizontal_hey")]).stdout.contains("-18"));
+    }
+}
+
+#[test]
+fn filters_ignore_case_and_refuse_what_cannot_match() {
+    let hey = fixture("horizontal_hey");
+    assert!(run_to(1, &["audit", "--filter", "STATUS=RUNNING", &hey]).stdout.contains("-18"));
+    let first = |filter: &str| {
+        run_to(0, &["logs", "--format", "JSON", "--limit", "1", "--filter", filter, &hey]).json()[0].take()
+    };
+    assert_eq!(first("Index=1,609")["Index"], 1609);
+    let register = first("type=NODEREG*");
+    assert_eq!(first(&format!("node={}", register["Body"]["Node"]["ID"].as_str().unwrap().to_uppercase())), register);
+    for filter in ["status=runing", "status!=runing", "status=failed"] {
+        refused(&["audit", "--filter", filter, &hey], &[filter, "pending, running, dead"]);
+    }
+    for filter in ["alloc=", "index=100,200", "term=99"] {
+        refused(&["audit", "--filter", filter, &hey], &["not found"]);
+    }
+    run_to(0, &["restarts", "--filter", "status=FAILED", &hey]);
+    refused(&["restarts", "--filter", "status=dead", &hey], &["cancelled"]);
+}
+
+#[test]
+fn zeros_that_a_user_wrote_are_not_a_lost_sector() {
+    let found = info(fixture("production/zeros-in-meta.tar.xz"));
+    assert_eq!((&found["entries"], &found["damage"]), (&json!(98), &json!([])));
+}
+
+#[test]
+fn a_restore_is_not_damage() {
+    let path = fixture("production/after-restore.tar.xz");
+    let found = info(&path);
+    assert_eq!((&found["restores"], &found["gaps"]), (&json!([92]), &json!([])));
+    assert_eq!(found["window"]["base"], json!({"kind": "empty", "index": 0}));
+    assert!(run_to(0, &["info", "--salvage", &path]).stdout.contains("snapshot restored at index 92"));
+    for option in ["--no-pager", "--resolve", "--salvage"] {
+        let listed = run_to(0, &["logs", option, "--format", "ndjson", &path]);
+        assert_eq!(listed.ndjson().len(), 94, "{option}");
+        assert!(listed.stderr.contains("snapshot restored at index 92"), "{option}");
+    }
+}
+
+#[test]
+fn info_gives_the_version_that_a_replay_uses() {
+    assert_eq!(info(fixture("reports/scale-called-refused/raft.tar.gz"))["versions"][0]["rules"], "1.11.3");
+}
+
+#[test]
+fn servers_come_from_the_snapshot_if_no_entry_has_them() {
+    let recovered = info(fixture("reports/peers-recovery/recovered.tar.gz"));
+    let voter =
+        json!({"suffrage": "Voter", "id": "46b87cd3-e02e-6cbd-19ac-cbceb27ef54e", "address": "127.0.0.1:22031"});
+    assert_eq!((&recovered["servers"]["servers"], &recovered["servers_snapshot"]), (&json!([voter]), &json!(17)));
+    assert_eq!(recovered.get("restores"), None);
+    let old = info(fixture("reports/peers-recovery/old-peer.tar.gz"));
+    assert_eq!(old["servers"]["servers"].as_array().unwrap().len(), 3);
+    assert_eq!(info(fixture("production/run-4.tar.xz"))["servers_snapshot"], 1038);
+}

@@ -1,0 +1,24 @@
+//! Reading raft stores, snapshots and archives, whether they are whole, damaged, hostile or in use.
+
+mod all_clear;
+mod archives;
+mod bombs;
+mod committed;
+mod forms;
+mod fuzzed;
+mod in_use;
+mod info;
+mod input;
+#[cfg(target_os = "linux")]
+mod memory;
+mod never_clean;
+mod open;
+mod raftdb;
+mod raftdb_damage;
+mod salvage;
+mod stores;
+mod tail;
+mod timelines;
+mod unproven;
+mod untouched;
+mod wal_damage;

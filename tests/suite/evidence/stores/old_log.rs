@@ -1,0 +1,35 @@
+//! A log from before the oldest known rules.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::info;
+use crate::support::commands::{fixture, run_to};
+
+const VERSIONS: &str = "[.writer.at_least, .writer.before, .versions[].rules]";
+
+#[test]
+fn it_is_replayed_as_0_8_and_says_so() {
+    let path = fixture("stores/very-old-log.ndjson");
+    assert_eq!(info(0, &path, VERSIONS), json!(["0.1.0", "0.12.0", "0.8.0"]));
+    let words = "0.8.0 (the oldest known rules; the log is older than Nomad 0.8.0; a node reports 0.3.2)";
+    assert!(run_to(0, &["info", &path]).stdout.contains(words));
+    assert!(run_to(0, &["state", &path]).stderr.contains("replaying it as 0.8.0"));
+}
+
+#[test]
+fn its_keys_show_its_age_and_outrank_an_old_node() {
+    let (log, dir) = (fs::read_to_string(fixture("stores/very-old-log.ndjson")).unwrap(), tempfile::tempdir().unwrap());
+    let said = |log: &str| {
+        let path = dir.path().join("log.ndjson");
+        fs::write(&path, log).unwrap();
+        run_to(0, &["info", path.to_str().unwrap()]).stdout
+    };
+    assert!(said(log.lines().last().unwrap()).contains("the log is older than Nomad 0.8.0)"));
+    let newer = log
+        .replace(r#""Drain": false"#, r#""SchedulingEligibility": "eligible""#)
+        .replace(r#""ParentID""#, r#""Namespace": "default", "VaultToken": "", "ParentID""#)
+        .replace(r#""Count""#, r#""ReschedulePolicy": null, "Count""#);
+    assert!(said(&newer).contains("(0.8.0 to 0.11.8 fit)"), "{}", said(&newer));
+}

@@ -1,0 +1,71 @@
+//! Entries before a gap with an election in it: a leader froze with 1576 to 1578 uncommitted, then installed a snapshot.
+
+use serde_json::Value;
+
+use crate::support::commands::{fixture, run_to};
+
+fn thawed() -> String {
+    fixture("disasters/frozen-leader-thawed.tar.xz")
+}
+
+#[test]
+fn history_marks_them_and_spec_warns() {
+    let acts = run_to(0, &["history", "--format", "ndjson", &thawed()]).ndjson();
+    let unproven: Vec<&Value> =
+        acts.iter().filter(|act| act["standing"] == "unproven").map(|act| &act["index"]).collect();
+    assert_eq!(unproven, [1571, 1572, 1573, 1574, 1576, 1577, 1578]);
+    assert!(run_to(3, &["spec", "j773", &thawed()]).stderr.contains("entry 1578 is unproven"));
+}
+
+#[test]
+fn a_ledger_knows_them_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(0, &["audit", "--keep-specs", "--db", &ledger, &thawed()]);
+    assert!(run_to(3, &["history", "web", &ledger]).stdout.contains("purged (unproven"));
+    assert!(!run_to(3, &["history", "--committed-only", "web", &ledger]).stdout.contains("purged"));
+    assert!(run_to(3, &["spec", "j773", &ledger]).stderr.contains("entry 1578 is unproven"));
+    assert_eq!(run_to(3, &["spec", "--committed-only", "j773", &ledger]).stdout, "");
+}
+
+#[test]
+fn committed_only_leaves_them_out() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), thawed());
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(0, &["audit", "--committed-only", "--db", &ledger, &log]);
+    for (code, key, args) in [
+        (0, "index", vec!["history", "--committed-only", &log]),
+        (3, "Index", vec!["logs", "--committed-only", &log]),
+        (3, "index", vec!["history", &ledger]),
+    ] {
+        let ran = run_to(code, &[&args[..], &["--format", "ndjson"]].concat());
+        let indexes = ran.ndjson().into_iter().filter_map(|row| row[key].as_u64());
+        assert_eq!(Vec::from_iter(indexes.filter(|index| (1567..=1578).contains(index))), [1567], "{args:?}");
+        assert!(!ran.stdout.contains("unproven"), "{args:?}");
+    }
+    run_to(2, &["spec", "--committed-only", "j773", &log]);
+}
+
+#[cfg(unix)]
+#[test]
+fn a_follower_takes_a_later_snapshot_as_proof_only_within_one_term() {
+    use crate::follow::program::Following;
+    use crate::support::synth::dispatches::Dispatches;
+    use crate::support::synth::server::{Backend, StandInServer};
+
+    for (term, expected) in [(2, vec![4, 5, 8, 9]), (3, vec![8, 9])] {
+        let (dir, mut log) = (tempfile::tempdir().unwrap(), Dispatches::new(100));
+        let mut server = StandInServer::new(dir.path(), Backend::Bolt);
+        server.append(&log.take(2));
+        server.snapshot(3, 2, &log.state());
+        server.append(&log.take(2));
+        let following = Following::with(&["history", "--follow", "--committed-only", "--since", "4"], dir.path());
+        log.term = term;
+        log.take(3);
+        server.snapshot(8, term, &log.state());
+        server.append(&log.take(1));
+        server.snapshot(9, term, &log.state());
+        let indexes = Vec::from_iter(following.take(expected.len()).iter().map(|line| line["index"].as_u64().unwrap()));
+        assert_eq!(indexes, expected, "term {term}");
+    }
+}

@@ -1,0 +1,53 @@
+//! Ledgers that are damaged, or in a folder where SQLite cannot write.
+
+use std::fs;
+
+use rusqlite::Connection;
+
+use crate::ledger::file::released;
+use crate::support::commands::{fixture, refused, run_to};
+
+#[test]
+fn a_flipped_bit_in_an_index_is_named_and_nothing_is_added() {
+    let (_dir, db) = released(9, "one-bit");
+    let before = fs::read(&db).unwrap();
+    for args in [&["history", &db][..], &["info", &db], &["audit", "--db", &db, &fixture("healthy")]] {
+        refused(args, &["the ledger is damaged", "event_by_idx"]);
+    }
+    assert!(fs::read(&db).unwrap() == before);
+}
+
+#[test]
+fn info_checks_a_large_ledger_too() {
+    let (_dir, db) = released(9, "one-bit");
+    let padding = "CREATE TABLE padding AS SELECT zeroblob(17 << 20)";
+    Connection::open(&db).unwrap().execute_batch(padding).unwrap();
+    refused(&["info", &db], &["the ledger is damaged", "event_by_idx"]);
+}
+
+#[test]
+fn a_ledger_that_was_cut_short_is_damaged() {
+    let (_dir, db) = released(9, "real-2.0.5-s1");
+    let file = fs::OpenOptions::new().write(true).open(&db).unwrap();
+    file.set_len(file.metadata().unwrap().len() / 2).unwrap();
+    refused(&["history", &db], &["the ledger is damaged"]);
+}
+
+#[cfg(unix)]
+#[test]
+fn the_backup_of_a_recorders_ledger_is_read_where_no_file_can_be_created_beside_it() {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+
+    let (dir, db) = released(9, "dot-backup");
+    let folder = dir.path().join("100% read-only?");
+    let copy = folder.join("ledger.db");
+    fs::create_dir(&folder).unwrap();
+    fs::copy(&db, &copy).unwrap();
+    // Permissions do not stop root, but SQLite follows no link.
+    symlink("nowhere", folder.join("ledger.db-wal")).unwrap();
+    fs::set_permissions(&folder, fs::Permissions::from_mode(0o555)).unwrap();
+    let read = run_to(0, &["history", copy.to_str().unwrap()]);
+    fs::set_permissions(&folder, fs::Permissions::from_mode(0o755)).unwrap();
+    assert!(read.stdout.contains("ACL policy lister created"));
+    assert_eq!(read.stdout, run_to(0, &["history", &db]).stdout);
+}

@@ -1,0 +1,61 @@
+//! `export`, as far as it does not need the feature `parquet`; `parquet.rs` has the rest.
+
+use std::fs;
+
+use crate::support::commands::{fixture, refused, run_to};
+
+#[test]
+fn a_file_is_not_taken_for_the_folder_to_write_to() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("raft.db");
+    fs::copy(fixture("healthy/raft.db"), &file).unwrap();
+    let before = fs::read(&file).unwrap();
+    refused(&["export", "-o", file.to_str().unwrap(), &fixture("healthy")], &["raft.db", "name a folder"]);
+    assert!(fs::read(&file).unwrap() == before);
+}
+
+#[test]
+fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("real-2.0.5/s1"));
+    let args = |format| ["export", "--format", format, "-o", dir.path().to_str().unwrap(), &log];
+    let read = |name| fs::read_to_string(dir.path().join(name)).unwrap();
+    for format in ["csv", "ndjson", "csv", "ndjson"] {
+        run_to(0, &args(format));
+    }
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 16);
+    assert_eq!(read("term_span.csv"), "first_idx,last_idx,term,entries\n1,1,1,1\n2,111,2,110\n112,303,3,192\n");
+    let entries = read("entry.ndjson");
+    assert_eq!(entries.lines().count(), 303);
+    assert!(entries.starts_with(r#"{"idx":1,"term":1,"log_type":"LogConfiguration","bytes":"#));
+    fs::write(dir.path().join("entry.csv"), "mine").unwrap();
+    refused(&args("csv"), &["entry.csv"]);
+    assert_eq!(read("entry.csv"), "mine");
+}
+
+#[test]
+fn a_sqlite_export_replaces_an_export_but_not_a_kept_ledger() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("real-2.0.5/s1"));
+    let db = dir.path().join("ledger.db");
+    let db = db.to_str().unwrap();
+    let last = || -> i64 {
+        rusqlite::Connection::open(db).unwrap().query_row("SELECT max(idx) FROM entry", [], |row| row.get(0)).unwrap()
+    };
+    run_to(0, &["export", "--skip", "16", "-o", db, &log]);
+    assert_eq!(last(), 303);
+    refused(&["audit", "-q", "--db", db, &log], &["altered history"]);
+    run_to(0, &["export", "--until", "200", "-o", db, &log]);
+    assert_eq!(last(), 200);
+    run_to(0, &["audit", "--db", db, &log]);
+    refused(&["export", "-q", "--format", "sqlite", "--until", "200", "-o", db, &log], &["kept with --db"]);
+    assert_eq!(last(), 303);
+}
+
+#[cfg(not(feature = "parquet"))]
+#[test]
+fn a_program_without_parquet_says_how_to_build_one_with_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let output = dir.path().to_str().unwrap();
+    let words = ["built without Parquet", "cargo install --path . --features parquet"];
+    refused(&["export", "--cluster", "global", "-o", output, &fixture("healthy")], &words);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+}

@@ -1,0 +1,125 @@
+//! The file of a kept ledger: made where there is none, never anything else's, nothing beside it.
+
+use std::fs;
+use std::path::Path;
+
+use raftscope::audit::Audited;
+use raftscope::entry::message_type::MessageTypes;
+use raftscope::fsm::state::State;
+use raftscope::ledger::{Ledger, LedgerProblem, SCHEMA_VERSION};
+use rusqlite::Connection;
+use tempfile::tempdir;
+
+/// Unpacks a ledger that an earlier release wrote.
+pub fn released(schema: i64, name: &str) -> (tempfile::TempDir, String) {
+    let dir = tempdir().unwrap();
+    let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    let packed =
+        fs::File::open(crate::support::commands::fixture(&format!("ledgers/schema-{schema}-{name}.db.xz"))).unwrap();
+    std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut fs::File::create(&db).unwrap()).unwrap();
+    (dir, db)
+}
+
+fn names(dir: &Path) -> Vec<String> {
+    let mut names: Vec<_> = fs::read_dir(dir).unwrap().map(|e| e.unwrap().file_name().into_string().unwrap()).collect();
+    names.sort();
+    names
+}
+
+fn create(path: &Path) {
+    let writer = Ledger::open(path).unwrap().writer("2.0.5".into(), MessageTypes::new()).unwrap();
+    writer.finish(&State::new(true), &mut Audited::default()).unwrap();
+}
+
+#[test]
+fn a_missing_or_empty_file_becomes_a_ledger_and_nothing_stays_beside_it() {
+    let dir = tempdir().unwrap();
+    fs::write(dir.path().join("empty.db"), "").unwrap();
+    for name in ["new.db", "empty.db"] {
+        let path = dir.path().join(name);
+        create(&path);
+        let again = Ledger::open(&path).unwrap();
+        let version: i64 = again.connection().pragma_query_value(None, "user_version", |r| r.get(0)).unwrap();
+        assert_eq!(version, SCHEMA_VERSION);
+    }
+    assert_eq!(names(dir.path()), ["empty.db", "new.db"]);
+}
+
+#[test]
+fn what_is_no_ledger_is_refused_and_left_as_it_is() {
+    let dir = tempdir().unwrap();
+    let other = dir.path().join("other.db");
+    Connection::open(&other).unwrap().execute_batch("CREATE TABLE t (x); INSERT INTO t VALUES (1)").unwrap();
+    fs::write(dir.path().join("text"), "hello, this is a text file\n").unwrap();
+    fs::write(dir.path().join("short"), "SQL").unwrap();
+    fs::create_dir(dir.path().join("dir")).unwrap();
+    for name in ["other.db", "text", "short", "dir"] {
+        let path = dir.path().join(name);
+        let before = fs::read(&path).ok();
+        let error = Ledger::open(&path).unwrap_err();
+        assert!(matches!(error.problem, LedgerProblem::NotALedger(_)), "{name}: {error}");
+        assert!(error.to_string().contains(name) && error.to_string().contains("name another file"), "{error}");
+        assert_eq!(fs::read(&path).ok(), before, "{name}");
+    }
+    assert_eq!(names(dir.path()), ["dir", "other.db", "short", "text"]);
+}
+
+#[test]
+fn a_run_that_fails_leaves_no_empty_file() {
+    let dir = tempdir().unwrap();
+    drop(Ledger::open(&dir.path().join("ledger.db")).unwrap());
+    assert!(names(dir.path()).is_empty());
+}
+
+#[test]
+fn a_ledger_of_another_schema_is_refused() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("ledger.db");
+    create(&path);
+    let opened_as = |version: i64| {
+        Connection::open(&path).unwrap().pragma_update(None, "user_version", version).unwrap();
+        Ledger::open(&path).unwrap_err()
+    };
+    for version in [SCHEMA_VERSION + 1, 6] {
+        let error = opened_as(version);
+        assert!(matches!(error.problem, LedgerProblem::OtherVersion(found) if found == version), "{error}");
+    }
+}
+
+#[test]
+fn two_runs_do_not_write_at_once() {
+    let dir = tempdir().unwrap();
+    let path = dir.path().join("ledger.db");
+    create(&path);
+    let _first = Ledger::open(&path).unwrap();
+    let error = Ledger::open(&path).unwrap_err();
+    assert!(matches!(error.problem, LedgerProblem::Busy), "{error}");
+}
+
+#[test]
+fn a_run_that_was_killed_leaves_the_ledger_as_it_was() {
+    let dir = tempdir().unwrap();
+    let (path, killed) = (dir.path().join("ledger.db"), dir.path().join("killed"));
+    create(&path);
+    let ledger = Ledger::open(&path).unwrap();
+    let conn = ledger.connection();
+    // So little memory that pages are written before the end.
+    conn.execute_batch("PRAGMA cache_size = 5; PRAGMA cache_spill = 5").unwrap();
+    conn.execute_batch(
+        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
+         INSERT INTO entry (idx, term, log_type, bytes, outcome, hash)
+         SELECT i, 1, 'LogCommand', 0, 'applied', hex(randomblob(40)) FROM n",
+    )
+    .unwrap();
+    fs::create_dir(&killed).unwrap();
+    for name in names(dir.path()).iter().filter(|name| name.starts_with("ledger.db")) {
+        fs::copy(dir.path().join(name), killed.join(name)).unwrap();
+    }
+    assert_eq!(names(&killed), ["ledger.db", "ledger.db-journal"]);
+    assert!(fs::metadata(killed.join("ledger.db")).unwrap().len() > 100_000);
+    drop(ledger);
+    let again = Ledger::open(&killed.join("ledger.db")).unwrap();
+    let ask =
+        |table| again.connection().query_row(&format!("SELECT count(*) FROM {table}"), [], |r| r.get::<_, i64>(0));
+    assert!(ask("entry").unwrap() == 0 && ask("meta").unwrap() > 0);
+}

@@ -1,0 +1,165 @@
+//! `audit --follow --db` beside a log that grows, with readers, a second writer and a full disk.
+#![cfg(unix)]
+
+use std::fs;
+use std::io::Read;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rusqlite::Connection;
+
+use super::{ACTS, CHILDREN, FAULTS, GAPS, PROBLEMS, TIMELINE, TestLedger};
+use crate::support::commands::{refused, run};
+use crate::support::synth::bolt::{Db, Layout, Transaction};
+use crate::support::synth::history::{Entry, History, LogType, Plot};
+use crate::support::synth::{put, write_bolt};
+
+/// A generated log, and its ledger.
+struct Scene {
+    ledger: TestLedger,
+    log: String,
+    history: History,
+}
+
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Running {
+    /// Waits for the end, and returns the messages.
+    fn ends_with(mut self, code: i32) -> String {
+        let mut messages = String::new();
+        self.0.stderr.take().unwrap().read_to_string(&mut messages).unwrap();
+        assert_eq!(self.0.wait().unwrap().code(), Some(code), "{messages}");
+        messages
+    }
+
+    fn terminate(self) -> String {
+        assert!(Command::new("sh").args(["-c", &format!("kill -TERM {}", self.0.id())]).status().unwrap().success());
+        self.ends_with(0)
+    }
+}
+
+impl Scene {
+    /// With 300 entries.
+    fn new() -> Self {
+        let ledger = TestLedger::new();
+        let log = ledger.dir.path().join("raft.db").to_str().unwrap().to_owned();
+        let fault = Some("register_with_status@400".parse().unwrap());
+        let mut history = History::new(Plot { seed: 1, fault, ..Plot::default() });
+        write_bolt(log.as_ref(), Layout::default(), &mut history, 300).unwrap();
+        Scene { ledger, log, history }
+    }
+
+    /// Runs `audit --db` after the shell commands in `setup`.
+    fn audit(&self, setup: &str, option: &str) -> Running {
+        let mut command = Command::new("sh");
+        command.args(["-c", &format!("{setup} exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_raftscope")]);
+        command.args(["audit", option, "--keep-specs", "--db", &self.ledger.path, &self.log]);
+        Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap())
+    }
+
+    fn record(&self) -> Running {
+        self.audit("", "--follow")
+    }
+
+    fn grow(&mut self, entries: usize) {
+        let mut transaction = Transaction::default();
+        self.history.by_ref().take(entries).for_each(|entry| put(&mut transaction, &entry));
+        Db::open(self.log.as_ref()).unwrap().commit(transaction).unwrap();
+    }
+
+    #[track_caller]
+    fn wait_for(&self, last: u64) {
+        let began = Instant::now();
+        while run(&["info", "--jq", ".last_index", &self.ledger.path]).stdout.trim() != last.to_string() {
+            assert!(began.elapsed() < Duration::from_secs(120), "the ledger does not reach entry {last}");
+            std::thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    #[track_caller]
+    fn assert_complete(&self) {
+        let at_once = TestLedger::new();
+        at_once.add(&[&self.log]);
+        let findings =
+            "SELECT kind, job, counter, idx, until_idx, final_value, cause_idx FROM finding ORDER BY 1, 2, 3, 4";
+        let stretches = "SELECT idx, until_idx, job, text FROM event WHERE until_idx NOT NULL ORDER BY 1, 2, 3, 4";
+        let tables =
+            ["SELECT * FROM entry", "SELECT * FROM spec", "SELECT counters FROM fault", "PRAGMA integrity_check"];
+        self.ledger.assert_like(&at_once, &[ACTS, GAPS, PROBLEMS, TIMELINE, CHILDREN, FAULTS, findings, stretches]);
+        self.ledger.assert_like(&at_once, &tables);
+    }
+}
+
+#[test]
+fn a_recorder_that_is_killed_and_restarted_writes_the_ledger_of_one_run() {
+    let mut scene = Scene::new();
+    let mut recorder = scene.record();
+    for last in (300..1500).step_by(150) {
+        scene.wait_for(last);
+        scene.grow(150);
+        if last == 600 {
+            drop(recorder);
+            recorder = scene.record();
+        }
+    }
+    // It reads once more after the signal.
+    recorder.terminate();
+    assert_eq!(fs::read_dir(scene.ledger.dir.path()).unwrap().count(), 2);
+    assert_eq!(scene.ledger.ask("PRAGMA journal_mode"), "delete\n");
+    assert!(scene.ledger.ask(FAULTS).contains("register_with_status"));
+    scene.assert_complete();
+}
+
+#[test]
+fn a_reader_does_not_stop_it_and_a_second_writer_is_refused() {
+    let mut scene = Scene::new();
+    let recorder = scene.record();
+    scene.wait_for(300);
+    scene.grow(10);
+    scene.wait_for(310);
+    let reader = Connection::open(&scene.ledger.path).unwrap();
+    reader.execute_batch("BEGIN; CREATE TEMP TABLE seen AS SELECT idx FROM entry").unwrap();
+    refused(&["audit", "--db", &scene.ledger.path, &scene.log], &["one writer at a time"]);
+    assert!(scene.record().ends_with(2).contains("one writer at a time"));
+    scene.grow(90);
+    scene.wait_for(400);
+    assert!(scene.ledger.run(0, &["history"]).stdout.contains("registered"));
+    recorder.terminate();
+    drop(reader);
+    scene.assert_complete();
+}
+
+#[test]
+fn entries_that_a_new_leader_overwrites_leave_the_ledger() {
+    let scene = Scene::new();
+    let recorder = scene.record();
+    scene.wait_for(300);
+    let mut transaction = Transaction::default();
+    (251..=300_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));
+    put(&mut transaction, &Entry { index: 250, term: 9, kind: LogType::Noop, data: Vec::new(), appended_at: None });
+    Db::open(scene.log.as_ref()).unwrap().commit(transaction).unwrap();
+    scene.wait_for(250);
+    assert!(recorder.terminate().contains("removed entries 250 to 300"));
+    scene.assert_complete();
+}
+
+#[test]
+fn a_file_that_cannot_grow_gets_a_clear_error_and_loses_nothing() {
+    let mut scene = Scene::new();
+    scene.ledger.add(&[&scene.log]);
+    let (before, blocks) = (scene.ledger.ask(ACTS), fs::metadata(&scene.ledger.path).unwrap().len() / 1024);
+    scene.grow(1500);
+    let messages = scene.audit(&format!("trap '' XFSZ; ulimit -f {blocks};"), "--quiet").ends_with(2);
+    assert!(messages.contains("full disk") && messages.contains("intact"), "{messages}");
+    scene.wait_for(300);
+    assert_eq!(scene.ledger.ask(ACTS), before);
+    scene.ledger.add(&[&scene.log]);
+    scene.assert_complete();
+}

@@ -1,0 +1,70 @@
+//! A ledger that loses nothing: gaps, copies in any order, retention, and recording beside a growing log.
+
+mod any_order;
+mod following;
+mod gaps;
+mod merging;
+mod problems;
+mod rebuilds;
+mod retention;
+mod same_answers;
+
+use rusqlite::Connection;
+use tempfile::TempDir;
+
+use crate::ledger::queries::rows;
+use crate::support::commands::{Output, fixture, run_to};
+
+/// Every event that stands for one entry.
+const ACTS: &str = "SELECT idx, term, time, kind, done_by, accessor, namespace, job, object, text, scope
+                      FROM event WHERE until_idx IS NULL ORDER BY idx, id";
+const GAPS: &str = "SELECT first_idx, last_idx FROM gap ORDER BY 1";
+const TIMELINE: &str = "SELECT * FROM v_timeline ORDER BY idx, namespace, job";
+const CHILDREN: &str = "SELECT * FROM v_children ORDER BY from_idx, namespace, parent";
+const FAULTS: &str = "SELECT namespace, job, idx, until_idx, lasts, cause_rule, cause_idx FROM fault ORDER BY 1, 2, 3";
+const PROBLEMS: &str =
+    "SELECT check_name, object, idx, until_idx, cause_idx, cause_by FROM problem ORDER BY 1, 2, 3, 4";
+
+fn copy(name: &str) -> String {
+    fixture(&format!("production/{name}.tar.xz"))
+}
+
+struct TestLedger {
+    dir: TempDir,
+    path: String,
+}
+
+impl TestLedger {
+    fn new() -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        TestLedger { path: dir.path().join("ledger.db").to_str().unwrap().to_owned(), dir }
+    }
+
+    fn of(copies: &[&str]) -> Self {
+        let ledger = TestLedger::new();
+        copies.iter().for_each(|name| _ = ledger.add(&[&copy(name)]));
+        ledger
+    }
+
+    fn add(&self, args: &[&str]) -> Output {
+        run_to(0, &[&["audit", "--exit-zero", "--keep-specs", "--db", &self.path], args].concat())
+    }
+
+    /// Runs a command on the ledger.
+    fn run(&self, code: i32, args: &[&str]) -> Output {
+        run_to(code, &[args, &[&self.path]].concat())
+    }
+
+    fn ask(&self, sql: &str) -> String {
+        rows(&Connection::open(&self.path).unwrap(), sql)
+    }
+
+    #[track_caller]
+    fn assert_like(&self, other: &TestLedger, queries: &[&str]) {
+        for sql in queries {
+            let (ours, theirs) = (self.ask(sql), other.ask(sql));
+            ours.lines().zip(theirs.lines()).for_each(|(ours, theirs)| assert_eq!(ours, theirs, "{sql}"));
+            assert_eq!(ours.lines().count(), theirs.lines().count(), "{sql}");
+        }
+    }
+}

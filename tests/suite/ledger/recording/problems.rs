@@ -1,0 +1,81 @@
+//! A ledger keeps doctor's problems and the results of runs.
+
+use serde_json::Value;
+
+use super::{PROBLEMS, TestLedger};
+use crate::history::command::history;
+use crate::ledger::file::released;
+use crate::support::commands::{fixture, run, run_to};
+use crate::support::run::stamps;
+use crate::support::synth::bolt::{Db, Transaction};
+
+const NIGHT: &str = "night-1/server.tar.gz";
+
+fn ledger_of(runs: &[&[&str]]) -> TestLedger {
+    let ledger = TestLedger::new();
+    runs.iter().for_each(|args| _ = ledger.add(args));
+    ledger
+}
+
+fn problems(path: &str) -> Vec<Value> {
+    run(&["doctor", "--all", "--jq", ".problems[] | del(.next)", path]).expect_code(1).ndjson()
+}
+
+#[test]
+fn a_ledger_that_grew_has_the_problems_of_the_log() {
+    let (ledger, log) = (TestLedger::new(), fixture(NIGHT));
+    for last in ["240", "330", "-1", "300"] {
+        ledger.add(&["--until", last, &log]);
+    }
+    let (kept, expected) = (problems(&ledger.path), problems(&log));
+    kept.iter().zip(&expected).for_each(|(kept, expected)| assert_eq!(kept, expected));
+    assert!(kept.len() == expected.len() && kept.len() > 13);
+    let payments = |until| run(&["doctor", "--json", "--until", until, &ledger.path]).stdout.contains("payments");
+    assert!(!payments("200") && payments("330"));
+    for parent in ledger.ask("SELECT DISTINCT namespace || '/' || parent FROM job_row WHERE parent NOT NULL").lines() {
+        assert_eq!(history(&[parent, &ledger.path]), history(&[parent, &log]));
+    }
+}
+
+#[test]
+fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
+    let (log, backup) = (fixture(NIGHT), fixture("night-1/backup.snap"));
+    let [early, late] = [&["--until", "420", &log][..], &[&backup]];
+    let whole = ledger_of(&[&[&log]]);
+    let payments = "crash_loop|payments|232||206|contractor";
+    assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
+    for runs in [[early, late], [late, early]] {
+        ledger_of(&runs).assert_like(&whole, &[PROBLEMS]);
+    }
+}
+
+#[test]
+fn open_problems_continue_in_a_compacted_copy() {
+    let (log, dir) = (fixture("night-2/server.tar.gz"), tempfile::tempdir().unwrap());
+    tar::Archive::new(flate2::read::GzDecoder::new(std::fs::File::open(&log).unwrap())).unpack(dir.path()).unwrap();
+    let store = stamps(dir.path()).into_keys().find(|path| path.ends_with("raft.db")).unwrap();
+    let store = dir.path().join(store);
+    let mut compaction = Transaction::default();
+    (1..1090_u64).for_each(|index| compaction.delete("logs", &index.to_be_bytes()));
+    Db::open(&store).unwrap().commit(compaction).unwrap();
+    let [early, late] = [&["--until", "1200", &log][..], &[store.parent().unwrap().to_str().unwrap()]];
+    let (whole, open) = (ledger_of(&[&[&log]]), PROBLEMS.replace("ORDER", "WHERE lasts ORDER"));
+    for runs in [[early, late], [late, early]] {
+        assert_eq!(ledger_of(&runs).ask(&open), whole.ask(&open));
+    }
+}
+
+#[test]
+fn what_no_run_examined_is_no_all_clear() {
+    let ledger = TestLedger::of(&["run-1", "run-4"]);
+    for (args, is_complete) in [
+        (&["--since", "1040"][..], true),
+        (&["--all"], false),
+        (&["--until", "800"], false),
+        (&["--since", "990", "--until", "1000"], false),
+    ] {
+        let ran = run(&[&["doctor", "--jq", ".complete", &ledger.path], args].concat());
+        assert!(ran.json() == is_complete && (is_complete || ran.code != 0), "{args:?}: {}", ran.stderr);
+    }
+    assert!(run_to(3, &["doctor", &released(8, "real-2.0.5-s1").1]).stderr.contains("not recorded"));
+}

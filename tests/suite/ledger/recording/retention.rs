@@ -1,0 +1,53 @@
+//! `--retention` bounds the file, and keeps what still holds.
+
+use super::{FAULTS, TestLedger, copy};
+use crate::support::commands::{fixture, refused};
+
+#[test]
+fn answers_within_the_period_stay_the_same() {
+    let names = ["run-1", "run-2-missed", "run-3", "run-4"];
+    let (whole, ledger) = (TestLedger::of(&names), TestLedger::new());
+    for name in names {
+        assert!(!ledger.add(&["--retention", "20s", &copy(name)]).stderr.contains("gap"));
+    }
+    let first = "SELECT min(idx) FROM entry
+                  WHERE unixepoch(appended_at, 'subsec') >= (SELECT unixepoch(max(appended_at), 'subsec') - 20 FROM entry)";
+    let first = whole.ask(first).trim().to_owned();
+    assert_eq!(ledger.run(0, &["info", "--jq", ".first_index"]).stdout.trim(), first);
+    for args in
+        [&["history", "--json", "--since", &first][..], &["spec", "ancient"], &["spec", "job1", "--until", &first]]
+    {
+        assert_eq!(ledger.run(0, args).stdout, whole.run(0, args).stdout, "{args:?}");
+    }
+    ledger.run(3, &["history", "--until", "700"]);
+    let then = format!(
+        "SELECT job, version, status FROM job_change WHERE idx <= {first} AND coalesce(until_idx > {first}, 1) ORDER BY 1"
+    );
+    ledger.assert_like(&whole, &[&then]);
+    for table in ["entry", "event", "job_row", "spec"] {
+        let rows =
+            |ledger: &TestLedger| ledger.ask(&format!("SELECT count(*) FROM {table}")).trim().parse::<u64>().unwrap();
+        assert!(rows(&ledger) * 3 < rows(&whole) * 2, "{table}");
+    }
+}
+
+#[test]
+fn a_fault_that_lasts_outlives_the_period() {
+    let ledger = TestLedger::new();
+    for _ in 0..2 {
+        ledger.add(&["--retention", "10min", &fixture("horizontal_hey")]);
+        assert_eq!(ledger.ask("SELECT min(idx) > 1609, max(idx) FROM entry"), "1|3045\n");
+        assert_eq!(ledger.ask(FAULTS), "default|horizontal_hey|1609||1|register_with_status|1609\n");
+        assert_eq!(
+            ledger.ask("SELECT running FROM v_children WHERE parent = 'horizontal_hey' AND until_idx IS NULL"),
+            "-18\n"
+        );
+    }
+}
+
+#[test]
+fn an_unclear_period_is_refused() {
+    for period in ["6m", "0s", "90", "5d ago"] {
+        refused(&["audit", "--db", &TestLedger::new().path, "--retention", period, &copy("small")], &["try 90d"]);
+    }
+}

@@ -1,0 +1,4 @@
+//! `logs`: which entries it prints, and their bodies.
+
+mod bodies;
+mod command;

@@ -1,0 +1,148 @@
+//! `doctor --format prometheus` and `--metrics-listen`. The live suite has Prometheus itself judge them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use crate::report::page::log_of;
+use crate::support::commands::{fixture, refused, run_to};
+
+#[cfg(target_os = "linux")]
+mod following;
+
+const FLEET: &str = "fleet-100/raft.tar.zst";
+
+#[derive(Clone, Debug, PartialEq)]
+struct Sample {
+    labels: BTreeMap<String, String>,
+    value: f64,
+}
+
+/// By name, without `raftscope_`.
+#[derive(Debug)]
+struct Metrics(BTreeMap<String, Vec<Sample>>);
+
+impl Metrics {
+    fn parse(text: &str) -> Self {
+        let label = regex_lite::Regex::new(r#"(\w+)=("(?:[^"\\]|\\.)*")"#).unwrap();
+        let mut metrics = BTreeMap::<String, Vec<Sample>>::new();
+        for line in text.lines().filter(|line| !line.starts_with('#')) {
+            let (series, value) = line.rsplit_once(' ').unwrap();
+            let (name, labels) = series.split_once('{').unwrap_or((series, ""));
+            let labels = label
+                .captures_iter(labels)
+                .map(|found| (found[1].to_owned(), serde_json::from_str(&found[2]).unwrap()));
+            let (samples, labels) =
+                (metrics.entry(name.strip_prefix("raftscope_").unwrap().to_owned()).or_default(), labels.collect());
+            assert!(samples.iter().all(|sample| sample.labels != labels), "twice: {line}");
+            samples.push(Sample { labels, value: value.parse().unwrap() });
+        }
+        Metrics(metrics)
+    }
+
+    fn of(args: &[&str]) -> Self {
+        Metrics::parse(&run_to(0, &[&["doctor", "--format", "prometheus"], args].concat()).stdout)
+    }
+
+    fn samples(&self, name: &str) -> &[Sample] {
+        self.0.get(name).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    fn value(&self, name: &str) -> Option<f64> {
+        self.samples(name).first().map(|sample| sample.value)
+    }
+
+    /// The values by one label.
+    fn by(&self, name: &str, label: &str) -> BTreeMap<String, f64> {
+        self.samples(name).iter().map(|sample| (sample.labels[label].clone(), sample.value)).collect()
+    }
+}
+
+#[test]
+fn the_metrics_say_what_the_json_says() {
+    let path = fixture(FLEET);
+    let (metrics, report) = (Metrics::of(&[&path]), run_to(1, &["doctor", "--json", &path]).json());
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let label = |sample: &Sample, name: &str| sample.labels.get(name).cloned().unwrap_or_default();
+    let incidents = report["incidents"].as_array().unwrap().iter();
+    assert_eq!(
+        Vec::from_iter(
+            metrics
+                .samples("incident_info")
+                .iter()
+                .map(|one| ["incident", "text", "cause"].map(|name| label(one, name)))
+        ),
+        Vec::from_iter(incidents.map(|one| [&one["id"], &one["text"], &one["cause"]["text"]].map(text)))
+    );
+    let seconds = |time: &Value| text(time).parse::<jiff::Timestamp>().unwrap().as_second();
+    let keys = ["incident", "check", "severity", "namespace", "object_kind", "object"];
+    let problems = report["problems"].as_array().unwrap().iter();
+    let starts = metrics.samples("problem_start_timestamp_seconds").iter();
+    assert_eq!(
+        Vec::from_iter(starts.map(|one| (keys.map(|key| label(one, key)), one.value as i64))),
+        Vec::from_iter(problems.map(|one| (keys.map(|key| text(&one[key])), seconds(&one["since"]["time"]))))
+    );
+    assert_eq!(metrics.by("open_incidents", "severity"), [("error".into(), 5.0), ("warning".into(), 0.0)].into());
+    assert_eq!(metrics.value("last_index"), report["at"]["index"].as_f64());
+
+    let truth: Value = serde_json::from_slice(&std::fs::read(fixture("fleet-100/truth.json")).unwrap()).unwrap();
+    let [wanted, working] =
+        ["job_wanted_allocations", "job_working_allocations"].map(|name| metrics.by(name, "job_id"));
+    assert_eq!(Some(wanted.len() as u64), truth["jobs"].as_u64());
+    let down = BTreeSet::from_iter(working.iter().filter(|(_, count)| **count == 0.0).map(|(job, _)| job.clone()));
+    assert_eq!(down, truth["vault_sealed"].as_array().unwrap().iter().map(text).collect());
+    assert_eq!([working["checkout"], wanted["checkout"]], [9.0, 12.0]);
+}
+
+#[test]
+fn the_limit_keeps_what_is_most_urgent_and_counts_the_rest() {
+    let metrics = Metrics::of(&["--metrics-limit", "3", &fixture(FLEET)]);
+    assert!(metrics.0.values().all(|samples| samples.len() <= 3), "{metrics:#?}");
+    let dropped = [("incident".into(), 2.0), ("job".into(), 152.0), ("problem".into(), 39.0)];
+    assert_eq!(metrics.by("dropped_objects", "kind"), dropped.into());
+    assert!(metrics.samples("job_working_allocations").iter().all(|job| job.value == 0.0));
+    assert_eq!(metrics.by("open_incidents", "severity")["error"], 5.0);
+}
+
+#[test]
+fn a_ledger_and_a_name_narrow_the_metrics() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("post-mortem/acl.tar.xz"));
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    run_to(0, &["audit", "--db", &ledger, &log]);
+    let (from_log, from_ledger) = (Metrics::of(&[&log]), Metrics::of(&[&ledger]));
+    for name in ["incident_open", "incident_duration_seconds", "problem_start_timestamp_seconds", "last_index"] {
+        assert!(!from_log.samples(name).is_empty(), "{name}");
+        assert_eq!(from_log.samples(name), from_ledger.samples(name));
+    }
+    assert_eq!(from_ledger.value("ledger_size_bytes"), Some(std::fs::metadata(&ledger).unwrap().len() as f64));
+    assert_eq!(from_ledger.value("job_wanted_allocations"), None);
+    let search = Metrics::of(&["search", &log]);
+    assert_eq!(search.by("job_working_allocations", "job_id"), [("search".into(), 0.0)].into());
+    assert_eq!(search.samples("incident_open").len(), 1);
+}
+
+#[test]
+fn wrong_counts_and_elections_are_counted_and_names_stay_text() {
+    let metrics = Metrics::of(&[&fixture("horizontal_hey")]);
+    assert_eq!(metrics.value("wrong_counts"), Some(1.0));
+    let real = Metrics::of(&[&fixture("real-1.10.5/raft.db.xz")]);
+    assert_eq!([real.value("recent_elections"), real.value("raft_term")], [Some(3.0), Some(5.0)]);
+    let (_dir, log) = log_of("a\"} 1\nraftscope_x{b=\"\\");
+    let hostile = Metrics::of(&["--rules", "1.0.4", &log]);
+    assert_eq!(hostile.samples("problem_start_timestamp_seconds")[0].labels["object"], "a\"} 1\\nraftscope_x{b=\"\\");
+    assert_eq!(hostile.value("x"), None);
+}
+
+#[test]
+fn mistakes_are_told_what_to_type_instead() {
+    let path = fixture("healthy");
+    refused(&["doctor", "--metrics-listen", "127.0.0.1:0", &path], &["--follow"]);
+    refused(&["audit", "--follow", "--metrics-listen", "127.0.0.1:0", &path], &["--db"]);
+    refused(&["doctor", "--follow", "--format", "prometheus", &path], &["--metrics-listen"]);
+    refused(&["doctor", "--follow", "--metrics-listen", "9650", &path], &["127.0.0.1:9650"]);
+    refused(&["doctor", "--format", "prometheus", "--jq", ".", &path], &["--jq needs JSON"]);
+    refused(&["history", "--format", "prometheus", &path], &["prometheus"]);
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = taken.local_addr().unwrap().to_string();
+    refused(&["doctor", "--follow", "--metrics-listen", &address, &path], &[&address, "in use"]);
+}

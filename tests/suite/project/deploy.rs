@@ -1,0 +1,237 @@
+//! The files in `deploy/` are what their tools accept, and the commands in them do what the files promise.
+
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+use crate::support::commands::{copy_tree, fixture, run_to};
+use crate::support::run::interrupt;
+
+const CRON_JOB: &str = "kubernetes/raftscope-audit.yaml";
+
+fn deploy(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy").join(name)
+}
+
+fn read(name: &str) -> String {
+    std::fs::read_to_string(deploy(name)).unwrap()
+}
+
+fn nomad_job() -> Value {
+    hcl::from_str(&read("nomad/raftscope-audit.nomad.hcl")).unwrap()
+}
+
+fn cron_job() -> Value {
+    serde_saphyr::from_str(&read(CRON_JOB)).unwrap()
+}
+
+fn texts(list: &Value) -> Vec<String> {
+    list.as_array().unwrap().iter().map(|text| text.as_str().unwrap().to_owned()).collect()
+}
+
+/// How one file runs raftscope.
+struct Deployment {
+    file: &'static str,
+    /// The path is last.
+    args: Vec<String>,
+    /// All that root keeps.
+    capabilities: Vec<String>,
+}
+
+impl Deployment {
+    fn unit(file: &'static str) -> Deployment {
+        let unit = read(file);
+        let words = |key: &str| unit.lines().find_map(|line| line.strip_prefix(key)).unwrap().split_whitespace();
+        let capabilities = words("CapabilityBoundingSet=").map(|name| name.replace("CAP_", "")).collect();
+        Deployment { file, args: words("ExecStart=").skip(1).map(str::to_owned).collect(), capabilities }
+    }
+
+    fn nomad(file: &'static str, task: &str) -> Deployment {
+        let job: Value = hcl::from_str(&read(file)).unwrap();
+        let config = &job["job"][format!("raftscope-{task}")]["group"][task]["task"][task]["config"];
+        assert_eq!(texts(&config["cap_drop"]), ["all"]);
+        Deployment { file, args: texts(&config["args"]), capabilities: texts(&config["cap_add"]) }
+    }
+
+    fn kubernetes() -> Deployment {
+        let container = &cron_job()["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"][0];
+        let capabilities = &container["securityContext"]["capabilities"];
+        assert_eq!(texts(&capabilities["drop"]), ["ALL"]);
+        Deployment { file: CRON_JOB, args: texts(&container["args"]), capabilities: texts(&capabilities["add"]) }
+    }
+
+    fn image() -> Deployment {
+        let (file, text) = ("Containerfile", read("Containerfile"));
+        let command = text.lines().find_map(|line| line.strip_prefix("CMD ")).unwrap();
+        let added = text.split("--cap-add ").skip(1).filter_map(|rest| rest.split(' ').next());
+        let args = texts(&serde_json::from_str(command).unwrap());
+        Deployment { file, args, capabilities: added.map(str::to_owned).collect() }
+    }
+
+    /// Its arguments for this log, with any ledger in `scratch`.
+    fn args_for(&self, log: &str, scratch: &Path) -> Vec<String> {
+        let (path, options) = self.args.split_last().unwrap();
+        assert!(path.starts_with('/'), "{}: the path is last", self.file);
+        let options = options.iter().map(|arg| arg.replace("/var/lib/raftscope", scratch.to_str().unwrap()));
+        options.chain([log.to_owned()]).collect()
+    }
+
+    #[track_caller]
+    fn exits(&self, code: i32, log: &str) {
+        let scratch = tempfile::tempdir().unwrap();
+        let args = self.args_for(log, scratch.path());
+        run_to(code, &Vec::from_iter(args.iter().map(String::as_str)));
+    }
+}
+
+fn audits() -> [Deployment; 4] {
+    [
+        Deployment::nomad("nomad/raftscope-audit.nomad.hcl", "audit"),
+        Deployment::kubernetes(),
+        Deployment::unit("systemd/raftscope-audit.service"),
+        Deployment::image(),
+    ]
+}
+
+fn recorders() -> [Deployment; 2] {
+    [
+        Deployment::nomad("nomad/raftscope-record.nomad.hcl", "record"),
+        Deployment::unit("systemd/raftscope-record.service"),
+    ]
+}
+
+#[test]
+fn each_deployed_audit_fails_where_a_count_is_wrong_and_only_there() {
+    for audit in audits() {
+        audit.exits(1, &fixture("horizontal_hey"));
+        audit.exits(0, &fixture("healthy"));
+    }
+}
+
+#[test]
+fn a_wrong_data_directory_is_an_error() {
+    let empty = tempfile::tempdir().unwrap();
+    for deployment in audits().into_iter().chain(recorders()) {
+        // systemd skips a unit silently if a condition does not hold.
+        assert!(!read(deployment.file).contains("Condition"), "{}", deployment.file);
+        deployment.exits(2, empty.path().join("missing").to_str().unwrap());
+    }
+    // A container runtime may create a missing directory.
+    audits().iter().for_each(|audit| audit.exits(2, empty.path().to_str().unwrap()));
+}
+
+/// Runs as root with only these capabilities, and interrupts a recorder that has read the log.
+fn run_with(program: &Path, capabilities: &[String], args: &[String]) -> (Option<i32>, String) {
+    let kept: String = capabilities.iter().map(|name| format!(",+{}", name.to_lowercase())).collect();
+    let mut command = Command::new("setpriv");
+    command.args(["--no-new-privs", "--inh-caps=-all", &format!("--bounding-set=-all{kept}")]);
+    command.arg(program).args(args);
+    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut stderr = String::new();
+    for line in BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap) {
+        if line.contains("waiting for new entries") {
+            interrupt(&child);
+        }
+        stderr += &line;
+    }
+    (child.wait().unwrap().code(), stderr)
+}
+
+#[test]
+#[ignore = "needs root and setpriv"]
+fn every_deployment_reads_the_log_of_another_user() {
+    let data = tempfile::tempdir().unwrap();
+    let log = data.path().join("server/raft");
+    std::fs::create_dir(data.path().join("server")).unwrap();
+    copy_tree(Path::new(&fixture("real-2.0.5/s1")), &log);
+    validate(Command::new("chmod").args(["-R", "go="]).arg(data.path()));
+    validate(Command::new("chown").args(["-R", "4646:4646"]).arg(data.path()));
+    // The checkout may be in a home directory that root cannot enter without capabilities.
+    let programs = tempfile::tempdir().unwrap();
+    let program = programs.path().join("raftscope");
+    validate(Command::new("cp").arg(env!("CARGO_BIN_EXE_raftscope")).arg(&program));
+    let runs = audits().map(|audit| (audit, 0)).into_iter().chain(recorders().map(|recorder| (recorder, 130)));
+    for (deployment, expected) in runs {
+        let scratch = tempfile::tempdir().unwrap();
+        let args = deployment.args_for(log.to_str().unwrap(), scratch.path());
+        let (code, stderr) = run_with(&program, &[], &args);
+        assert!(code == Some(2) && stderr.contains("denied"), "{}: {stderr}", deployment.file);
+        let (code, stderr) = run_with(&program, &deployment.capabilities, &args);
+        assert_eq!(code, Some(expected), "{}: {stderr}", deployment.file);
+    }
+}
+
+#[test]
+fn every_deployment_mounts_the_evidence_read_only() {
+    let job = nomad_job();
+    let group = &job["job"]["raftscope-audit"]["group"]["audit"];
+    assert_eq!(group["volume"]["raft"]["read_only"], true);
+    assert_eq!(group["task"]["audit"]["volume_mount"]["read_only"], true);
+    let pod = &cron_job()["spec"]["jobTemplate"]["spec"]["template"]["spec"];
+    assert_eq!(pod["containers"][0]["volumeMounts"][0]["readOnly"], true);
+    assert_eq!(pod["volumes"][0]["persistentVolumeClaim"]["readOnly"], true);
+    assert!(read("systemd/raftscope-audit.service").contains("\nProtectSystem=strict\n"));
+}
+
+#[test]
+fn both_recorders_follow_into_the_one_folder_that_they_can_write() {
+    let line = "audit --follow --db /var/lib/raftscope/ledger.db";
+    let job: Value = hcl::from_str(&read("nomad/raftscope-record.nomad.hcl")).unwrap();
+    let task = &job["job"]["raftscope-record"]["group"]["record"]["task"]["record"];
+    assert_eq!(texts(&task["config"]["args"]).join(" "), format!("{line} /raft"));
+    let writable = task["volume_mount"].as_array().unwrap().iter().filter(|mount| mount["read_only"] != true);
+    assert_eq!(Vec::from_iter(writable.map(|mount| &mount["destination"])), ["/var/lib/raftscope"]);
+    let unit = read("systemd/raftscope-record.service");
+    assert!([line, "\nProtectSystem=strict\n", "\nStateDirectory=raftscope\n"].iter().all(|part| unit.contains(part)));
+}
+
+/// Returns all that the command printed.
+fn validate(command: &mut Command) -> String {
+    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    assert!(output.status.success(), "{command:?}: {stdout}{stderr}");
+    format!("{stdout}{stderr}")
+}
+
+#[test]
+#[ignore = "needs kubernetes-validate"]
+fn kubernetes_accepts_the_cron_job() {
+    validate(Command::new("kubernetes-validate").arg("--strict").arg(deploy(CRON_JOB)));
+}
+
+#[test]
+#[ignore = "needs hadolint"]
+fn the_container_file_passes_the_linter() {
+    validate(Command::new("hadolint").arg(deploy("Containerfile")));
+}
+
+#[test]
+#[ignore = "needs systemd-analyze"]
+fn systemd_accepts_the_units() {
+    // The units name the installed program; systemd wants it to be there.
+    let dir = tempfile::tempdir().unwrap();
+    let units = ["raftscope-audit.service", "raftscope-audit.timer", "raftscope-record.service"];
+    for name in units {
+        let unit = read(&format!("systemd/{name}")).replace("/usr/bin/raftscope", env!("CARGO_BIN_EXE_raftscope"));
+        std::fs::write(dir.path().join(name), unit).unwrap();
+    }
+    validate(Command::new("systemd-analyze").args(["verify", "--man=no"]).args(units).current_dir(dir.path()));
+}
+
+#[test]
+#[ignore = "needs Nomad"]
+fn nomad_accepts_the_jobs_without_a_warning() {
+    let empty = tempfile::tempdir().unwrap();
+    for version in ["1.7.7", "1.11.3"] {
+        for job in ["audit", "record"] {
+            let mut nomad = Command::new(format!("{}/target/nomad-{version}/bin/nomad", env!("CARGO_MANIFEST_DIR")));
+            // Without an agent to ask, it validates the job itself.
+            nomad.env_clear().env("NOMAD_ADDR", format!("unix://{}/none.sock", empty.path().display()));
+            let text =
+                validate(nomad.args(["job", "validate"]).arg(deploy(&format!("nomad/raftscope-{job}.nomad.hcl"))));
+            assert!(!text.to_lowercase().contains("warning"), "{version} {job}: {text}");
+        }
+    }
+}

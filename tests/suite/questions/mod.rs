@@ -1,0 +1,9 @@
+//! `why`, `diff`, `find`, `spec` and `timeline`, which answer one question about a log or a backup.
+
+mod backups;
+mod commands;
+mod diff;
+mod pasted;
+mod spec;
+mod spec_production;
+mod timeline;

@@ -1,0 +1,14 @@
+//! The state machine and the replay loop, compared with the recorded answers of real Nomad servers.
+
+mod corners;
+mod costs;
+mod equals_nomad;
+mod every_table;
+mod properties;
+mod recorded_answers;
+mod refusals;
+mod restored_snapshots;
+mod rules;
+mod snapshot_mismatch;
+mod version;
+mod what_if;

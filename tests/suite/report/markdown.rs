@@ -1,0 +1,161 @@
+//! `report --format markdown`, as a Markdown parser reads it.
+
+use std::fs;
+
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+
+use crate::report::page::log_of;
+use crate::support::commands::{fixture, refused, run, run_to};
+
+const DRAIN: &str = "post-mortem/acl.tar.xz";
+
+#[track_caller]
+fn markdown(args: &[&str]) -> String {
+    run_to(0, &[&["report", "--format", "markdown"], args].concat()).stdout
+}
+
+/// The text under a heading, up to the next of its level.
+#[track_caller]
+fn section<'m>(markdown: &'m str, heading: &str) -> &'m str {
+    let (_, rest) = markdown.split_once(&format!("\n## {heading}\n")).unwrap_or_else(|| panic!("{markdown}"));
+    rest.split("\n## ").next().unwrap()
+}
+
+/// The cells of a table's rows.
+fn rows(markdown: &str) -> Vec<Vec<String>> {
+    let (mut rows, mut row, mut cell) = (Vec::new(), Vec::new(), String::new());
+    for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
+        match event {
+            Event::Text(text) | Event::Code(text) => cell += &text,
+            Event::Start(Tag::TableRow) => row.clear(),
+            Event::End(TagEnd::TableCell) => row.push(std::mem::take(&mut cell)),
+            Event::End(TagEnd::TableRow) => rows.push(row.clone()),
+            _ => {}
+        }
+    }
+    rows
+}
+
+#[test]
+fn it_has_what_happened_the_impact_a_timeline_and_what_is_unknown() {
+    let report = markdown(&["--tz", "Europe/Berlin", &fixture(DRAIN)]);
+    assert!(report.contains("**2 incidents are open**") && report.contains("Times are in CET"), "{report}");
+    let cause = "**Cause:** `alice@example.com` started a drain of node worker-b";
+    assert!(section(&report, "What happened").contains(cause), "{report}");
+    let impact = rows(section(&report, "Impact by job"));
+    let of =
+        |job: &str| impact.iter().find(|row| row[0] == job).unwrap_or_else(|| panic!("{impact:#?}"))[1..6].join(" | ");
+    assert_eq!(of("shop/orders-db"), "0 of 1 | 2 min | 2 min | 19:18:30 | 19:20:58");
+    assert_eq!(of("shop/search"), "0 of 1 | 11 min | 11 min | 19:22:54 | still open");
+    let timeline = Vec::from_iter(rows(section(&report, "Timeline")).iter().map(|row| row[..4].join(" | ")));
+    let story = [
+        "19:18:29 | 171 | cause | alice@example.com: node worker-b began draining: kernel patch CHG-1234",
+        "19:18:29 | 171 | problem began | worker-b: drain unfinished",
+        "19:18:32 | 192 | problem began | shop/cart: crash loop",
+        "19:20:46 | 266 | act | alice@example.com: node worker-b made eligible",
+        "19:20:47 | 281 | problem ended | shop/orders-db: unplaceable",
+    ];
+    assert_eq!(Vec::from_iter(timeline.iter().filter(|row| story.contains(&row.as_str()))), story);
+    assert!(section(&report, "What is unknown").contains("the evidence names no sender"));
+}
+
+/// The report's figures against the state after each entry.
+#[test]
+fn the_time_at_the_fewest_is_that_of_the_states() {
+    let path = fixture(DRAIN);
+    let jq = r#"[.Allocs[] | select(.JobID == "checkout" and .ClientStatus == "running" and .DesiredStatus == "run")] | length"#;
+    let times =
+        run_to(0, &["logs", "--format", "ndjson", "--since", "171", "--until", "287", "--jq", ".AppendedAt", &path]);
+    let times =
+        Vec::from_iter(times.ndjson().iter().map(|time| time.as_str().unwrap().parse::<jiff::Timestamp>().unwrap()));
+    let lengths = (171..).zip(times.windows(2)).map(|(index, ends): (u64, _)| (index, ends[1].duration_since(ends[0])));
+    // The states that lasted for a tenth of a second or more are enough.
+    let at_one = lengths
+        .filter(|(_, length)| length.as_millis() >= 100)
+        .filter(|(index, _)| run_to(0, &["state", "--last-index", &index.to_string(), "--jq", jq, &path]).json() == 1);
+    let expected: f64 = at_one.map(|(_, length)| length.as_secs_f64()).sum();
+    let row = &rows(section(&markdown(&["checkout", &path]), "Impact by job"))[0];
+    assert_eq!(row[..2], ["shop/checkout", "1 of 3"]);
+    let seconds: f64 = row[2].strip_suffix(" s").unwrap().parse().unwrap();
+    assert!((seconds - expected).abs() <= 1.5, "{seconds} s, not {expected}");
+}
+
+/// While the server is frozen, `slow` seems to recover. Its crashes before and after still add up.
+#[test]
+fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task() {
+    let report = markdown(&[&fixture("frozen-server/raft.tar.xz")]);
+    let slow = rows(section(&report, "Impact by job")).into_iter().find(|row| row[0] == "slow").unwrap();
+    assert_eq!(slow[1..3], ["0 of 1", "71 s"]);
+    assert!(report.contains("task main waits for the prestart task wait-db to finish"), "{report}");
+}
+
+#[test]
+fn a_ledger_gives_the_same_report_as_its_log() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture(DRAIN));
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    // In two runs, so that open problems continue from one to the other.
+    run_to(0, &["audit", "--db", &ledger, "--until", "250", &log]);
+    run_to(0, &["audit", "--db", &ledger, &log]);
+    assert_eq!(markdown(&[&ledger]).replace(&ledger, &log), markdown(&[&log]));
+}
+
+#[test]
+fn it_says_what_a_backup_and_a_gap_leave_unknown() {
+    let backup = markdown(&[&fixture("long-night/backup.snap")]);
+    let unknown = section(&backup, "What is unknown");
+    assert!(unknown.contains("Which problems had ended by entry") && unknown.contains("the latest possible time"));
+    let lengths = Vec::from_iter(rows(section(&backup, "Impact by job")).into_iter().map(|row| row[2].clone()));
+    assert!(lengths.iter().any(|length| length.starts_with("at least")));
+    assert!(
+        lengths.iter().all(|length| ["", "unknown"].contains(&&**length) || length.starts_with("at least")),
+        "{lengths:?}"
+    );
+    let incomplete = run_to(3, &["report", "--format", "markdown", &fixture("unknown_types")]).stdout;
+    assert!(incomplete.contains("**The evidence is incomplete.**") && !incomplete.contains("No incident is open"));
+    assert!(section(&incomplete, "What is unknown").contains("A problem could hide"), "{incomplete}");
+}
+
+#[test]
+fn names_stay_text() {
+    let name = "@all [x](http://a.example) <img src=x onerror=y> | `#1` *b* www.a.example\n# c";
+    let (_dir, log) = log_of(name);
+    let (report, mut prose, mut all) = (markdown(&["--rules", "1.0.4", &log]), String::new(), String::new());
+    for event in Parser::new_ext(&report, Options::all()) {
+        match event {
+            Event::Text(text) => (prose, all) = (prose + &text, all + &text),
+            Event::Code(text) => all += &text,
+            Event::Html(_)
+            | Event::InlineHtml(_)
+            | Event::Start(Tag::Link { .. } | Tag::Image { .. } | Tag::Emphasis) => {
+                panic!("{event:?} in {report}")
+            }
+            _ => {}
+        }
+    }
+    assert!(all.contains(&name.replace('\n', "\\n")), "{report}");
+    assert!(!["@", "http", "www.", "#", "<"].iter().any(|sign| prose.contains(sign)), "{prose}");
+    assert_eq!(rows(section(&report, "Impact by job"))[0][0], name.replace('\n', "\\n"));
+}
+
+#[test]
+fn routine_acts_fold_and_a_large_report_fits_a_comment() {
+    let night = markdown(&[&fixture("long-night/server.tar.gz")]);
+    assert_eq!(night.matches("data/thumbnail dispatched").count(), 1, "{night}");
+    let fleet = markdown(&[&fixture("fleet-100/raft.tar.zst")]);
+    assert_eq!(fleet.matches("\n### Incident ").count(), 5);
+    assert!(rows(section(&fleet, "Timeline")).len() < 120, "{fleet}");
+    let busy = run(&["report", "--format", "markdown", &fixture("real-1.10.5/raft.db.xz")]).stdout;
+    assert!(busy.len() < 65_536 && busy.contains("There is no room for"), "{}", busy.len());
+}
+
+#[test]
+fn only_an_earlier_report_is_overwritten() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("healthy"));
+    let file = dir.path().join("report.md").display().to_string();
+    (0..2).for_each(|_| assert_eq!(markdown(&["-o", &file, &log]), ""));
+    assert!(fs::read_to_string(&file).unwrap().contains("**No incident is open.**"));
+    fs::write(&file, "# Our post-mortem\n").unwrap();
+    refused(&["report", "--format", "markdown", "-o", &file, &log], &["name another file"]);
+    refused(&["report", "--format", "html", &log], &["--output"]);
+    refused(&["report", &log], &["--output"]);
+}

@@ -1,0 +1,121 @@
+//! The problems and the timeline of `report`.
+
+use std::fs;
+
+use super::{page, text};
+use crate::support::commands::{fixture, run_to};
+
+const NIGHT: &str = "night-1/server.tar.gz";
+const REPAIRED: &str = "night-2/server.tar.gz";
+
+#[track_caller]
+fn lane<'p>(page: &'p str, name: &str) -> &'p str {
+    let mut lanes =
+        page.split("<details class=\"track\">").skip(1).map(|rest| rest.split_once("</details>").unwrap().0);
+    lanes.find(|lane| text(lane.split_once("<svg").unwrap().0) == name).expect(name)
+}
+
+fn incidents(page: &str) -> Vec<String> {
+    let articles =
+        page.split("<article class=\"incident\">").skip(1).map(|rest| rest.split_once("</article>").unwrap().0);
+    articles.map(|article| text(&article.replace("<strong>", "").replace("</strong>", ""))).collect()
+}
+
+#[test]
+fn every_problem_of_the_doctor_stands_beside_its_cause() {
+    for path in [NIGHT, "night-2/backup.snap"].map(fixture) {
+        let page = page(0, &path, &[]);
+        let incidents = incidents(&page);
+        let doctor = run_to(1, &["doctor", "--all", "--json", &path]).json();
+        for problem in doctor["problems"].as_array().unwrap() {
+            // A problem without a cause of its own stands beside that of its incident.
+            let incident =
+                doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
+            let cause =
+                [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(" cause is ");
+            let has_both =
+                |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
+            assert!(incidents.iter().any(has_both), "{problem}");
+        }
+        let parts = ["<h1 class=\"error\"", "<h2>Open problems", "<h2>Timeline", "<h2>About this page"];
+        assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
+    }
+}
+
+#[test]
+fn a_lane_has_the_acts_on_its_object_and_the_causes_of_its_problems() {
+    let page = page(0, &fixture(REPAIRED), &[]);
+    for (name, line) in [
+        ("shop/basket", "entry 216 ● developer: shop/basket updated"),
+        ("shop/basket", "entry 1170 ○ sre: shop/basket reverted"),
+        ("shop/zookeeper", "entry 464 ● sre: node birch began draining"),
+        ("node hazel", "entry 1106 ○ sre: node hazel"),
+        ("scheduler", "entry 1100 ○ sre: scheduler configuration"),
+        ("service shop/banner-http", "entry 1236 ○ sre:"),
+        ("variable shop/config/legacy", "entry 1229 ○ sre:"),
+        ("shop/storefront", " times)"),
+        ("Other acts", "entry 176 ○ sre: shop/promo stopped"),
+    ] {
+        let lane = text(lane(&page, name));
+        assert!(lane.contains(line), "{line}: {lane}");
+    }
+    assert!(!page.contains("night2-secret"));
+}
+
+#[test]
+fn bars_and_dots_are_placed_by_time() {
+    // The scheduler was paused from entry 495 to 1100: half of the log, but only 3 of its 277 seconds.
+    let page = page(0, &fixture(REPAIRED), &[]);
+    let lane = lane(&page, "scheduler");
+    let attribute = |element: &str, name: &str| -> f64 {
+        let value = lane.split_once(element).unwrap().1.split_once(&format!(" {name}=\"")).unwrap().1;
+        value.split_once('%').unwrap().0.parse().unwrap()
+    };
+    let left = attribute("<svg class=\"is-resolved\"", "x");
+    assert!((48.0..53.0).contains(&left), "{left}");
+    assert!((0.8..1.3).contains(&attribute("<svg class=\"is-resolved\"", "width")));
+    assert!((attribute("<circle class=\"led\"", "cx") - left).abs() < 0.1);
+}
+
+#[test]
+fn the_timeline_of_a_backup_begins_before_its_first_problem() {
+    let page = page(0, &fixture("night-2/backup.snap"), &[]);
+    assert!(lane(&page, "shop/eu-mirror").contains("<circle class=\"led\""));
+}
+
+#[test]
+fn a_filter_or_limit_that_hides_problems_gives_no_all_clear() {
+    for more in [["--filter", "job=api"], ["--limit", "1"]] {
+        let page = page(0, &fixture(NIGHT), &more);
+        assert!(!page.contains("<h1 class=\"good\"") && page.contains("The filter or limit leaves out"), "{more:?}");
+    }
+}
+
+#[test]
+fn an_earlier_moment_shows_nothing_that_came_later() {
+    let page = page(0, &fixture(REPAIRED), &["--until", "1098"]);
+    let basket = lane(&page, "shop/basket");
+    assert!(basket.contains("is-error") && !basket.contains("reverted"), "{basket}");
+}
+
+#[test]
+fn a_gap_before_the_incidents_gives_no_all_clear() {
+    let entries = run_to(0, &["logs", "--format", "ndjson", "--until", "60", &fixture(NIGHT)]).ndjson();
+    let log: String = entries.iter().filter(|entry| entry["Index"] != 20).map(|entry| format!("{entry}\n")).collect();
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("logs.ndjson");
+    fs::write(&file, log).unwrap();
+    for (code, more) in [(3, &[][..]), (0, &["--allow-incomplete"])] {
+        let page = text(&page(code, file.to_str().unwrap(), more));
+        assert!(page.contains("? The evidence is incomplete") && !page.contains('✓'), "{page}");
+    }
+}
+
+#[test]
+fn a_dead_node_with_200_jobs_is_one_incident() {
+    let page = page(0, &fixture("night-2/many-jobs/server.tar.xz"), &[]);
+    assert_eq!(incidents(&page).len(), 1);
+    assert!(page.contains("195 more lanes of this incident") && !page.contains("no room"));
+    assert!(text(&page).contains("</title></script><img/src=x/onerror=window.owned=1>`\"&"));
+    assert!(!page.contains("<img") && !page.contains("night2-secret"));
+}
