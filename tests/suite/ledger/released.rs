@@ -1,5 +1,6 @@
 //! Released ledgers open whole and grow.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use raftscope::entry::message_type::MessageTypes;
@@ -8,7 +9,7 @@ use rusqlite::Connection;
 
 use crate::ledger::file::released;
 use crate::ledger::queries::rows;
-use crate::support::commands::{fixture, refused, run_to};
+use crate::support::commands::{fixture, refused, run, run_to};
 use crate::support::synth::bolt::{Db, Transaction};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::put;
@@ -26,6 +27,17 @@ const SCHEMA_8: (i64, &str, &str) = (8, "real-2.0.5-s1", "real-2.0.5/s1");
 
 const SCHEMA_9: [(i64, &str, &str); 2] =
     [(9, "horizontal_hey", "horizontal_hey"), (9, "real-2.0.5-s1", "real-2.0.5/s1")];
+
+const SCHEMA_10: [(i64, &str, &str); 2] =
+    [(10, "horizontal_hey", "horizontal_hey"), (10, "real-2.0.5-s1", "real-2.0.5/s1")];
+
+/// Ledgers of schema 10 with their logs. The last two have incidents with causes, and a history that a rebuild undid.
+const WITH_IDS: [(&str, &str); 4] = [
+    ("horizontal_hey", "horizontal_hey"),
+    ("real-2.0.5-s1", "real-2.0.5/s1"),
+    ("night-1", "night-1/server.tar.gz"),
+    ("one-server", "disasters/one-server-new.tar.xz"),
+];
 
 fn ask(db: &str, sql: &str) -> String {
     rows(&Connection::open(db).unwrap(), sql)
@@ -71,7 +83,7 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 
 #[test]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9) {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10) {
         let (_dir, db) = released(schema, name);
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
         let queries = queries(&db);
@@ -79,7 +91,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
         assert_eq!(
             before.len(),
             match schema {
-                9 => 15,
+                9 | 10 => 15,
                 8 => 14,
                 _ => 13,
             }
@@ -95,7 +107,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 
 #[test]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9) {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10) {
         let (dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
@@ -144,8 +156,52 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 }
 
 #[test]
+fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schema_10() {
+    let columns = |db: &str| {
+        let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
+        BTreeSet::from_iter(ask(db, sql).lines().map(String::from))
+    };
+    let (dir, migrated) = released(10, "real-2.0.5-s1");
+    let promised = columns(&migrated);
+    assert!(promised.len() > 300);
+    for db in [dir.path().join("new.db").to_str().unwrap(), &migrated] {
+        audit(db, &fixture("real-2.0.5/s1"));
+        assert_eq!(&promised - &columns(db), BTreeSet::new(), "{db} lacks these");
+    }
+}
+
+#[test]
+fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
+    let recorded = fs::read_to_string(fixture("ledgers/schema-10-problems.txt")).unwrap();
+    for (name, log) in WITH_IDS {
+        let (_dir, db) = released(10, name);
+        let expected = BTreeSet::from_iter(recorded.lines().filter_map(|line| line.strip_prefix(&format!("{name} "))));
+        assert_eq!(expected.is_empty(), name == "one-server");
+        let assert_same_problems = || {
+            let fields = r#".problems[] | "\(.id) \(.incident) \(.check) \(.object) \(.since.index)""#;
+            let listed = run(&["doctor", "--all", "-r", "--jq", fields, &db]);
+            assert_ne!(listed.code, 2, "{}", listed.stderr);
+            assert_eq!(BTreeSet::from_iter(listed.stdout.lines()), expected, "{name}");
+        };
+        let acts = || {
+            let fields = "map([.index, .kind, .by, .namespace, .job, .standing])";
+            run_to(0, &["history", "--all", "--jq", fields, &db]).stdout
+        };
+        let bytes = fs::read(&db).unwrap();
+        assert_same_problems();
+        let acts_before = acts();
+        assert_eq!(acts_before.contains("undone"), name == "one-server");
+        assert!(fs::read(&db).unwrap() == bytes);
+
+        audit(&db, &fixture(log));
+        assert_same_problems();
+        assert_eq!(acts(), acts_before, "{name}");
+    }
+}
+
+#[test]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
-    for schema in [4, 7, 9] {
+    for schema in [4, 7, 9, 10] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");

@@ -1,10 +1,8 @@
 //! Followers beside a stand-in server: what they serve, and what time alone changes.
 
 use std::fs;
-use std::io::{Read, Write};
-use std::net::{TcpListener, TcpStream};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
-use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -13,6 +11,7 @@ use super::Metrics;
 use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
 use crate::support::commands::{fixture, run, run_to};
+use crate::support::scrape::{ask, scrape_until};
 use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
 
@@ -36,28 +35,20 @@ fn barrier(server: &mut StandInServer, index: u64, after: u64, seconds: i64) {
 
 struct Serving {
     following: Following,
-    address: String,
+    address: SocketAddr,
 }
 
 impl Serving {
     fn start(command: &[&str], path: &Path) -> Self {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
-        let following = Following::with(&[command, &["--follow", "--metrics-listen", &address]].concat(), path);
+        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let following =
+            Following::with(&[command, &["--follow", "--metrics-listen", &address.to_string()]].concat(), path);
         Serving { following, address }
-    }
-
-    fn ask(&self, request: &str) -> String {
-        let (mut stream, mut response) = (TcpStream::connect(&self.address).unwrap(), String::new());
-        write!(stream, "{request} HTTP/1.0\r\n\r\n").unwrap();
-        stream.read_to_string(&mut response).unwrap();
-        response
     }
 
     #[track_caller]
     fn scrape_until(&self, is_done: impl Fn(&Metrics) -> bool) -> Metrics {
-        let scrape = || Metrics::parse(self.ask("GET /metrics").split_once("\r\n\r\n").unwrap().1);
-        let scrapes = (0..600).map(|_| scrape()).inspect(|_| std::thread::sleep(Duration::from_millis(100)));
-        { scrapes }.find(is_done).unwrap_or_else(|| panic!("{:#?}", scrape()))
+        Metrics::parse(&scrape_until(self.address, |text| is_done(&Metrics::parse(text))))
     }
 }
 
@@ -151,8 +142,8 @@ fn only_the_flag_opens_a_port_and_an_idle_client_blocks_nobody() {
     let follower = Serving::start(&["doctor"], dir.path());
     assert!(sockets(&follower.following) > 0);
     assert_eq!(sockets(&Following::with(&["doctor", "--follow"], dir.path())), 0);
-    let _idle = TcpStream::connect(&follower.address).unwrap();
+    let _idle = TcpStream::connect(follower.address).unwrap();
     for (request, status) in [("GET /metrics?x=1", "200"), ("GET /", "404"), ("POST /metrics", "405")] {
-        assert_eq!(follower.ask(request).split(' ').nth(1), Some(status), "{request}");
+        assert_eq!(ask(follower.address, request).split(' ').nth(1), Some(status), "{request}");
     }
 }

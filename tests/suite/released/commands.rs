@@ -1,18 +1,22 @@
-//! Released command lines keep their exit codes and JSON keys. `fixtures/released/README.md` describes the table.
+//! Released command lines keep their exit codes, JSON keys, CSV columns and metrics.
+//! `fixtures/released/README.md` describes the table.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Mutex;
 use std::thread;
 
+use regex_lite::Regex;
 use serde_json::Value;
 
 use crate::support::commands::{Output, fixture, run_to};
 use crate::support::full;
 use crate::support::run::interrupt;
+use crate::support::scrape::scrape_until;
 
 const REFUSED: i32 = 2;
 
@@ -79,8 +83,11 @@ fn promises() -> Vec<Promise> {
 }
 
 /// Runs a command from the project's root, with `scratch` as `$OUT`. One that waits for new entries gets Ctrl-C.
+/// If it serves metrics on `$PORT`, a scrape takes the place of its output.
 pub fn run_line(line: &str, scratch: &Path) -> Output {
-    let words = shlex::split(line).unwrap();
+    let address = line.contains("$PORT").then(|| TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
+    let port = address.map(|address| address.port().to_string()).unwrap_or_default();
+    let words = shlex::split(&line.replace("$PORT", &port)).unwrap();
     let stdout = scratch.join("stdout");
     let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
         .args(words[1..].iter().map(|word| word.replace("$OUT", scratch.to_str().unwrap())))
@@ -92,15 +99,18 @@ pub fn run_line(line: &str, scratch: &Path) -> Output {
         .spawn()
         .unwrap();
     let mut stderr = String::new();
+    let mut metrics = None;
     for note in BufReader::new(child.stderr.take().unwrap()).lines().map(Result::unwrap) {
         if note.contains("waiting for new entries") {
+            metrics = address.map(|address| scrape_until(address, |text| text.contains("raftscope_last_index")));
             interrupt(&child);
         }
         stderr += &(note + "\n");
     }
     let code = child.wait().unwrap().code().unwrap_or(-1);
     assert!(!stderr.contains("panicked at"), "{line}\n{stderr}");
-    Output { line: line.into(), code, stdout: fs::read_to_string(stdout).unwrap(), stderr }
+    let stdout = metrics.unwrap_or_else(|| fs::read_to_string(stdout).unwrap());
+    Output { line: line.into(), code, stdout, stderr }
 }
 
 fn add_keys(value: &Value, prefix: &str, depth: usize, keys: &mut Keys) {
@@ -117,7 +127,28 @@ fn add_keys(value: &Value, prefix: &str, depth: usize, keys: &mut Keys) {
     }
 }
 
+fn has_metrics(line: &str) -> bool {
+    line.contains("--format prometheus") || line.contains("$PORT")
+}
+
+/// The name and type of each metric, and each of its labels.
+fn metric_keys(text: &str) -> Keys {
+    let label = Regex::new(r#"(\w+)="(?:[^"\\]|\\.)*""#).unwrap();
+    let mut keys = Keys::new();
+    for line in text.lines() {
+        if let Some(name_and_type) = line.strip_prefix("# TYPE ") {
+            keys.insert(format!("metric:{}", name_and_type.replace(' ', ":")));
+        } else if let Some((name, labels)) = line.split_once('{') {
+            keys.extend(label.captures_iter(labels).map(|found| format!("label:{name}:{}", &found[1])));
+        }
+    }
+    keys
+}
+
 fn keys_of(output: &Output) -> Keys {
+    if has_metrics(&output.line) {
+        return metric_keys(&output.stdout);
+    }
     if output.line.contains("--format csv") {
         let header = output.stdout.lines().next().unwrap_or_default();
         return header.split(',').enumerate().map(|(n, name)| format!("csv:{n}:{name}")).collect();
@@ -153,8 +184,9 @@ impl Promise {
 #[test]
 fn released_command_lines_keep_their_exit_codes_and_keys() {
     let promises = promises();
-    assert!(promises.len() > 500);
-    let waiting = Mutex::new(promises.iter().step_by(if full() { 1 } else { 13 }));
+    assert!(promises.len() > 650);
+    let is_sampled = |(n, promise): &(usize, &Promise)| full() || n % 13 == 0 || has_metrics(&promise.line);
+    let waiting = Mutex::new(promises.iter().enumerate().filter(is_sampled).map(|(_, promise)| promise));
     let next = || waiting.lock().unwrap().next();
     let work = || std::iter::from_fn(next).filter_map(Promise::breach).collect::<Vec<_>>();
     let mut breaches: Vec<String> = thread::scope(|scope| {

@@ -14,6 +14,7 @@ pub mod readable;
 pub mod restart_log;
 pub mod rows;
 pub mod run;
+pub mod scrape;
 #[cfg(unix)]
 pub mod served_ui;
 pub mod synth;
