@@ -5,7 +5,6 @@ use serde_json::Value;
 
 use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 
 /// `within` names the group or task if there are several.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -240,7 +239,7 @@ impl JobDiff {
 
     fn keys(&mut self, map: JobMap, old: &Row, new: &Row, at: Option<&str>) {
         let mut keys = old.beside(new);
-        keys.compact_sort_by_key(|(key, ..)| *key);
+        keys.sort_by_key(|(key, ..)| *key);
         for (key, old, new) in keys {
             let how = match (old, new) {
                 (None, _) => MapKeyChange::Added,

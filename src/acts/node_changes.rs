@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use super::message::message;
 use crate::entry::redact::{Redactor, suggests_credential};
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 
 /// A longer meta value can be a secret that the search for credentials misses.
 const LONGEST_META: usize = 24;
@@ -113,7 +112,7 @@ pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
 fn differing<'r>(before: &'r Row, after: &'r Row, map: &str) -> Vec<(&'r str, [Option<&'r Row>; 2])> {
     let pairs = before[map].beside(&after[map]).into_iter().filter(|(_, old, new)| old != new);
     let mut pairs: Vec<_> = pairs.map(|(key, old, new)| (key, [old, new])).collect();
-    pairs.compact_sort_by_key(|(key, _)| *key);
+    pairs.sort_by_key(|(key, _)| *key);
     pairs
 }
 

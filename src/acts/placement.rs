@@ -7,7 +7,6 @@ use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::Origin;
 use crate::rows::Bodies;
-use crate::types::sort::CompactSort;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnplacedGroup {
@@ -59,13 +58,13 @@ pub(crate) fn of_stored(eval: Origin, bodies: &dyn Bodies) -> Vec<UnplacedGroup>
 pub(crate) fn of_eval(data: &[u8], offset: u64) -> Vec<UnplacedGroup> {
     let mut reader = Reader::at(data, usize::try_from(offset).unwrap_or(usize::MAX));
     let mut groups = EvalDetails::read(&mut reader).unwrap_or_default().failed_groups.0;
-    groups.compact_sort_by(|a, b| a.0.cmp(&b.0));
+    groups.sort_by(|a, b| a.0.cmp(&b.0));
     groups.into_iter().map(|(name, metric)| UnplacedGroup { name: name.into(), obstacles: obstacles(metric) }).collect()
 }
 
 fn obstacles(mut metric: PlacementMetric<'_>) -> Vec<Obstacle> {
-    metric.dimensions.0.compact_sort();
-    metric.constraints.0.compact_sort();
+    metric.dimensions.0.sort();
+    metric.constraints.0.sort();
     let exhausted = metric.dimensions.0.into_iter().map(|(resource, nodes)| {
         let port = resource.rsplit_once('=').filter(|(text, _)| text.contains("port collision"));
         match port.and_then(|(_, port)| port.parse().ok()) {

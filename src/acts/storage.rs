@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::message::message;
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 
 /// The `State` of a claim (docs/nomad/state-rows.md 6.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,7 +70,7 @@ pub(super) fn plugin_changes<'r>(before: &'r Row, after: &'r Row) -> Vec<(&'r st
             }
         }
     }
-    changes.compact_sort_by_key(|(id, ..)| *id);
+    changes.sort_by_key(|(id, ..)| *id);
     changes
 }
 

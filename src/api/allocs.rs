@@ -8,7 +8,6 @@ use super::{ApiCall, jobs, stub_of};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, AllocJob};
 use crate::rows::{Row, StateRow, canonical};
-use crate::types::sort::CompactSort;
 
 const STUB: &str = "ID EvalID Name Namespace NodeID NodeName JobID TaskGroup DesiredStatus DesiredDescription \
                     ClientStatus ClientDescription DesiredTransition TaskStates DeploymentStatus FollowupEvalID \
@@ -53,7 +52,7 @@ pub(super) fn of_deployment(call: &ApiCall<'_>, id: &str) -> ApiResult {
 pub(super) fn of_node(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let id = Id::new(id);
     let mut allocs: Vec<_> = call.state.allocs().filter(|alloc| alloc.node_id == id).collect();
-    allocs.compact_sort_by_key(|alloc| (alloc.is_terminal(), &alloc.id));
+    allocs.sort_by_key(|alloc| (alloc.is_terminal(), &alloc.id));
     call.reply_list(allocs.into_iter().map(|alloc| call.build(StateRow::Alloc(alloc.clone()))))
 }
 

@@ -8,7 +8,6 @@ use super::{ApiCall, stub_of};
 use crate::fsm::id::Id;
 use crate::fsm::row::Eval;
 use crate::rows::{Row, StateRow};
-use crate::types::sort::CompactSort;
 
 const STUB: &str = "ID Namespace Priority Type TriggeredBy JobID NodeID DeploymentID Status StatusDescription \
                     WaitUntil NextEval PreviousEval BlockedEval CreateIndex ModifyIndex CreateTime ModifyTime";
@@ -26,7 +25,7 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
 
 pub(super) fn of_job(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let mut evals: Vec<_> = call.state.evals_of(&call.request.job_key(id)).cloned().collect();
-    evals.compact_sort_by(|a, b| (a.status.as_str(), &a.id).cmp(&(b.status.as_str(), &b.id)));
+    evals.sort_by(|a, b| (a.status.as_str(), &a.id).cmp(&(b.status.as_str(), &b.id)));
     call.reply_list(evals.iter().map(|eval| build(call, eval)))
 }
 

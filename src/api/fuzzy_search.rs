@@ -11,7 +11,6 @@ use super::request::invalid;
 use crate::entry::redact::Secrecy;
 use crate::fsm::table::TableName;
 use crate::rows::{Row, StateRow};
-use crate::types::sort::CompactSort;
 
 const CONTEXTS: &[&str] = &["jobs", "allocs", "nodes", "node_pools", "namespaces", "plugins", "vars"];
 const SHORTEST_TEXT: usize = 2;
@@ -72,7 +71,7 @@ pub(super) fn by_name(call: &ApiCall<'_>) -> ApiResult {
     }
     let (mut matches, mut truncations) = (Map::new(), Map::new());
     for (kind, mut list) in found.by_kind {
-        list.compact_sort();
+        list.sort();
         truncations.insert(kind.into(), (list.len() > MATCH_LIMIT).into());
         let best = list.iter().take(MATCH_LIMIT).map(|found| json!({"ID": found.name, "Scope": found.scope}));
         matches.insert(kind.into(), best.collect());

@@ -13,7 +13,6 @@ use super::{ApiCall, deployments, stub_of};
 use crate::fsm::row::{Alloc, Job};
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 const STUB: &str = "ID Namespace Name Type NodePool Datacenters Priority Version ParentID Status Stop SubmitTime \
                     ModifyIndex";
@@ -54,7 +53,7 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     };
     // This order decides among the jobs that one entry changed.
     let mut jobs: Vec<_> = call.state.jobs().filter(is_wanted).collect();
-    jobs.compact_sort_by(|a, b| a.key.cmp(&b.key));
+    jobs.sort_by(|a, b| a.key.cmp(&b.key));
     if !request.flag("reverse")? {
         jobs.reverse();
     }
@@ -68,11 +67,11 @@ fn status(call: &ApiCall<'_>, job: &Job, row: &Row) -> ApiResult<Row> {
     status.set("GroupCountSum", job.groups.iter().fold(0, |sum: i64, group| sum.saturating_add(group.count)));
     status.set("IsPack", row["Meta"].get("pack.name").is_some());
     let mut children: Vec<_> = call.state.children(&job.key).collect();
-    children.compact_sort_by_key(|child| &child.key);
+    children.sort_by_key(|child| &child.key);
     let children = job.is_parent().then(|| Vec::from_iter(children.iter().map(|child| child.status.as_str())));
     status.set("ChildStatuses", children);
     let mut allocs: Vec<_> = call.state.allocs_of(&job.key).collect();
-    allocs.compact_sort_by_key(|alloc| &alloc.id);
+    allocs.sort_by_key(|alloc| &alloc.id);
     let allocs: Row = allocs.into_iter().map(|alloc| alloc_status(alloc)).collect();
     status.set("Allocs", if allocs.is_empty() { Row::Null } else { allocs });
     let deployment = deployments::latest_row(call, &job.key)?;

@@ -11,7 +11,6 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Indexes;
 use crate::fsm::table::{RowKey, global};
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 
 /// A row's position in a list. All rows of a list use the same variant.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -95,7 +94,7 @@ impl ApiCall<'_> {
                 any.parse_alike(text).ok_or_else(|| invalid("next_token", text, "the previous page's token"))?;
             rows.retain(|(token, _)| order(token, &first).is_ge());
         }
-        rows.compact_sort_by(|a, b| order(&a.0, &b.0));
+        rows.sort_by(|a, b| order(&a.0, &b.0));
         let size = self.request.number("per_page")?.filter(|size| *size > 0);
         let size = size.and_then(|size| size.try_into().ok()).unwrap_or(usize::MAX);
         if let Some(text) = self.request.text("filter") {

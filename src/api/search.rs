@@ -10,7 +10,6 @@ use super::reply::{ApiError, ApiResult};
 use super::request::invalid;
 use crate::entry::redact::Secrecy;
 use crate::fsm::table::TableName;
-use crate::types::sort::CompactSort;
 
 const CONTEXTS: &[&str] = &[
     "jobs",
@@ -40,7 +39,7 @@ pub(super) fn by_prefix(call: &ApiCall<'_>) -> ApiResult {
     for context in if context == "all" { CONTEXTS.to_vec() } else { vec![&*context] } {
         let mut ids = ids(call, context)?;
         ids.retain(|id| id.starts_with(&prefix));
-        ids.compact_sort();
+        ids.sort();
         truncations.insert(context, ids.len() > MATCH_LIMIT);
         ids.truncate(MATCH_LIMIT);
         matches.insert(context, ids);

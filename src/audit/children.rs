@@ -18,7 +18,6 @@ use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 /// `[pending, running, dead]`.
 type Counts = [i64; 3];
@@ -108,7 +107,7 @@ fn concerned(entry: &Replayed<'_>) -> Vec<(JobKey, Counts)> {
             moves.push((parent, [0, 1, 2].map(|i| if at == Some(i) { step } else { 0 })));
         }
     }
-    moves.compact_sort_by(|(a, _), (b, _)| a.cmp(b));
+    moves.sort_by(|(a, _), (b, _)| a.cmp(b));
     moves.dedup_by(|(next, more), (key, counts)| {
         let same = next == key;
         (0..3).filter(|_| same).for_each(|i| counts[i] += more[i]);

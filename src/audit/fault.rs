@@ -10,7 +10,6 @@ use super::remedy::Remedy;
 use super::restore;
 use crate::fsm::state::State;
 use crate::replay::clock::{EntryRef, EntryTime};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 /// One job and one unbroken stretch of entries in which its counts were wrong.
@@ -160,7 +159,7 @@ impl Fault {
         let (mut counters, mut groups) = (BTreeMap::new(), BTreeMap::<_, BTreeMap<_, _>>::new());
         // Of several findings about a counter, the last to end has its value.
         let mut by_end: Vec<&Finding> = findings.iter().collect();
-        by_end.compact_sort_by_key(|finding| finding.end().unwrap_or(Index(u64::MAX)));
+        by_end.sort_by_key(|finding| finding.end().unwrap_or(Index(u64::MAX)));
         for finding in by_end {
             let (Some(counter), Some(mut count)) = (finding.counter, finding.count) else { continue };
             if wrong_now && finding.until != Some(Until::Never) {
@@ -254,7 +253,7 @@ pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
         }
     }
     let mut causes: Vec<(&Cause, BTreeSet<Index>)> = by_rule.into_values().collect();
-    causes.compact_sort_by_key(|(cause, _)| cause.at.index);
+    causes.sort_by_key(|(cause, _)| cause.at.index);
     let shown = |(cause, entries): (&Cause, BTreeSet<Index>)| {
         let mut first = cause.clone();
         let explanation = std::mem::take(&mut first.detail);

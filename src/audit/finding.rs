@@ -7,7 +7,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use super::fault::{Fault, FaultEnd, WrongCount};
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 /// Declares an enum with the names that output has for its variants. A variant's comment is its description in SARIF.
@@ -335,6 +334,6 @@ impl Finding {
 /// The findings of faults and the others, in order of index.
 pub(super) fn all<'f>(faults: &'f [Fault], others: &'f [Finding]) -> Vec<&'f Finding> {
     let mut all: Vec<&Finding> = faults.iter().flat_map(|fault| &fault.findings).chain(others).collect();
-    all.compact_sort_by(|a, b| a.order().cmp(&b.order()));
+    all.sort_by(|a, b| a.order().cmp(&b.order()));
     all
 }

@@ -34,7 +34,6 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
 use crate::restarts::threshold::Amount;
 use crate::rows::Bodies;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Term};
 use fault::{Fault, FaultEnd};
 use finding::{Finding, FindingKind, Until};
@@ -154,7 +153,7 @@ impl<'b> Audit<'b> {
             matches!(finding.kind, FindingKind::Negative | FindingKind::Drift | FindingKind::GroupDrift)
         };
         let mut findings: Vec<Finding> = self.findings.list.values().filter(is_count).cloned().collect();
-        findings.compact_sort_by(|a, b| a.order().cmp(&b.order()));
+        findings.sort_by(|a, b| a.order().cmp(&b.order()));
         observer(self.last, &fault::join(findings, state).0);
     }
 
@@ -197,7 +196,7 @@ impl<'b> Audit<'b> {
             findings.extend(restarts.iter().filter_map(|restart| restarts::finding(restart, &self.types)));
         }
         findings.iter_mut().for_each(|finding| finding.committed = self.committed(&finding.at));
-        findings.compact_sort_by(|a, b| a.order().cmp(&b.order()));
+        findings.sort_by(|a, b| a.order().cmp(&b.order()));
         let parents = state.jobs().filter(|job| job.is_parent()).map(|job| job.key.clone());
         let parents: BTreeSet<JobKey> = findings.iter().filter_map(Finding::parent_key).chain(parents).collect();
         let (faults, findings) = fault::join(findings, state);

@@ -20,7 +20,6 @@ use crate::replay::Replay;
 use crate::replay::base::{Base, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{RulesFrom, VersionStretch};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Term, Version};
 
 const SCHEMA_VERSION: u32 = 2;
@@ -277,7 +276,7 @@ impl AuditPlan<'_> {
         let wrong_outside_filter: Vec<JobKey> =
             hidden.filter(|fault| fault.wrong_now).map(|fault| fault.key()).collect();
         findings.retain(|f| f.reaches(from) && (f.is_about_evidence() || self.wants(f, replay)));
-        faults.compact_sort_by_key(|fault| !fault.wrong_now);
+        faults.sort_by_key(|fault| !fault.wrong_now);
         let has_match = self.filter.is_empty()
             || !faults.is_empty()
             || findings.iter().any(|finding| self.wants(finding, replay))

@@ -8,7 +8,6 @@ use raftscope::error::Error;
 use raftscope::replay::committed::by_snapshots;
 use raftscope::replay::{self, ReplaySource};
 use raftscope::types::Index;
-use raftscope::types::sort::CompactSort;
 
 use super::terminal::Reporter;
 
@@ -25,7 +24,7 @@ pub fn open(paths: &[PathBuf], reporter: &Reporter) -> Result<Vec<ServerLog>, Er
 pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplaySource, Error> {
     let mut given = open(paths, reporter)?;
     // As in an election; of equal logs the one that reaches back furthest.
-    given.compact_sort_by_cached_key(|server| {
+    given.sort_by_cached_key(|server| {
         let first = server.evidence.window.first_index;
         (Reverse(server.position()), first.is_none(), first, server.name.clone())
     });

@@ -27,7 +27,6 @@ use raftscope::report::postmortem::PostMortem;
 use raftscope::report::track::Tracks;
 use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html, markdown};
 use raftscope::rows::LogBodies;
-use raftscope::types::sort::CompactSort;
 use raftscope::types::text::cut;
 use raftscope::types::{Index, JobKey, Term};
 
@@ -220,7 +219,7 @@ impl ReportCommand {
                 }
             }
         }
-        found.iter_mut().for_each(|chart| chart.findings.compact_sort_by_key(|finding| finding.at.index));
+        found.iter_mut().for_each(|chart| chart.findings.sort_by_key(|finding| finding.at.index));
         // Each child of a job that is periodic and dispatched counts as a parent too.
         tracks.parents.retain(|parent, changes| {
             self.charts.wants(parent)
@@ -235,11 +234,11 @@ impl ReportCommand {
         };
         let mut others: Vec<Chart> = tracks.parents.into_iter().filter_map(is_asked_for).collect();
         let is_named = |chart: &Chart| chart.parent.as_ref().is_some_and(|parent| self.charts.names(parent));
-        others.compact_sort_by_key(|chart| Reverse((is_named(chart), chart.changes.len())));
+        others.sort_by_key(|chart| Reverse((is_named(chart), chart.changes.len())));
         let mut types: Vec<_> = tracks.types.into_iter().map(|(name, tally)| (name.to_string(), tally)).collect();
-        types.compact_sort_by_key(|(_, tally)| Reverse(tally.bytes));
+        types.sort_by_key(|(_, tally)| Reverse(tally.bytes));
         let mut jobs: Vec<_> = tracks.jobs.iter().map(|(job, tally)| (words::job_name(job), *tally)).collect();
-        jobs.compact_sort_by_key(|(_, tally)| Reverse(tally.entries));
+        jobs.sort_by_key(|(_, tally)| Reverse(tally.entries));
         let log = LogView {
             range: (first, tracks.reached.unwrap_or(first).max(first)),
             cluster: Chart { changes: tracks.cluster, ..Chart::default() },
@@ -314,7 +313,7 @@ fn events(report: &AuditReport, tracks: &Tracks, replay: &Replay) -> Vec<(Index,
     events.extend(report.restores.iter().map(|index| (*index, "restore")));
     events.extend(tracks.reconciles.iter().map(|index| (*index, "reconcile")));
     events.extend(report.evidence.gaps.iter().map(|gap| (gap.first_index, "gap")));
-    events.compact_sort();
+    events.sort();
     events.dedup();
     events
 }

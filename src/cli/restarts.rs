@@ -16,7 +16,6 @@ use raftscope::restarts::threshold::Amount;
 use raftscope::restarts::{Batch, Below, Restart, RestartKind, RestartStatus};
 use raftscope::rows::LogBodies;
 use raftscope::types::Term;
-use raftscope::types::sort::CompactSort;
 use raftscope::words::times;
 use serde_json::json;
 
@@ -143,7 +142,7 @@ impl RestartsCommand {
         let RestartList { mut restarts, mut singles, notes, .. } = found;
         if self.single {
             restarts.append(&mut singles);
-            restarts.compact_sort_by(|a, b| (a.restart.first, &a.restart.job).cmp(&(b.restart.first, &b.restart.job)));
+            restarts.sort_by(|a, b| (a.restart.first, &a.restart.job).cmp(&(b.restart.first, &b.restart.job)));
         } else if let [ListedRestart { restart: first, .. }, ..] = singles.as_slice() {
             let what = match singles.len() {
                 1 => format!("a restart of a single allocation, {}, is", first.id),

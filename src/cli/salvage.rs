@@ -14,7 +14,6 @@ use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::window::{StoreKind, TermSpan};
 use raftscope::evidence::{Damage, EvidenceError, Log, LogSink, LogType, NoLog, Record, Scanned};
 use raftscope::replay::{Replay, ReplaySource, committed};
-use raftscope::types::sort::CompactSort;
 use raftscope::types::{Index, IndexSpan, Term};
 
 use super::logs::salvage::{NOTHING_TO_CARVE, OVERTAKEN};
@@ -52,7 +51,7 @@ pub fn open(path: &Path, reporter: &Reporter) -> Result<ReplaySource, Error> {
         Some(carved) => {
             let entries = if carved.len() == 1 { "1 entry".into() } else { format!("{} entries", carved.len()) };
             let mut terms: Vec<_> = carved.iter().map(|(index, entry)| (*index, entry.term)).chain(live).collect();
-            terms.compact_sort();
+            terms.sort();
             let bounds = terms.first().zip(terms.last()).map(|(first, last)| (first.0, last.0));
             reporter.warn(format!("the replay includes {entries} carved from the files"));
             altered.push(format!("salvage {entries}"));

@@ -24,7 +24,6 @@ use crate::replay::rules::{VersionStretch, choose, possible_at};
 use crate::replay::snapshots::SnapshotCache;
 use crate::replay::{Replayed, Subscriber, replay, start};
 use crate::rows::{self, LogBodies, RowId, StateRow};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Version};
 
 /// So many fields of a job are told.
@@ -142,7 +141,7 @@ fn starters<'g>(
             }
         }
     }
-    starters.compact_sort_by_key(|server| server.base.index());
+    starters.sort_by_key(|server| server.base.index());
     Ok((at, starters))
 }
 
@@ -280,7 +279,7 @@ fn parted(a: &JobTrace<'_>, b: &JobTrace<'_>, job: &JobKey) -> Option<EntryRef> 
     let steps =
         [a, b].into_iter().enumerate().flat_map(|(side, trace)| trace.steps.iter().map(move |step| (side, step)));
     let mut steps: Vec<_> = steps.filter(|(_, step)| step.1 == *job).collect();
-    steps.compact_sort_by_key(|(_, step)| step.0.index);
+    steps.sort_by_key(|(_, step)| step.0.index);
     let (mut forms, mut since) = ([None, None], None);
     for of_entry in steps.chunk_by(|(_, a), (_, b)| a.0.index == b.0.index) {
         for (side, (at, _, form)) in of_entry {

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use super::server::{ComparedServer, Content, Print};
 use super::{Configuration, Difference, DifferenceKind, Holders, Shared};
 use crate::evidence::LogType;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 /// More differences than this are counted and not listed.
@@ -216,7 +215,7 @@ struct Same<'p> {
 fn groups(row: &[Option<Print>]) -> Vec<Same<'_>> {
     let mut ordered: Vec<(usize, &Print)> =
         row.iter().enumerate().filter_map(|(n, p)| Some((n, p.as_ref()?))).collect();
-    ordered.compact_sort_by_key(|(_, print)| match &print.content {
+    ordered.sort_by_key(|(_, print)| match &print.content {
         Some(content) if content.sha256.is_some() => 0,
         Some(_) => 1,
         None => 2,
@@ -232,7 +231,7 @@ fn groups(row: &[Option<Print>]) -> Vec<Same<'_>> {
             None => groups.push(Same { term: print.term, content, members: vec![n] }),
         }
     }
-    groups.iter_mut().for_each(|same| same.members.compact_sort());
-    groups.compact_sort_by(|a, b| a.members.cmp(&b.members));
+    groups.iter_mut().for_each(|same| same.members.sort());
+    groups.sort_by(|a, b| a.members.cmp(&b.members));
     groups
 }

@@ -14,7 +14,6 @@ use super::view::ClusterView;
 use crate::acts::tasks::TaskWait;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 
 /// A difference between what a job wants and what works is a warning after this time, and an error after the next.
 pub const TO_WARN: i64 = 90 * SECOND;
@@ -60,7 +59,7 @@ impl CheckedAlloc<'_> {
 
 fn oldest_first<'e>(rows: impl Iterator<Item = &'e Alloc>, cluster: &'e ClusterView<'e>) -> Vec<CheckedAlloc<'e>> {
     let mut allocs: Vec<_> = rows.map(|row| CheckedAlloc { row, tracked: cluster.tracker.alloc(&row.id) }).collect();
-    allocs.compact_sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.tracked.name, &alloc.row.id));
+    allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.tracked.name, &alloc.row.id));
     allocs
 }
 
@@ -219,7 +218,7 @@ impl<'e> CheckedJob<'e> {
     pub fn deployments(&self) -> Vec<&'e Deployment> {
         let all = self.cluster.state.deployments_of(&self.row.key).map(|deployment| &**deployment);
         let mut own: Vec<_> = all.filter(|d| !self.row.stop && d.indexes.create >= self.row.indexes.create).collect();
-        own.compact_sort_by_key(|deployment| deployment.indexes.create);
+        own.sort_by_key(|deployment| deployment.indexes.create);
         own
     }
 

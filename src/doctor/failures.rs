@@ -18,7 +18,6 @@ use crate::doctor::problem::MINUTE;
 use crate::entry::body::details::{AllocDetails, GroupDetails, JobDetails};
 use crate::fsm::id::Id;
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 use crate::words::{Tense, counted, times};
 
 /// A task whose last attempts failed.
@@ -82,7 +81,7 @@ impl<'e> CheckedJob<'e> {
             if !tasks.is_empty() && self.row.parent().is_some_and(is_parents_case) {
                 tasks.clear();
             }
-            tasks.compact_sort_by_key(|failing| failing.run.first.index);
+            tasks.sort_by_key(|failing| failing.run.first.index);
             tasks
         })
     }
@@ -91,7 +90,7 @@ impl<'e> CheckedJob<'e> {
     pub fn unsteady(&self) -> Vec<CheckedAlloc<'e>> {
         let allocs = self.failing_tasks().iter().map(|failing| failing.alloc);
         let mut allocs = Vec::from_iter(allocs.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working)));
-        allocs.compact_sort_by_key(|alloc| &alloc.row.id);
+        allocs.sort_by_key(|alloc| &alloc.row.id);
         allocs.dedup_by_key(|alloc| &alloc.row.id);
         allocs
     }

@@ -11,7 +11,6 @@ use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction, Subject, job_name
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 use crate::words::{Tense, counted, first_few, times};
 
 pub struct Health {
@@ -75,7 +74,7 @@ impl Doctor<'_> {
                         let allocs = cluster.tracker.allocs_on(&own.node_id).filter_map(|id| state.alloc(id));
                         let mut holders =
                             Vec::from_iter(allocs.filter_map(|alloc| cluster.host_volume_holder(alloc, &own.name)));
-                        holders.compact_sort();
+                        holders.sort();
                         holders
                     }
                     _ => return None,

@@ -4,7 +4,6 @@ use super::constraints::{Constraint, is_glob_match};
 use super::tracker::nodes::TrackedNode;
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::entry::body::details::{GroupDetails, JobDetails};
-use crate::types::sort::CompactSort;
 use crate::words::Tense;
 
 #[derive(Debug, Default)]
@@ -124,7 +123,7 @@ impl GroupNeeds {
                 group.volumes.0.iter().map(|(_, volume)| volume).filter(|volume| (volume.kind == "csi") == is_csi);
             let need = |source: &str, is_per_alloc| VolumeNeed { source: source.to_owned(), is_per_alloc };
             let mut needs = Vec::from_iter(volumes.map(|volume| need(&volume.source, volume.is_per_alloc)));
-            needs.compact_sort_by(|a, b| a.source.cmp(&b.source));
+            needs.sort_by(|a, b| a.source.cmp(&b.source));
             needs
         });
         let ports = group.networks.iter().flat_map(|network| network.static_ports.iter().chain(&network.dynamic_ports));

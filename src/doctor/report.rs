@@ -18,7 +18,6 @@ use crate::evidence::EvidenceError;
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
 use crate::shell;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Term};
 
 #[derive(Clone, Debug)]
@@ -72,7 +71,7 @@ impl DoctorReport {
                 problem.next += &format!(" {}", shell::quote(&path));
             }
         }
-        problems.compact_sort_by_cached_key(|p| {
+        problems.sort_by_cached_key(|p| {
             let urgency = p.open.then_some((p.severity, !p.outage));
             (!p.open, urgency, p.since.index, p.object_name(), p.check.clone())
         });
@@ -87,9 +86,7 @@ impl DoctorReport {
             Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
         incidents.extend(members.into_values().flatten().map(Incident::alone));
         if !open {
-            incidents.compact_sort_by_cached_key(|incident| {
-                incident.problems.iter().map(|problem| problem.since.index).min()
-            });
+            incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
         }
         incidents
     }
@@ -99,7 +96,7 @@ impl DoctorReport {
         let mut members = self.by_incident(|_| true);
         let whole = self.incidents.iter().filter_map(|summary| {
             let mut incident = summary.with(members.remove(&*summary.id)?);
-            incident.problems.compact_sort_by_key(|problem| !problem.open);
+            incident.problems.sort_by_key(|problem| !problem.open);
             Some(incident)
         });
         whole.collect()
@@ -166,7 +163,7 @@ fn drop_preludes(problems: &mut Vec<Problem>) {
 /// Of the stages of one problem, the last stands for all.
 fn make_ids_unique(problems: &mut Vec<Problem>) {
     problems.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
-    problems.compact_sort_by_cached_key(|problem| {
+    problems.sort_by_cached_key(|problem| {
         (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
     });
     let mut taken = HashSet::new();

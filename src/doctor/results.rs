@@ -12,7 +12,6 @@ use crate::acts::{job_name, short};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
 use crate::shell;
-use crate::types::sort::CompactSort;
 use crate::words::Tense;
 
 /// A position in [`CHECKS`].
@@ -171,7 +170,7 @@ impl CheckResult<'_> {
         };
         evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
         for ids in [&mut evidence.allocations, &mut evidence.nodes] {
-            ids.compact_sort();
+            ids.sort();
             ids.dedup();
         }
         let job = self.job.filter(|_| self.check.role() != CheckRole::Other);

@@ -10,7 +10,6 @@ use super::problem::SECOND;
 use super::targets::CheckTarget;
 use super::tracker::Tracker;
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 /// A job that takes more steps than this to examine waits for a number of changes in proportion, or for some time.
 const FEW: usize = 100;
@@ -55,7 +54,7 @@ impl Schedule {
         while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= now.nanos()) {
             touched.extend(self.rechecks.pop_first().map(|(_, target)| target));
         }
-        touched.compact_sort();
+        touched.sort();
         let mut agenda = Agenda::default();
         for changes in touched.chunk_by(|a, b| a == b) {
             match changes.first() {

@@ -10,7 +10,6 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum CheckTarget {
@@ -59,9 +58,9 @@ pub(super) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
     let jobs = state.jobs().map(|job| (job.indexes.create, CheckTarget::Job(job.key.clone())));
     let nodes = state.nodes().map(|node| (node.indexes.create, CheckTarget::Node(node.id.clone())));
     let mut by_age: Vec<_> = jobs.chain(nodes).collect();
-    by_age.compact_sort();
+    by_age.sort();
     let mut tokens = Vec::from_iter(tracker.tokens.used().cloned().map(CheckTarget::Token));
-    tokens.compact_sort();
+    tokens.sort();
     let others = TABLES.into_iter().flat_map(|table| rows(table, state)).chain(tokens);
     by_age
         .into_iter()

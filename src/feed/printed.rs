@@ -5,7 +5,6 @@ use std::hash::Hash;
 
 use crate::follow::StartCause;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 struct Line<V> {
     /// The entry that it rests on.
@@ -76,7 +75,7 @@ impl<K: Eq + Hash, V> PrintedLines<K, V> {
     pub fn remove_if(&mut self, mut is_gone: impl FnMut(&K, Index) -> bool) -> Vec<V> {
         let gone = self.lines.extract_if(|key, line| is_gone(key, line.index));
         let mut gone: Vec<_> = gone.map(|(_, line)| line).collect();
-        gone.compact_sort_by_key(|line| line.number);
+        gone.sort_by_key(|line| line.number);
         gone.into_iter().map(|line| line.value).collect()
     }
 

@@ -19,7 +19,6 @@ use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
 use crate::rows::Bodies;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 pub struct ActHistory<'b> {
@@ -114,7 +113,7 @@ impl<'b> ActHistory<'b> {
             acts.retain(|act| self.error_fits.get(&act.index()) == Some(best));
         }
         acts.extend(summaries.acts);
-        acts.compact_sort_by_key(Act::index);
+        acts.sort_by_key(Act::index);
         acts
     }
 

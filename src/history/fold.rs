@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use jiff::SignedDuration;
 
 use crate::acts::{Act, Action, Stamp, Target, TargetKind};
-use crate::types::sort::CompactSort;
 use crate::words::{self, Event};
 
 /// Fewer repeats keep their own lines, with their times and indexes.
@@ -73,7 +72,7 @@ pub fn fold(acts: Vec<Act>) -> Vec<Folded> {
             None => lines.extend(series.into_iter().map(|(line, act)| (line, act.into()))),
         }
     }
-    lines.compact_sort_by_key(|(line, _)| *line);
+    lines.sort_by_key(|(line, _)| *line);
     lines.into_iter().map(|(_, folded)| folded).collect()
 }
 

@@ -7,7 +7,6 @@ use super::stretches::SummedUp;
 use crate::acts::{Act, Scope};
 use crate::fsm::state::State;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 pub(crate) struct DrainedStretches {
     /// Restarts and shortfalls that have become final.
@@ -50,7 +49,7 @@ impl ActHistory<'_> {
                 restarts.insert(key);
             }
             self.announced = Announced { shortfalls_until: self.restarts.now().index, restarts };
-            acts.compact_sort_by_key(Act::index);
+            acts.sort_by_key(Act::index);
         }
         self.forget_settled(state);
         acts

@@ -11,7 +11,6 @@ use crate::fsm::state::State;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 use crate::words::Event;
 
@@ -100,7 +99,7 @@ impl<'b> History<'b> {
     fn take_with(&mut self, more: &[Act]) -> Vec<Event> {
         let mut events = std::mem::take(&mut self.events);
         events.extend(more.iter().map(Event::from));
-        events.compact_sort_by_key(|event| event.index);
+        events.sort_by_key(|event| event.index);
         events
     }
 

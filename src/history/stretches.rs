@@ -16,7 +16,6 @@ use crate::replay::clock::EntryTime;
 use crate::restarts::counts::{Loss, LossKind, Shortfall};
 use crate::restarts::runs::RunSenders;
 use crate::restarts::{Collector, Member, Moment, Restart, RestartKind, RestartStatus};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 /// A restart or a shortfall. Its act is at its first entry.
@@ -82,7 +81,7 @@ impl Summaries {
             acts.retain(|act| !matches!(&act.action, Action::Summary(_, ActSummary::Restarted(run)) if !run.is_driven));
         }
         // The order must not depend on when each was found.
-        acts.compact_sort_by_cached_key(|act| match &act.action {
+        acts.sort_by_cached_key(|act| match &act.action {
             Action::Summary(job, summary) => {
                 let is_shortfall = matches!(summary, ActSummary::Shortfall(_));
                 Some((is_shortfall, job.clone(), serde_json::json!(summary).to_string()))

@@ -22,7 +22,6 @@ use crate::questions::changes::{ChangeLine, RawJson};
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, RowError};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 use crate::words::times::TimeStyle;
 
@@ -156,7 +155,7 @@ pub fn events<'b>(entry: Replayed<'_>, bodies: &'b dyn Bodies, senders: &mut Sen
     reader.entry(entry);
     std::mem::swap(&mut reader.senders, senders);
     if matches!(entry.message, Some(Ok(Message::AllocClientUpdate(_)))) {
-        reader.acts.compact_sort_by_key(|act| act.sender != Sender::Client);
+        reader.acts.sort_by_key(|act| act.sender != Sender::Client);
     }
     reader.acts.iter().map(Event::from).collect()
 }

@@ -4,7 +4,6 @@ use super::Observation;
 use super::families::{Families, Series, unix_seconds};
 use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity};
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 use crate::words::first_of;
 
 /// An incident's description names so many of its objects.
@@ -16,7 +15,7 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
     let mut incidents = report.incidents(true);
     let mut problems = Vec::from_iter(report.problems.iter().filter(|problem| problem.open));
     let mut jobs = Vec::from_iter(observation.replayed.iter().flat_map(|replayed| &replayed.jobs));
-    jobs.compact_sort_by_key(|(key, capacity)| (!capacity.is_short(), capacity.working > 0, key));
+    jobs.sort_by_key(|(key, capacity)| (!capacity.is_short(), capacity.working > 0, key));
     let is_of = |severity| move |incident: &&Incident<'_>| worst(incident) == severity;
     let totals = [ProblemSeverity::Error, ProblemSeverity::Warning].map(|severity| {
         Series::new(incidents.iter().filter(is_of(severity)).count() as f64).label("severity", severity.name())

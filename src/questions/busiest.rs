@@ -14,7 +14,6 @@ use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::filter::carried;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// How many of each kind are kept.
 const LISTED: usize = 5;
@@ -79,7 +78,7 @@ impl BusyTally {
         let mut all: Vec<BusyName> = Vec::new();
         for kind in ["job", "node", "trigger"] {
             let mut rows: Vec<_> = self.names.iter().filter(|((k, _), _)| *k == kind).collect();
-            rows.compact_sort_by_key(|(_, busy)| Reverse((busy.evaluations, busy.bytes)));
+            rows.sort_by_key(|(_, busy)| Reverse((busy.evaluations, busy.bytes)));
             all.extend(rows.into_iter().take(LISTED).map(|((kind, name), busy)| {
                 let (since, time) = busy.entries.get(busy.entries.len() / 10).copied().unwrap_or_default();
                 let (evaluations, bytes) = (busy.evaluations, busy.bytes);

@@ -23,7 +23,6 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{Bodies, LogBodies};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// One allocation that holds one volume. Its keys are spelled like those of the other rows of a state.
 #[derive(Debug, Serialize)]
@@ -99,9 +98,7 @@ pub fn held_volumes(replay: &Replay, is_wanted: impl Fn(TableName, &RowKey) -> b
     for (key, alloc) in host_volume_users(state, |key| is_wanted(TableName::HostVolumes, key)) {
         held.push(holder(TableName::HostVolumes, key, alloc, None, state, &bodies)?);
     }
-    held.compact_sort_by_cached_key(|row| {
-        (row.kind, row.namespace.clone(), row.volume_id.clone(), row.alloc_id.clone())
-    });
+    held.sort_by_cached_key(|row| (row.kind, row.namespace.clone(), row.volume_id.clone(), row.alloc_id.clone()));
     Ok(held)
 }
 

@@ -12,7 +12,6 @@ use crate::entry::wire::Wire;
 use crate::evidence::EvidenceError;
 use crate::evidence::msgpack::Reader;
 use crate::evidence::snapshot::Snapshot;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 /// How many jobs are listed.
@@ -125,12 +124,12 @@ impl SnapshotContents {
         })?;
         let mut tables: Vec<_> =
             tables.into_iter().map(|(number, size)| TableSize { table: table_name(number), number, ..size }).collect();
-        tables.compact_sort_by_key(|table| Reverse(table.bytes));
+        tables.sort_by_key(|table| Reverse(table.bytes));
         let mut jobs: Vec<_> = jobs
             .into_iter()
             .map(|(key, size)| JobSize { namespace: key.namespace.to_string(), job: key.id.to_string(), ..size })
             .collect();
-        jobs.compact_sort_by_key(|job| Reverse(job.bytes));
+        jobs.sort_by_key(|job| Reverse(job.bytes));
         let more_jobs = jobs.len().saturating_sub(LISTED);
         jobs.truncate(LISTED);
         Ok(SnapshotContents {

@@ -19,7 +19,6 @@ use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::clock::EntryTime;
 use crate::replay::rules::{self, Chosen, RulesFrom, VersionStretch};
 use crate::replay::snapshots::SnapshotCache;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term, Version};
 
 /// How many of the largest, and of the undecodable entries are kept.
@@ -227,7 +226,7 @@ impl LogTally {
 
     fn holdings(&self, log: &dyn Log, snapshots: BTreeSet<Index>) -> Holdings {
         let mut holes: Vec<Hole> = self.damage.iter().chain(&self.skipped).filter_map(Hole::of).collect();
-        holes.compact_sort_by_key(|hole| hole.first);
+        holes.sort_by_key(|hole| hole.first);
         Holdings { bounds: log.bounds(), holes, snapshots: snapshots.into_iter().collect() }
     }
 
@@ -414,7 +413,7 @@ impl<'a> EvidenceInfo<'a> {
         let time_of = |span: &TermSpan| tally.times.get(&span.term).copied();
         let counts = || {
             let mut counts = tally.types.clone();
-            counts.compact_sort_by(|a, b| (b.bytes, b.entries, &a.name).cmp(&(a.bytes, a.entries, &b.name)));
+            counts.sort_by(|a, b| (b.bytes, b.entries, &a.name).cmp(&(a.bytes, a.entries, &b.name)));
             counts
         };
         let enterprise: u64 = tally.types.iter().filter(|count| count.enterprise).map(|count| count.entries).sum();

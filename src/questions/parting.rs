@@ -13,7 +13,6 @@ use crate::questions::changes::{ChangeLine, RawJson};
 use crate::replay::clock::EntryRef;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, KeyedRow, LogBodies, RowError, RowId};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 /// One replay is at most so many entries ahead of the other, so that memory does not grow with the log.
@@ -84,7 +83,7 @@ impl Parting {
                 }
                 changed.extend(gatherer.changed.into_iter().map(|changed| (side, changed)));
             }
-            changed.compact_sort_by_key(|(_, changed)| changed.at.index);
+            changed.sort_by_key(|(_, changed)| changed.at.index);
             // A snapshot and an entry can have the same index.
             for changed in changed.chunk_by(|(_, a), (_, b)| a.at.index == b.at.index) {
                 parting.compare(changed, &bodies)?;

@@ -9,7 +9,6 @@ use crate::audit::finding::Finding;
 use crate::audit::report::AuditReport;
 use crate::evidence::window::TermSpan;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// The page with at most so much of everything as a page has room for, divided by `parts`. It says what it leaves out.
 pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
@@ -149,9 +148,9 @@ fn highest(changes: &[CountChange], most: usize) -> Vec<CountChange> {
 /// The longest terms, at most so many.
 fn bands(terms: &[TermSpan], most: usize) -> Vec<TermSpan> {
     let mut bands = terms.to_vec();
-    bands.compact_sort_by_key(|span| Reverse(span.last_index.0.saturating_sub(span.first_index.0)));
+    bands.sort_by_key(|span| Reverse(span.last_index.0.saturating_sub(span.first_index.0)));
     bands.truncate(most);
-    bands.compact_sort_by_key(|span| span.first_index);
+    bands.sort_by_key(|span| span.first_index);
     bands
 }
 

@@ -5,7 +5,6 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use super::postmortem::{LaneKey, PersonAct, PostMortem};
 use crate::doctor::{Incident, Problem};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 pub(super) struct TimelineLane<'p> {
     pub target: LaneKey,
@@ -47,7 +46,7 @@ pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
             lane.problems.iter().filter_map(|problem| Some(problem.cause.as_ref()?.index)).collect();
         let mut acts = by_target.remove(&lane.target).unwrap_or_default();
         acts.extend(causes.iter().filter_map(|index| mortem.act_at(*index)));
-        acts.compact_sort_by_key(|act| act.at.index);
+        acts.sort_by_key(|act| act.at.index);
         acts.dedup_by_key(|act| act.at.index);
         lane.marks = marks(acts, &causes);
     }

@@ -8,7 +8,6 @@ use crate::acts::object::ObjectKind;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 use crate::words::Event;
 
@@ -99,7 +98,7 @@ impl PostMortem {
                 acts.push(PersonAct { at: cause.at(), by, text: cause.text.clone(), target: LaneKey::of(problem) });
             }
         }
-        acts.compact_sort_by_key(|act| act.at.index);
+        acts.sort_by_key(|act| act.at.index);
         PostMortem { doctor, unlisted, acts, start }
     }
 

@@ -4,7 +4,6 @@ use super::clock::{Clocks, SECOND};
 use super::rings::Signal;
 use super::stops::Stop;
 use super::{Batch, Member, Moment};
-use crate::types::sort::CompactSort;
 
 /// Calls of one batch are sent at the same time and come in within this; also how far apart times of two nodes may be
 /// when their clocks had to be corrected.
@@ -22,7 +21,7 @@ pub(super) const LONGEST_WAIT: i64 = 3600 * SECOND;
 /// and only gaps count; the second value says so.
 pub(super) fn in_place(signals: &[Signal], clocks: &Clocks) -> (Vec<Batch>, bool) {
     let mut sorted: Vec<(&Signal, i64)> = signals.iter().map(|s| (s, s.time(clocks))).collect();
-    sorted.compact_sort_by_key(|(signal, time)| (*time, signal.member.asked.index));
+    sorted.sort_by_key(|(signal, time)| (*time, signal.member.asked.index));
     let rough = signals.iter().any(|s| clocks.correction(&s.node).is_some());
     let mut batches: Vec<Vec<&Signal>> = Vec::new();
     let (mut last, mut ended) = (i64::MIN, i64::MIN);
@@ -141,6 +140,6 @@ pub(super) fn waits(batches: &[Batch]) -> Vec<i64> {
 
 /// The middle of some values, the lower one of two.
 pub(super) fn median(mut values: Vec<i64>) -> Option<i64> {
-    values.compact_sort();
+    values.sort();
     values.get(values.len().saturating_sub(1) / 2).copied()
 }

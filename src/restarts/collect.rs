@@ -26,7 +26,6 @@ use crate::fsm::outcome::Outcome;
 use crate::fsm::state::State;
 use crate::replay::clock::written_at;
 use crate::replay::{Rebased, Replayed, Subscriber};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey, Term};
 
 #[derive(Debug, Default)]
@@ -135,7 +134,7 @@ impl Collector {
             found.extend(books.iter().map(|book| book.restart(&bench, &traces.signals, &traces.stops)));
         }
         for list in [&mut found, &mut singles] {
-            list.compact_sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
+            list.sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
         }
         FoundRestarts { restarts: found, singles, notes: self.notes() }
     }

@@ -11,7 +11,6 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -190,7 +189,7 @@ impl Counts {
         let found =
             services.flat_map(|(job, counts)| counts.shortfalls(end, join).into_iter().map(|s| (job.clone(), s)));
         let mut all: Vec<(JobKey, Shortfall)> = found.collect();
-        all.compact_sort_by(|a, b| (a.1.from.index, &a.0).cmp(&(b.1.from.index, &b.0)));
+        all.sort_by(|a, b| (a.1.from.index, &a.0).cmp(&(b.1.from.index, &b.0)));
         all
     }
 
@@ -260,7 +259,7 @@ impl JobCounts {
             let kept = if self.is_service { unsettled(own, now) } else { Vec::from_iter(own.last().copied()) };
             self.samples.extend(kept.into_iter().map(|sample| (group.clone(), sample.clone())));
         }
-        self.samples.compact_sort_by_key(|(_, sample)| sample.at.index);
+        self.samples.sort_by_key(|(_, sample)| sample.at.index);
     }
 
     /// The task group of an allocation that ran once; empty if it is not known.
@@ -282,7 +281,7 @@ impl JobCounts {
         let ran = |tenure: &Tenure| tenure.from < first && tenure.until.is_none_or(|until| until > last);
         let ran = self.tenures.iter().filter(|(_, tenure)| ran(tenure) && groups.contains(&tenure.group));
         let mut ids: Vec<Id> = ran.map(|(id, _)| id.clone()).collect();
-        ids.compact_sort();
+        ids.sort();
         ids
     }
 

@@ -10,7 +10,6 @@ use super::groups;
 use super::threshold::Amount;
 use super::{Batch, Member, Moment, Restart, RestartDriver, RestartKind, RestartStatus, Worst};
 use crate::fsm::id::Id;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 /// A command that waits for its next batch is believed to run for that long where its wait is not known.
@@ -193,7 +192,7 @@ fn reported<'m>(mut now: AllocCounts, members: impl Iterator<Item = &'m Member>)
         steps.extend(member.down.and(member.back).map(|back| (back, -1)));
     }
     // What comes back at the moment at which another goes was not down with it.
-    steps.compact_sort_by_key(|(at, step)| (at.time, *step, at.index));
+    steps.sort_by_key(|(at, step)| (at.time, *step, at.index));
     let sample = |(at, step)| {
         now = AllocCounts { running: now.running - step, starting: now.starting + step, ..now };
         CountSample { at, counts: now, loss: None }

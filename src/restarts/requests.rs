@@ -11,7 +11,6 @@ use super::rings::Signal;
 use super::stops::Stop;
 use super::{Batch, Member, Moment, RestartStatus};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// A driver's request arrives within this time after its write, unless it waits for other requests.
 const LONGEST_LAG: i64 = 5 * SECOND;
@@ -97,8 +96,8 @@ impl DriverRecord {
             foreign.iter().for_each(|candidate| candidate.trace.add_to(&mut others));
             runs.extend((!own.is_empty()).then(|| batched(&own, clocks)));
         }
-        runs.compact_sort_by_key(|run| run.intents.first().copied());
-        others.stops.compact_sort_by_key(|stop| stop.member.asked.index);
+        runs.sort_by_key(|run| run.intents.first().copied());
+        others.stops.sort_by_key(|stop| stop.member.asked.index);
         (runs, others)
     }
 
@@ -136,7 +135,7 @@ impl DriverRecord {
             *least = candidate.lag().min(*least);
         }
         let replaces = candidates.iter().min_by_key(|c| c.lag()).is_some_and(|c| c.trace.member().is_stop);
-        candidates.compact_sort_by_key(|candidate| (candidate.asked.time, candidate.asked.index));
+        candidates.sort_by_key(|candidate| (candidate.asked.time, candidate.asked.index));
         let (mut own, mut foreign): (Vec<Candidate<'t>>, _) = (Vec::new(), Vec::new());
         for candidate in candidates {
             let is_own = candidate.trace.member().is_stop == replaces
@@ -177,11 +176,11 @@ fn batched(requests: &[Candidate<'_>], clocks: &Clocks) -> DrivenRun {
         trace.add_to(&mut traces);
         intents.entry((&trace.member().alloc, asked.index)).or_insert(intent.at.index);
     }
-    traces.stops.compact_sort_by_key(|stop| stop.member.asked.index);
+    traces.stops.sort_by_key(|stop| stop.member.asked.index);
     let (signaled, rough) = in_place(&traces.signals, clocks);
     let (stopped, apart) = reschedule(&traces.stops);
     let mut batches = [signaled, stopped, apart].concat();
-    batches.compact_sort_by_key(|batch| batch.first);
+    batches.sort_by_key(|batch| batch.first);
     let intent = |batch: &Batch| {
         let own = batch.members.iter().filter_map(|member| intents.get(&(&member.alloc, member.asked.index)));
         own.min().copied().unwrap_or(batch.first)

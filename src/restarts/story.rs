@@ -4,7 +4,6 @@ use serde::Serialize;
 
 use super::json::rfc3339;
 use super::{Member, Moment, Recorded, Restart};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -43,7 +42,7 @@ pub(super) fn story_with(restart: &Restart, more: impl IntoIterator<Item = (Mome
         };
         steps.push((*at, None, None, what));
     }
-    steps.compact_sort_by_key(|(at, ..)| (at.index, at.time));
+    steps.sort_by_key(|(at, ..)| (at.index, at.time));
     let step = |(Moment { index, term, time, .. }, batch, alloc, what)| RestartStep {
         index,
         term,

@@ -5,7 +5,6 @@ use sha2::{Digest as _, Sha256};
 
 use super::wire::Wire;
 use crate::evidence::msgpack::{DecodeError, MAX_DEPTH, Reader, Result, Token};
-use crate::types::sort::CompactSort;
 
 /// A digest of a whole value; the default is that of nothing, as is nil's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -78,7 +77,7 @@ fn said(r: &mut Reader<'_>, except: &[&[u8]], depth: usize) -> Result<Vec<u8>> {
                     pairs.push(pair);
                 }
             }
-            pairs.compact_sort();
+            pairs.sort();
             [format!("{{{};", pairs.len()).into_bytes(), pairs.concat()].concat()
         }
         scalar => format!("{scalar:?};").into_bytes(),
@@ -91,7 +90,7 @@ fn set(r: &mut Reader<'_>, depth: usize) -> Result<Vec<u8>> {
     }
     let mut items = Vec::new();
     r.items(|r| said(r, &[], depth + 1).map(|item| items.push(item)))?;
-    items.compact_sort();
+    items.sort();
     Ok([format!("[{};", items.len()).into_bytes(), items.concat()].concat())
 }
 

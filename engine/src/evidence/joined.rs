@@ -12,7 +12,6 @@ use super::snapshot::Snapshot;
 use super::spool::EntryMark;
 use super::window::{TermSpan, Window, extend_terms};
 use super::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Scanned};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, IndexSpan};
 
 /// So many entries before a snapshot are searched for an ID that the snapshot has too.
@@ -105,7 +104,7 @@ impl GapFill {
         window.notes.push(format!("entries {first} to {last} come from {source}"));
         window.first_index = window.first_index.min(Some(first));
         window.terms.extend(&self.terms);
-        window.terms.compact_sort_by_key(|span| span.first_index);
+        window.terms.sort_by_key(|span| span.first_index);
         window.terms.dedup_by(|later, span| {
             let is_same = later.term == span.term;
             if is_same {

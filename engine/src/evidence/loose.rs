@@ -12,7 +12,6 @@ use super::place::{Dir, PlacedFile};
 use super::product::Product;
 use super::{EvidenceError, Remarks, json, snapshot};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// Enough for the `meta.json` of a backup and the start of its state.
 const HEAD: usize = 16 << 10;
@@ -64,7 +63,7 @@ pub(super) fn choose(
     let is_alone = files.len() == 1;
     let mut found: Vec<_> = files.into_iter().filter_map(|loose| Some((Content::of(&loose.file)?, loose))).collect();
     found.retain(|(content, _)| !has_snapshots || *content >= Content::JsonLog);
-    found.compact_sort_by_key(|(content, _)| std::cmp::Reverse(*content));
+    found.sort_by_key(|(content, _)| std::cmp::Reverse(*content));
     let [(best, chosen), others @ ..] = found.as_slice() else { return Ok(None) };
     let refuse = |detail| Err(EvidenceError::NotEvidence { path: root.shown(), detail });
     let why = match best {

@@ -12,7 +12,6 @@ use super::spool::{EntryMark, Spool, SpoolView};
 use super::store::Store;
 use super::window::{self, StoreKind, Window};
 use super::{Damage, Evidence, EvidenceError, Log, NoLog, Remarks, at_or_after, last_entry_of};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, IndexSpan, Position};
 
 /// Reading ahead stops after so many bytes, so that a reader that hangs does not fill the disk.
@@ -291,6 +290,6 @@ impl Mirror {
                 self.snapshots.push(MirroredSnapshot { snapshot, is_held });
             }
         }
-        self.snapshots.compact_sort_by_key(|mirrored| mirrored.snapshot.info().index);
+        self.snapshots.sort_by_key(|mirrored| mirrored.snapshot.info().index);
     }
 }

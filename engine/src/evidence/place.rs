@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use super::EvidenceError;
 use super::file::File;
-use crate::types::sort::CompactSort;
 
 const MOST_ENTRIES: usize = 20_000;
 
@@ -126,7 +125,7 @@ impl Dir {
             Dir::Disk(path) => list_disk(path),
             Dir::Parcel(parcel, path) => list_parcel(parcel, path),
         };
-        entries.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        entries.sort_by(|a, b| a.0.cmp(&b.0));
         entries
     }
 }

@@ -12,7 +12,6 @@ use super::product::Product;
 use super::snapshot::{self, Snapshot};
 use super::store::{Store, is_bolt, open_raft_db, open_wal};
 use super::wal;
-use crate::types::sort::CompactSort;
 
 pub const CLOSED: &str = "permission denied; run as a user who may read it, or give a copy";
 
@@ -134,7 +133,7 @@ impl Findings {
             if self.snapshots.is_empty() {
                 return Err(self.nothing_in(root));
             }
-            self.snapshots.compact_sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
+            self.snapshots.sort_by_key(|snapshot| (snapshot.info().index, snapshot.info().term));
             let store = match self.without_log {
                 Some(raft) => {
                     self.remarks.doubts.push(format!(

@@ -6,7 +6,6 @@ use std::ops::ControlFlow;
 
 use super::{Damage, DamageKind, LogSink, Record, Scanned};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// More held-back damage than this is told without looking for the indexes that belong to it.
 const MOST_PENDING: usize = 4096;
@@ -154,7 +153,7 @@ impl<'s> Sequence<'s> {
             let index = bad.key.filter(fits).or(bad.inner.filter(fits)).filter(|index| taken.insert(*index));
             placed.push((index, bad));
         }
-        placed.compact_sort_by_key(|(index, _)| *index);
+        placed.sort_by_key(|(index, _)| *index);
         let mut next = first;
         for (index, bad) in placed {
             if let (Some(index), Some(from)) = (index, next) {
@@ -175,7 +174,7 @@ impl<'s> Sequence<'s> {
     /// Tells what is left where no later entry says how far it reaches.
     fn flush_tail(&mut self) -> ControlFlow<()> {
         let (mut bad, holes) = (std::mem::take(&mut self.bad), std::mem::take(&mut self.holes));
-        bad.compact_sort_by_key(|bad| bad.key);
+        bad.sort_by_key(|bad| bad.key);
         for bad in bad {
             let expected = |index: &Index| self.next.is_none_or(|next| *index == next);
             let index = bad.key.filter(expected).or(bad.inner.filter(expected));

@@ -35,7 +35,6 @@ use crate::entry::wire::{Pairs, WireText};
 use crate::entry::{RaftCommand, split};
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 use outcome::{Done, FsmStep, Outcome, Refusal};
 use rivals::Rival;
@@ -130,7 +129,7 @@ impl Fsm {
 /// A map's values by their names, sorted.
 fn by_name<V, T>(map: &Pairs<WireText<'_>, V>, value: impl Fn(&V) -> T) -> Vec<(Arc<str>, T)> {
     let mut pairs: Vec<(Arc<str>, T)> = map.0.iter().map(|(name, v)| (Arc::from(&**name), value(v))).collect();
-    pairs.compact_sort_by(|a, b| a.0.cmp(&b.0));
+    pairs.sort_by(|a, b| a.0.cmp(&b.0));
     pairs
 }
 

@@ -23,7 +23,6 @@ use crate::entry::body::snapshot::{
 use crate::entry::body::volume::{CsiInfoBody, CsiPluginBody, JobDescriptionBody};
 use crate::entry::wire::{Pairs, Wire, WireText};
 use crate::evidence::msgpack::{DecodeError, Reader, Result as Decoded};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 /// A state on its way out of a snapshot, and what of that servers would not take.
@@ -223,7 +222,7 @@ impl Txn<'_> {
                 let mut rows = before.cloned().unwrap_or_default();
                 let (job_modify_index, origin) = (Index(body.job_modify_index), self.origin(body.at));
                 rows.push(Submission { version: body.version, job_modify_index, origin });
-                rows.compact_sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
+                rows.sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
                 Detail::Submissions(rows)
             }
             TableName::HostVolumes => Detail::HostVolume(host_volume_of(&read(value)?)),

@@ -10,7 +10,6 @@ use crate::entry::split;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{LogType, Record};
 use crate::types::Version;
-use crate::types::sort::CompactSort;
 
 /// The name of the newest release's rules with [`Rules::reset_child_status`].
 pub const RESET_CHILD_STATUS: &str = "reset-child-status";
@@ -326,7 +325,7 @@ pub fn compare(rules: &[Rules]) -> Vec<RuleRow> {
         row(words, switch.since, switch.pull_requests, &|rules| switch.is_on(rules.version))
     };
     let mut switches = SWITCHES.to_vec();
-    switches.compact_sort_by_key(|switch| switch.since.first());
+    switches.sort_by_key(|switch| switch.since.first());
     let mut rows: Vec<RuleRow> = switches.iter().map(switch).collect();
     if rules.iter().any(|rules| rules.reset_child_status) {
         let words =

@@ -15,7 +15,6 @@ use crate::replay::base::Holdings;
 use crate::replay::infer;
 use crate::replay::notes::Notes;
 use crate::replay::snapshots::SnapshotCache;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Version, suggest};
 
 /// The last release of each line, from 0.8 on. Later ones change no rules.
@@ -279,7 +278,7 @@ impl Chosen {
             });
             self.also_possible.extend(stretch.dissents.iter().filter_map(|dissent| dissent.versions.last()));
         }
-        self.also_possible.compact_sort_by_key(|version| Reverse(*version));
+        self.also_possible.sort_by_key(|version| Reverse(*version));
         self.also_possible.dedup();
     }
 
@@ -332,7 +331,7 @@ fn has_same_rules(a: Version, b: Version) -> bool {
 /// `1.6.6 to 1.6.10 and 1.7.3`
 fn ranges(versions: &[Version]) -> String {
     let mut versions = versions.to_vec();
-    versions.compact_sort();
+    versions.sort();
     let runs = versions.chunk_by(|a, b| !releases().any(|between| *a < between && between < *b));
     let words = runs.map(|run| match run {
         [first, .., last] => format!("{first} to {last}"),

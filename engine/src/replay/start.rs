@@ -14,7 +14,6 @@ use crate::replay::notes::Notes;
 use crate::replay::rules::{Chosen, RulesFrom};
 use crate::replay::snapshots::SnapshotCache;
 use crate::replay::{Checkpoints, replay};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Position, Term, Version};
 
 /// A server deletes all but its newest snapshots.
@@ -29,7 +28,7 @@ pub fn holdings(evidence: &Evidence, mut notes: impl Notes) -> Result<Holdings, 
             Integrity::Good | Integrity::NoChecksum => held.snapshots.push(snapshot.info().index),
         }
     }
-    held.snapshots.compact_sort();
+    held.snapshots.sort();
     held.snapshots.dedup();
     // Without snapshots there is only one place to start from, and the replay finds the hole itself.
     if let Some((first, _)) = held.bounds.filter(|_| !held.snapshots.is_empty()) {
@@ -107,7 +106,7 @@ impl<'e> Later<'e> {
     pub(super) fn new(base: Index, evidence: &'e Evidence, chosen: Cow<'e, Chosen>, cache: SnapshotCache) -> Self {
         let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
         let mut usable: Vec<Index> = usable.map(|snapshot| snapshot.info().index).collect();
-        usable.compact_sort();
+        usable.sort();
         Later { evidence, chosen, usable, passed: base, cache, mismatches: Vec::new() }
     }
 

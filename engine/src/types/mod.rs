@@ -8,8 +8,6 @@ use std::sync::{Arc, LazyLock};
 
 use serde::{Deserialize, Serialize, Serializer};
 
-#[doc(hidden)]
-pub mod sort;
 pub mod suggest;
 pub mod text;
 mod version;

@@ -21,7 +21,6 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, global};
 use crate::replay::clock::EntryTime;
 use crate::rows::StateRow;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 impl ActReader<'_> {
@@ -68,7 +67,7 @@ impl ActReader<'_> {
             }
             Some(Subject::Object(object)) => self.older_object(object.kind, &object.key, state),
         }
-        self.acts.compact_sort_by_key(|act| act.at.index);
+        self.acts.sort_by_key(|act| act.at.index);
         self.in_gaps = self.acts.split_off(self.acts.partition_point(|act| act.at.index < self.first_entry));
     }
 
@@ -91,7 +90,7 @@ impl ActReader<'_> {
     /// The last failure of each task, and the placements that wait.
     fn older_trouble(&mut self, key: &JobKey, state: &State) {
         let mut allocs: Vec<_> = state.allocs_of(key).collect();
-        allocs.compact_sort_by_key(|alloc| &alloc.id);
+        allocs.sort_by_key(|alloc| &alloc.id);
         for alloc in allocs {
             let Ok(body) = self.bodies.body(alloc.origin) else { continue };
             for (task, events) in task_events::read(&body.bytes, body.offset as u64).unwrap_or_default().tasks.0 {
@@ -127,7 +126,7 @@ impl ActReader<'_> {
         let tasks = tasks.unwrap_or_default().tasks.0;
         let mut events: Vec<_> =
             tasks.iter().flat_map(|(name, task)| task.events.iter().map(move |e| (name, e))).collect();
-        events.compact_sort_by_key(|(_, event)| event.time);
+        events.sort_by_key(|(_, event)| event.time);
         for (task, event) in events {
             let facts = TaskEventFacts::of(event, Some(&row["Job"]));
             let action = AllocAction::TaskEvent { task: task.to_string(), event: facts };

@@ -12,7 +12,6 @@ use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 /// Where an allocation runs.
 #[derive(Clone, Debug)]
@@ -111,7 +110,7 @@ impl ActReader<'_> {
             lost.entry((job, host.map(|host| host.node), how, is_system)).or_default().push(alloc.id);
         }
         for ((job, node, how, is_system), mut allocs) in lost {
-            allocs.compact_sort();
+            allocs.sort();
             // The allocations of a disconnected node can still run, and need no new placement.
             let is_absent = is_system && how != NodeLoss::Disconnected;
             if let Some(node) = node.clone().filter(|_| is_absent) {

@@ -11,7 +11,6 @@ use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::task_events::{self, AllocTasks, TaskState};
 use crate::fsm::row::{Origin, Source};
 use crate::rows::{Row, canonical};
-use crate::types::sort::CompactSort;
 
 /// What is known of an allocation before a report.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,7 +42,7 @@ impl ActReader<'_> {
             }
         };
         let Ok(mut tasks) = task_events::read(request.record.data, body.at) else { return };
-        tasks.tasks.0.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         for (name, task) in &tasks.tasks.0 {
             for trouble in self.new_trouble(name, task, earlier) {
                 self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskTrouble(trouble)));

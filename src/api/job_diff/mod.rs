@@ -16,7 +16,6 @@ use crate::entry::redact::{Redactor, Secrecy};
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::Job;
 use crate::rows::{Bodies, Row};
-use crate::types::sort::CompactSort;
 use blocks::{BlockForm, GROUPS, INLINE_MAPS, JOB, JobBlock, TASKS};
 use fields::{DiffType, FieldDiff, FlatFields};
 use written::WrittenFields;
@@ -82,7 +81,7 @@ impl<'a> JobDiffer<'a> {
             ..self.block(block, sides, Secrecy::ROW)
         };
         let mut diffs: Vec<_> = pairs(block, owners).into_iter().map(diff).collect();
-        diffs.compact_sort_by(|a, b| a.name.cmp(&b.name));
+        diffs.sort_by(|a, b| a.name.cmp(&b.name));
         diffs
     }
 
@@ -115,7 +114,7 @@ impl<'a> JobDiffer<'a> {
         }
         let diffs = pairs(block, owners).into_iter().map(|sides| self.block(block, sides, secrecy));
         let mut diffs: Vec<_> = diffs.filter(|diff| diff.is_changed() || block.key == "TransparentProxy").collect();
-        diffs.compact_sort_by(|a, b| a.fields.len().cmp(&b.fields.len()).then_with(|| a.sort_key().cmp(b.sort_key())));
+        diffs.sort_by(|a, b| a.fields.len().cmp(&b.fields.len()).then_with(|| a.sort_key().cmp(b.sort_key())));
         diffs
     }
 
@@ -128,7 +127,7 @@ impl<'a> JobDiffer<'a> {
             members
         });
         let mut fields = old.diff(&new, &mut self.redactor.borrow_mut());
-        fields.compact_sort_by_key(|field| field.kind != DiffType::Added);
+        fields.sort_by_key(|field| field.kind != DiffType::Added);
         fields.iter_mut().for_each(|field| field.name = block.name.into());
         let kind = match [DiffType::Added, DiffType::Deleted].map(|kind| fields.iter().any(|field| field.kind == kind))
         {

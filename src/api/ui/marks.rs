@@ -23,7 +23,6 @@ use crate::record::{self, AuditOptions};
 use crate::replay::{Replay, Subscriber};
 use crate::rows::LogBodies;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 use crate::types::text::cut;
 use crate::words::Event;
 use crate::words::times::TimeStyle;
@@ -145,14 +144,14 @@ impl TimeMarks {
         let incidents = [true, false].into_iter().flat_map(|open| report.incidents(open));
         let incidents = incidents.filter(|incident| listed.insert((incident.id, incident.text)));
         let mut incidents: Vec<_> = incidents.filter_map(|incident| incident_mark(&incident, range)).collect();
-        incidents.compact_sort_by_key(|mark| mark.index);
+        incidents.sort_by_key(|mark| mark.index);
         TimeMarks { acts: history.iter().filter(is_marked).map(act_mark).collect(), incidents }
     }
 
     pub(super) fn around(&self, index: Index, range: &MomentRange) -> MarksAround<'_> {
         let slot = (range.last().0.saturating_sub(range.first().0) / SLOTS).max(1);
         let mut marks: Vec<_> = thinned(&self.incidents, index, slot).chain(thinned(&self.acts, index, slot)).collect();
-        marks.compact_sort_by_key(|mark| mark.index);
+        marks.sort_by_key(|mark| mark.index);
         MarksAround {
             previous_act: self.acts.iter().rfind(|act| act.index < index),
             next_act: self.acts.iter().find(|act| act.index > index),

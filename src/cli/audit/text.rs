@@ -8,7 +8,6 @@ use raftscope::audit::report::{AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
-use raftscope::types::sort::CompactSort;
 
 use crate::cli::terminal;
 
@@ -78,7 +77,7 @@ pub fn faults<'f>(faults: impl IntoIterator<Item = &'f Fault>, style: &Style) ->
 pub fn others<'f>(text: &mut String, findings: impl IntoIterator<Item = &'f Finding>, all: bool, style: &Style) {
     let heading = |finding: &Finding| words::heading(finding.kind);
     let mut findings: Vec<&Finding> = findings.into_iter().collect();
-    findings.compact_sort_by_key(|finding| heading(finding));
+    findings.sort_by_key(|finding| heading(finding));
     for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
         line(text, 0, &format!("{}:", findings.first().map_or("", |finding| heading(finding))), style);
         let shown = if all { findings.len() } else { SHOWN };

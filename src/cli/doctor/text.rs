@@ -4,7 +4,6 @@ use jiff::Timestamp;
 use raftscope::doctor::{DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
-use raftscope::types::sort::CompactSort;
 use raftscope::words::times::{self, TimeStyle};
 use raftscope::words::{self, counted};
 
@@ -266,7 +265,7 @@ fn worst<'p>(incident: &Incident<'p>) -> Option<&'p Problem> {
 /// `2 problems of prod/cache`, `397 problems of 199 jobs`.
 fn summary(problems: &[&Problem]) -> String {
     let mut names: Vec<String> = problems.iter().map(|problem| problem.object_name()).collect();
-    names.compact_sort();
+    names.sort();
     names.dedup();
     let noun = if problems.iter().all(|problem| problem.object_kind == ProblemObject::Job) { "job" } else { "object" };
     let owners = if names.len() <= 3 { names.join(", ") } else { counted(names.len(), noun) };

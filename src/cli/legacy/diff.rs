@@ -10,7 +10,6 @@ use raftscope::fsm::state::State;
 use raftscope::questions::timeline::{JobView, changed_jobs, differing_jobs};
 use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
-use raftscope::types::sort::CompactSort;
 use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
@@ -50,7 +49,7 @@ pub fn jobs_apart(replays: &mut [Replay; 2], rows: &Selection) -> Result<Vec<Job
 }
 
 fn compare(key: &JobKey, mut changes: Vec<JobChange>) -> Option<JobApart> {
-    changes.compact_sort_by_key(|change| change.at.index);
+    changes.sort_by_key(|change| change.at.index);
     let (mut views, mut since) = ([None, None], None);
     for together in changes.chunk_by(|a, b| a.at.index == b.at.index) {
         for change in together {

@@ -15,7 +15,6 @@ use raftscope::restarts::plan::{
 };
 use raftscope::restarts::threshold::Amount;
 use raftscope::types::JobKey;
-use raftscope::types::sort::CompactSort;
 use serde::Serialize;
 use serde_json::json;
 
@@ -105,7 +104,7 @@ impl PlanFlags {
             Some(namespace) => vec![namespace],
             None => state.jobs().filter(|job| *job.key.id == *id).map(|job| &*job.key.namespace).collect(),
         };
-        namespaces.compact_sort();
+        namespaces.sort();
         match namespaces[..] {
             [] => Ok(JobKey::new("default", id)),
             [namespace] => Ok(JobKey::new(namespace, id)),

@@ -8,7 +8,6 @@ use raftscope::fsm::row::{GroupSummary, Summary};
 use raftscope::questions::timeline::JobView;
 use raftscope::replay::{Replay, Replayed, Subscriber};
 use raftscope::types::JobKey;
-use raftscope::types::sort::CompactSort;
 use serde::Serialize;
 
 use super::blame::counts;
@@ -30,7 +29,7 @@ impl ReconcilePreview {
     pub fn of(replay: &mut Replay) -> Self {
         let (mut preview, end) = (Self::default(), (replay.reached.index, replay.reached.term));
         remedy::reconcile(replay.fsm(), end, &mut preview);
-        preview.0.compact_sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
+        preview.0.sort_by(|a, b| (&a.namespace, &a.job).cmp(&(&b.namespace, &b.job)));
         preview
     }
 

@@ -11,7 +11,6 @@ use raftscope::filter::{Facts, JobFact, carried};
 use raftscope::questions::info::{is_enterprise_entry, type_label};
 use raftscope::render::{Cell, Field, JsonRow, Tone};
 use raftscope::replay::clock::EntryTime;
-use raftscope::types::sort::CompactSort;
 use raftscope::types::{Index, Term};
 use serde::Serialize;
 
@@ -216,7 +215,7 @@ fn carried_ids(facts: &Facts<'_>) -> String {
     let mut parts = Vec::new();
     for (kind, ids) in kinds {
         let mut distinct: Vec<&str> = ids.iter().map(AsRef::as_ref).collect();
-        distinct.compact_sort();
+        distinct.sort();
         distinct.dedup();
         let Some(first) = ids.first() else { continue };
         let short: String = first.chars().take(8).collect();

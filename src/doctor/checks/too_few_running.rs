@@ -5,7 +5,6 @@ use crate::doctor::needs::Objection;
 use crate::doctor::tracker::counts::AllocPhase;
 use crate::doctor::waits::AllocWait;
 use crate::fsm::id::Id;
-use crate::types::sort::CompactSort;
 use crate::words::times;
 
 /// How long allocations may take to be placed while the scheduler has nothing to do for the job.
@@ -158,6 +157,6 @@ fn absent_from<'e>(job: &CheckedJob<'e>, group: Option<&str>) -> Vec<&'e Id> {
             .iter()
             .filter(|(node, _)| allocs.slot_on(group, node).is_none_or(|slot| slot.count.placed() == 0)),
     );
-    absent.compact_sort_by_key(|(_, since)| since.time);
+    absent.sort_by_key(|(_, since)| since.time);
     absent.into_iter().map(|(node, _)| node).collect()
 }

@@ -10,7 +10,6 @@ use crate::doctor::checks::{self, CheckRank};
 use crate::doctor::problem::MINUTE;
 use crate::doctor::{Problem, ProblemObject};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// So many of an object's latest problems are searched for the one that another follows from.
 const CANDIDATES: usize = 64;
@@ -113,7 +112,7 @@ fn leaders(problems: &[Problem]) -> Vec<Option<usize>> {
     for (at, problem) in problems.iter().enumerate() {
         of_object.entry((problem.object_kind, problem.object_name())).or_default().push((at, problem));
     }
-    of_object.values_mut().for_each(|list| list.compact_sort_by_key(|(_, problem)| (problem.since.index, &problem.id)));
+    of_object.values_mut().for_each(|list| list.sort_by_key(|(_, problem)| (problem.since.index, &problem.id)));
     let leader = |problem: &Problem| {
         let candidates = |kind, name: String| {
             let list = of_object.get(&(kind, name)).map(Vec::as_slice).unwrap_or_default();
@@ -225,7 +224,7 @@ fn regroup<'p, K: Ord>(
         }
     }
     for mut units in by_key.into_values() {
-        units.compact_sort_by_key(|unit| (unit.from, &unit.lead.id));
+        units.sort_by_key(|unit| (unit.from, &unit.lead.id));
         let (mut runs, mut reach) = (Vec::<Vec<Unit<'p>>>::new(), Index(0));
         for unit in units {
             let (from, to) = (unit.from, unit.to);

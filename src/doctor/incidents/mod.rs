@@ -14,7 +14,6 @@ use serde::Serialize;
 use super::checks::{self, CheckRank};
 use super::problem::short_hash;
 use super::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
-use crate::types::sort::CompactSort;
 use grouping::Bond;
 
 /// Problems that share a cause, an error, a node or a trait of their nodes; or one problem alone.
@@ -109,7 +108,7 @@ pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
         }
         incidents.push(incident);
     }
-    incidents.compact_sort_by_cached_key(|incident| {
+    incidents.sort_by_cached_key(|incident| {
         let urgency = incident.open.then_some((
             incident.severity,
             Reverse(incident.described.down),
@@ -144,8 +143,8 @@ impl IncidentSummary {
         let is_of_nodes = leads.iter().all(|lead| lead.object_kind == ProblemObject::Node);
         let [mut current, mut leads] =
             [all, leads].map(|list| Vec::from_iter(list.iter().copied().filter(|problem| problem.open == open)));
-        current.compact_sort_by_cached_key(|problem| telling(problem));
-        leads.compact_sort_by_cached_key(|problem| telling(problem));
+        current.sort_by_cached_key(|problem| telling(problem));
+        leads.sort_by_cached_key(|problem| telling(problem));
         // A drain gives way to ineligibility, and the nodes still belong together.
         let node = current.iter().find(|problem| problem.object_kind == ProblemObject::Node);
         if let Some(node) = node.filter(|_| is_of_nodes && matches!(bond, Bond::Place(_))) {
@@ -184,7 +183,7 @@ impl IncidentSummary {
 
     /// `problems` are those of its own that are listed.
     pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
-        problems.compact_sort_by_cached_key(|problem| telling(problem));
+        problems.sort_by_cached_key(|problem| telling(problem));
         let is_whole =
             problems.len() == self.described.problems && problems.iter().all(|problem| problem.open == self.open);
         Incident {

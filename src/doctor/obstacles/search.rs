@@ -17,7 +17,6 @@ use crate::doctor::{Mark, ProblemObject, causes};
 use crate::fsm::row::Alloc;
 use crate::fsm::table::{TableName, global};
 use crate::rows::Row;
-use crate::types::sort::CompactSort;
 
 pub(super) struct ClusterSearch<'s, 'e> {
     pub job: &'e CheckedJob<'e>,
@@ -122,7 +121,7 @@ impl<'e> ClusterSearch<'_, 'e> {
         }
         let shared = holders.into_iter().filter(|(_, holders)| holders.len() > 1);
         let words = shared.map(|((node, port), mut holders)| {
-            holders.compact_sort();
+            holders.sort();
             format!("port {} on {node}, held by {}", port.number, holders.join(" and "))
         });
         words.collect()

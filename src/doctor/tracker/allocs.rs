@@ -17,7 +17,6 @@ use crate::entry::body::task_events::AllocTasks;
 use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default)]
@@ -67,7 +66,7 @@ impl TrackedAlloc {
     fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, stored: &StoredValues<'_>) {
         let origin = self.job;
         let job = &|| stored.job(origin?);
-        tasks.tasks.0.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
         if !tasks.tasks.0.is_empty() {
             // A new version can lack a task that was handed down.
             let is_reported = |task: &TrackedTask| tasks.tasks.0.iter().any(|(name, _)| **name == *task.name);
@@ -198,7 +197,7 @@ impl Tracker {
         let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
         let mut allocs: Vec<_> =
             state.allocs().filter(|a| a.client_status != "complete" || !is_done(&a.job_key)).collect();
-        allocs.compact_sort_by_key(|alloc| alloc.indexes.create);
+        allocs.sort_by_key(|alloc| alloc.indexes.create);
         for alloc in allocs {
             let value = stored.value(alloc.origin);
             let details: AllocDetails<'_> = value.read();

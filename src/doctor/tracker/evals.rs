@@ -13,7 +13,6 @@ use crate::entry::body::eval::EvalBody;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Eval, Job};
 use crate::fsm::state::State;
-use crate::types::sort::CompactSort;
 
 /// So many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
 const FLOOD: usize = 50;
@@ -123,7 +122,7 @@ impl Tracker {
 
     pub(super) fn load_evals(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
         let mut evals: Vec<_> = state.evals_of(&job.key).filter(|e| e.indexes.create >= job.indexes.create).collect();
-        evals.compact_sort_by_key(|eval| (eval.indexes.modify, &eval.id));
+        evals.sort_by_key(|eval| (eval.indexes.modify, &eval.id));
         let mut tracked = TrackedJob::default();
         for eval in evals.iter().filter(|eval| ["blocked", "complete", "failed"].contains(&eval.status.as_str())) {
             let value = stored.value(eval.origin);
@@ -152,7 +151,7 @@ impl Tracker {
             *known = Some(found);
         }
         if evals.len() >= FLOOD && job.parent_id.is_empty() {
-            evals.compact_sort_by_key(|eval| eval.indexes.create);
+            evals.sort_by_key(|eval| eval.indexes.create);
             for eval in evals {
                 let at = Mark::at(eval.indexes.create, stored.value(eval.origin).read::<EvalDetails<'_>>().create_time);
                 self.job_mut(&job.key).note_new_eval(eval, at);

@@ -15,7 +15,6 @@ use crate::doctor::needs::JobNeeds;
 use crate::doctor::stored::StoredValues;
 use crate::fsm::state::State;
 use crate::replay::Replayed;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 #[derive(Debug, Default)]
@@ -103,7 +102,7 @@ impl Tracker {
             self.jobs.iter().filter_map(|(key, job)| Some((key.clone(), job.overlap_changed?))).collect();
         self.jobs.values_mut().for_each(|tracked| (tracked.live_launch, tracked.evals) = (None, None));
         let mut jobs: Vec<_> = state.jobs().collect();
-        jobs.compact_sort_by_key(|job| job.indexes.create);
+        jobs.sort_by_key(|job| job.indexes.create);
         for job in jobs.iter().copied() {
             let is_live = job.status != "dead";
             let is_counted = |parent: JobKey| {

@@ -9,7 +9,6 @@ use crate::doctor::stored::StoredValues;
 use crate::entry::body::details::{NodeDetails, NodeEventDetails};
 use crate::fsm::row::{Node, NodeEvent};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 pub struct TrackedNode {
     pub name: String,
@@ -94,7 +93,7 @@ impl TrackedNode {
         for (prefix, pairs) in [("node", own), ("attr", attributes.0), ("meta", meta.0)] {
             properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
         }
-        properties.compact_sort();
+        properties.sort();
         TrackedNode {
             name: if name.is_empty() { short(&node.id) } else { name.into() },
             datacenter: datacenter.into(),
@@ -177,8 +176,8 @@ fn traits(node: &Node, details: &NodeDetails<'_>) -> Vec<Arc<str>> {
     let versions = details.attributes.0.iter().filter(|(key, _)| key.ends_with(".version"));
     let mut versions =
         Vec::from_iter(versions.filter_map(|(key, value)| Some(format!("{key} = {}", shown_meta(key, value)?))));
-    meta.compact_sort();
-    versions.compact_sort();
+    meta.sort();
+    versions.sort();
     own.chain(meta).chain(versions).map(Into::into).collect()
 }
 
@@ -190,7 +189,7 @@ fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
         description: (driver.is_detected && !driver.is_healthy).then(|| message(&driver.description)).flatten(),
         updated: Mark::of_go_time(written, driver.updated),
     }));
-    drivers.compact_sort_by(|a, b| a.name.cmp(&b.name));
+    drivers.sort_by(|a, b| a.name.cmp(&b.name));
     drivers
 }
 

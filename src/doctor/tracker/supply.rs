@@ -18,7 +18,6 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::State;
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 /// Finished runs are most of a large state, and no check looks into them.
 pub(super) fn is_finished_run(job: &Job) -> bool {
@@ -58,7 +57,7 @@ impl Tracker {
         tracked.allocs.reset(job);
         tracked.allocs.misplaced.retain(|id, _| state.alloc(id).is_some());
         let mut allocs: Vec<_> = state.allocs_of(&job.key).collect();
-        allocs.compact_sort_by_key(|alloc| (alloc.indexes.create, &alloc.id));
+        allocs.sort_by_key(|alloc| (alloc.indexes.create, &alloc.id));
         for alloc in allocs {
             let was_working =
                 self.allocs.get_mut(&alloc.id).and_then(|alloc| alloc.phase.take()) == Some(AllocPhase::Working);

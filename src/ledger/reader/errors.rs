@@ -13,7 +13,6 @@ use crate::history::panic::{PanicCandidate, PanicClue};
 use crate::history::{ErrorText, best_fitting};
 use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 use crate::words::kind;
 
@@ -31,7 +30,7 @@ impl LedgerFile {
         let mut others = self.read(|conn| Ok(conn.rows(sql, [], refusal)?))?;
         others.retain(|other| acts.binary_search_by_key(&other.at.index, Act::index).is_err());
         acts.extend(others);
-        acts.compact_sort_by_key(Act::index);
+        acts.sort_by_key(Act::index);
         let (error, mut found) = (ErrorText::new(text), Vec::new());
         for act in acts {
             let sql = "SELECT type FROM entry WHERE idx = ?";

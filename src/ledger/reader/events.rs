@@ -19,7 +19,6 @@ use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, migrate};
 use crate::replay::clock::EntryTime;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 use crate::words::{Event, kind};
 
 /// A page has the acts of so many entries.
@@ -143,13 +142,13 @@ impl LedgerFile {
         more.extend(
             specs.filter(|act| entries.contains(&act.at.index)).map(|act| PlacedAct { place: act.at.index, act }),
         );
-        more.compact_sort_by_key(|other| other.place);
+        more.sort_by_key(|other| other.place);
         let mut more = VecDeque::from(more);
         let mut pass = |rows: Vec<ActRow>, last: Index| {
             let own = rows.into_iter().filter(|row| row.until.is_none());
             let mut page: Vec<_> = own.map(|row| PlacedAct { place: row.act.at.index, act: row.act }).collect();
             page.extend(more.drain(..more.partition_point(|other| other.place <= last)));
-            page.compact_sort_by_key(|placed| placed.place);
+            page.sort_by_key(|placed| placed.place);
             take(page.into_iter().map(|placed| placed.act).collect())
         };
         let (mut first, end) = entries.into_inner();

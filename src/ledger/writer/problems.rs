@@ -10,7 +10,6 @@ use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, revisions};
-use crate::types::sort::CompactSort;
 
 /// What the last commit saved.
 pub(super) struct SavedProblems {
@@ -121,7 +120,7 @@ impl LedgerWriter<'_> {
         }
         let Some(from) = from else { return };
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
-        problems.compact_sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
+        problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
         problems.iter_mut().for_each(|problem| problem.seconds = None);
         if from <= self.last || saved.is_none_or(|saved| saved.problems != problems) {
@@ -166,7 +165,7 @@ impl LedgerWriter<'_> {
             changed.extend(account.new.iter().filter(|row| !account.kept.contains(row)));
         }
         // A new row must not take the ID of one that is yet to be written back.
-        changed.compact_sort_by_cached_key(|row| (row.id.is_none(), row.found, key(&row.problem)));
+        changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, key(&row.problem)));
         changed.into_iter().try_for_each(|row| self.insert_problem(row))?;
         Unrecorded::Problems.filled(conn, index(from), index(self.end))
     }

@@ -12,7 +12,6 @@ use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
 use crate::ledger::sql::{CachedQueries, int};
 use crate::replay::{Rebased, Replayed};
-use crate::types::sort::CompactSort;
 use crate::types::{JobKey, Position};
 
 /// A table in which each row holds until the next one of the same job.
@@ -89,7 +88,7 @@ impl LedgerWriter<'_> {
         let mut keys: Vec<&JobKey> = state.jobs().map(|job| &job.key).collect();
         // A summary can outlive its job.
         keys.extend(state.summaries().map(|(key, _)| key));
-        keys.compact_sort();
+        keys.sort();
         keys.dedup();
         for key in keys {
             let job = JobPair::now(key, state);

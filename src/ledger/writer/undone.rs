@@ -18,7 +18,6 @@ use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
 use crate::replay::Replay;
 use crate::rows::StateRow;
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// How a log relates to the ledger's current history, if not as raft allows.
 #[derive(Default)]
@@ -88,7 +87,7 @@ impl Divergence {
         let gaps = replay.holdings.holes.iter().map(|hole| int(hole.last.0));
         let snapshots = evidence.snapshots.iter().map(|snapshot| int(snapshot.info().index.0));
         let mut restores: Vec<i64> = gaps.chain(snapshots).chain([first - 1]).collect();
-        restores.compact_sort();
+        restores.sort();
         restores.dedup();
         for restore in restores.into_iter().filter(|idx| evidence.restored_at(index(*idx))) {
             let before = dated(log, first..=restore);

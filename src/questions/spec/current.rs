@@ -9,7 +9,6 @@ use crate::error::Error;
 use crate::fsm::row::Job;
 use crate::fsm::state::State;
 use crate::rows::Bodies;
-use crate::types::sort::CompactSort;
 
 #[non_exhaustive]
 pub struct RunnableJob {
@@ -23,7 +22,7 @@ pub struct RunnableJob {
 /// Sorted by namespace and ID. A job keeps its submitted file if that gives the same job again, unless `always_json`.
 pub fn runnable_jobs(state: &State, bodies: &dyn Bodies, always_json: bool) -> Result<Vec<RunnableJob>, Error> {
     let mut jobs: Vec<_> = state.jobs().filter(|job| job.parent_id.is_empty()).collect();
-    jobs.compact_sort_by_key(|job| &job.key);
+    jobs.sort_by_key(|job| &job.key);
     let runnable = |job: &Arc<Job>| {
         let spec = SpecKeeper::new(job.key.clone()).spec(None, state, bodies)?;
         let spec = spec.ok_or_else(|| Error::Internal(format!("job {} has no specification", job.key)))?;

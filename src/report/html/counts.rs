@@ -8,7 +8,6 @@ use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
 use crate::audit::words::{self, FaultWords, job_name};
 use crate::report::{Chart, LogView, ReportPage};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, IndexSpan};
 
 /// A fault, and what is said of it.
@@ -187,7 +186,7 @@ fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) 
 /// Findings about anything else than counts, under their headings.
 fn findings(mut findings: Vec<&Finding>, explained: &EntrySet) -> Markup {
     let heading = |finding: &&Finding| words::heading(finding.kind);
-    findings.compact_sort_by_key(heading);
+    findings.sort_by_key(heading);
     html! {
         @for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
             (folding(findings.len(), findings.first().map_or("", heading), html! {

@@ -15,7 +15,6 @@ use crate::report::axis::{AxisTick, TimeAxis};
 use crate::report::fit::Allowance;
 use crate::report::lanes::{self, ActMark, TimelineLane};
 use crate::report::postmortem::{PostMortem, mark};
-use crate::types::sort::CompactSort;
 
 /// Further incidents, and further lanes of one incident, are folded.
 const INCIDENTS: usize = 40;
@@ -170,9 +169,9 @@ impl Drawing<'_> {
     /// What a lane has room for, oldest first. Important items are kept first, then the newest.
     fn kept<'i, T>(&self, items: &'i [T], is_important: fn(&T) -> bool, at: fn(&T) -> Mark) -> Vec<&'i T> {
         let mut items: Vec<&T> = items.iter().collect();
-        items.compact_sort_by_key(|item| Reverse((is_important(item), at(item).index)));
+        items.sort_by_key(|item| Reverse((is_important(item), at(item).index)));
         let mut items = Allowance::new(128, self.parts).take(&items).0.to_vec();
-        items.compact_sort_by_key(|item| at(item).index);
+        items.sort_by_key(|item| at(item).index);
         items
     }
 
@@ -228,7 +227,7 @@ impl Drawing<'_> {
     fn dots(&self, marks: &[&ActMark<'_>]) -> Markup {
         let marks = marks.iter().filter(|mark| !self.axis.begins_after(mark.act.at));
         let mut dots: Vec<_> = marks.map(|mark| (self.axis.percent(mark.act.at), mark)).collect();
-        dots.compact_sort_by(|a, b| a.0.total_cmp(&b.0));
+        dots.sort_by(|a, b| a.0.total_cmp(&b.0));
         html! {
             @for (i, (x, mark)) in dots.iter().enumerate() {
                 @let by = visible(&mark.act.by);
@@ -260,7 +259,7 @@ impl Drawing<'_> {
             lines.push((problem.since, html! { (look(problem).sign) " " (visible(&problem.text)) }));
             lines.extend(problem.until.map(|until| (until, html! { "ended: " (problem.check.replace('_', " ")) })));
         }
-        lines.compact_sort_by_key(|(at, _)| at.index);
+        lines.sort_by_key(|(at, _)| at.index);
         html! { @for (at, line) in lines { li { span.quiet { (self.moments.at(at)) } " " (line) } } }
     }
 }

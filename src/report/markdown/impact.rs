@@ -7,7 +7,6 @@ use super::text::{ReportClock, cell, table};
 use super::{NumberedIncident, check_words};
 use crate::doctor::{LowestCapacity, Mark, Problem, ProblemObject};
 use crate::report::fit::Allowance;
-use crate::types::sort::CompactSort;
 use crate::words::{counted, first_of, time_span};
 
 const JOBS: usize = 80;
@@ -50,11 +49,9 @@ pub(super) fn section(incidents: &[NumberedIncident<'_>], clock: ReportClock, pa
         return String::new();
     }
     let now = clock.today;
-    by_name
-        .values_mut()
-        .for_each(|job| job.problems.compact_sort_by_key(|problem| (problem.since.time, problem.since.index)));
+    by_name.values_mut().for_each(|job| job.problems.sort_by_key(|problem| (problem.since.time, problem.since.index)));
     let mut jobs = Vec::from_iter(by_name);
-    jobs.compact_sort_by_cached_key(|(_, job)| {
+    jobs.sort_by_cached_key(|(_, job)| {
         let lowest = job.lowest();
         let is_down = lowest.is_some_and(|lowest| lowest.capacity.working == 0);
         let nanos = lowest.map_or_else(|| job.length(now), |lowest| job.length_at(lowest, now)).nanos;

@@ -9,7 +9,6 @@ use crate::doctor::{Mark, Problem, ProblemCause};
 use crate::report::fit::Allowance;
 use crate::report::postmortem::{LaneKey, PersonAct, PostMortem};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 use crate::words::times::TimeStyle;
 use crate::words::{counted, first_of};
 
@@ -57,14 +56,14 @@ pub(super) fn section(
     if rows.is_empty() {
         return String::new();
     }
-    rows.compact_sort_by_cached_key(|row| {
+    rows.sort_by_cached_key(|row| {
         (row.kind.max(RowKind::Began), row.incident, Reverse(row.at.index), row.text.clone())
     });
     let (kept, rest) = Allowance::new(ROWS, parts).take(&rows);
     let mut kept = Vec::from_iter(kept);
     // A problem can begin before the entry that reports it, so times decide where all rows have one.
     let has_times = kept.iter().all(|row| row.at.time.is_some());
-    kept.compact_sort_by_key(|row| {
+    kept.sort_by_key(|row| {
         (
             row.at.time.filter(|_| has_times).map(|time| time.as_second()),
             row.at.index,

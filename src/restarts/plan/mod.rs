@@ -9,7 +9,6 @@ use super::json::Seconds;
 use super::threshold::Amount;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, JobKey};
 
 mod emit;
@@ -87,7 +86,7 @@ pub fn plan(state: &State, index: Index, request: &RestartRequest) -> Result<Res
     let refused = request.refusal(state, job);
     let mut allocs: Vec<&Arc<Alloc>> = state.allocs_of(&request.job).collect();
     // The command takes them in the order in which the server lists them.
-    allocs.compact_sort_by(|a, b| a.id.cmp(&b.id));
+    allocs.sort_by(|a, b| a.id.cmp(&b.id));
     let (mut restarted, mut skipped) = (Vec::new(), Vec::new());
     for alloc in &allocs {
         match request.reason_to_skip(alloc).or_else(|| refused.clone()) {

@@ -21,7 +21,6 @@ use foldhash::fast::FixedState;
 use sha2::{Digest, Sha256};
 
 use super::json_text;
-use crate::types::sort::CompactSort;
 use credentials::{SecretSpan, is_token};
 use secrecy::{SearchMode, TextClass};
 
@@ -214,7 +213,7 @@ impl Redactor {
 
     /// Spans that overlap share one marker.
     fn with_markers(&mut self, text: &str, mut spans: Vec<SecretSpan>) -> String {
-        spans.compact_sort_by_key(|span| (span.range.start, std::cmp::Reverse(span.range.end)));
+        spans.sort_by_key(|span| (span.range.start, std::cmp::Reverse(span.range.end)));
         let (mut out, mut done) = (String::new(), 0);
         let mut spans = spans.into_iter().peekable();
         while let Some(SecretSpan { range: Range { mut start, mut end }, name }) = spans.next() {

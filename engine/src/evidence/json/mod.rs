@@ -17,7 +17,6 @@ use serde_json::value::RawValue;
 use super::file::{File, Pieces};
 use super::log::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Record, Remarks};
 use super::sequence::{BadEntry, Sequence};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, IndexSpan, Term};
 
 /// The message type whose body has maps as keys.
@@ -175,7 +174,7 @@ impl JsonLog {
         }
         if !log.entries.is_sorted_by(|a, b| a.index < b.index) {
             notes.push("the entries are not in order of index in the file; they are read in that order".into());
-            log.entries.compact_sort_by_key(|entry| entry.index);
+            log.entries.sort_by_key(|entry| entry.index);
             let text = |entry: &EntryText| log.file.read_up_to(entry.offset, entry.len as usize).unwrap_or_default();
             let mut differ = false;
             let before = log.entries.len();

@@ -17,7 +17,6 @@ use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 
 use super::log::{EvidenceError, Log, Record, Scanned};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 pub use find::{open, open_dir, open_file};
@@ -96,7 +95,7 @@ impl Carver {
                 spots.push(CarvedSpot { key: key(record), spot, live: None });
             }
         });
-        spots.compact_sort_by_key(|found| (found.key, found.spot));
+        spots.sort_by_key(|found| (found.key, found.spot));
         spots.dedup_by_key(|found| found.key);
         for CarvedSpot { key: wanted, spot, live } in strangers(spots, log)? {
             let mut flow = ControlFlow::Continue(());

@@ -11,7 +11,6 @@ use super::super::file::File;
 use super::super::place::{Dir, DirEntry};
 use super::{Promise, Snapshot, SnapshotInfo, highest_index};
 use crate::evidence::configuration::Server;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 const META: &str = "meta.json";
@@ -61,7 +60,7 @@ pub fn list(dir: &Dir) -> Vec<Snapshot> {
         DirEntry::File(_) => None,
     });
     let mut found: Vec<Snapshot> = dirs.filter_map(|dir| in_dir(&dir)).collect();
-    found.compact_sort_by(|a, b| (a.info.index, a.info.term, &a.info.id).cmp(&(b.info.index, b.info.term, &b.info.id)));
+    found.sort_by(|a, b| (a.info.index, a.info.term, &a.info.id).cmp(&(b.info.index, b.info.term, &b.info.id)));
     // A server removes old snapshots file by file.
     for older in found.iter_mut().rev().skip(1) {
         older.is_leftover |= older.state.is_empty();

@@ -6,7 +6,6 @@ use super::super::bolt::Bolt;
 use super::super::bolt::facts::{BoltFacts, Stable};
 use super::super::bolt::meta::Meta;
 use super::super::file::File;
-use crate::types::sort::CompactSort;
 
 /// One segment as the metadata lists it. It ends where the next one begins.
 #[derive(Clone, Debug, Deserialize, PartialEq, Eq)]
@@ -99,7 +98,7 @@ fn read_state(bolt: &Bolt, meta: &Meta) -> Result<(Vec<Listed>, Stable), String>
     })?;
     let state = state.map_err(|error| format!("the list of segments cannot be decoded: {error}"))?;
     let mut segments = state.segments.unwrap_or_default();
-    segments.compact_sort_by_key(|segment| (segment.base_index, segment.id));
+    segments.sort_by_key(|segment| (segment.base_index, segment.id));
     let mut stable = Stable::default();
     if let Some(root) = buckets.root("stable") {
         pairs(root, &mut |key, value| stable.take(key, value, u64::from_le_bytes))?;

@@ -11,7 +11,6 @@ use super::super::{Damage, EvidenceError};
 use super::meta::Listed;
 use super::segment::{self, EntrySpan, Segment, SegmentContent};
 use crate::types::Index;
-use crate::types::sort::CompactSort;
 
 /// So many segments are kept open, the oldest first: a server that removes one does not take it from its reader then.
 /// With segments of 64 MiB these are 8 GiB.
@@ -182,7 +181,7 @@ pub fn listed(segments: &[Listed], files: Vec<SegmentFile>) -> (Vec<SegmentPart>
 /// The parts by id where no list of them can be read: a segment voids all entries of older ones from its own base
 /// index on.
 pub fn unlisted(mut files: Vec<SegmentFile>) -> (Vec<SegmentPart>, Vec<SegmentFile>) {
-    files.compact_sort_by_key(|file| file.id);
+    files.sort_by_key(|file| file.id);
     let mut parts: Vec<SegmentPart> = Vec::new();
     let mut voided = Vec::new();
     for file in files {

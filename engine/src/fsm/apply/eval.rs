@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::entry::body::eval::{EvalBody, EvalDelete, EvalUpdate};
-use crate::types::sort::CompactSort;
 
 impl Txn<'_> {
     pub(in crate::fsm) fn eval_row(&self, body: &EvalBody<'_>) -> Eval {
@@ -132,7 +131,7 @@ impl Txn<'_> {
     fn delete_evals_by_filter(&mut self, request: &EvalDelete<'_>) -> Applied {
         let matches = eval_filter::parse(&request.filter).map_err(Refusal)?;
         let mut rows: Vec<Arc<Eval>> = self.state.evals().cloned().collect();
-        rows.compact_sort_by(|a, b| (a.indexes.create, &a.id).cmp(&(b.indexes.create, &b.id)));
+        rows.sort_by(|a, b| (a.indexes.create, &a.id).cmp(&(b.indexes.create, &b.id)));
         let from = Id::new(&request.next_token);
         // An allocation counts for the evaluation that it names, even if that is about another job.
         let mut allocs_of: HashMap<Id, Vec<Arc<Alloc>>> = HashMap::new();

@@ -1,12 +1,11 @@
 //! ReconcileJobSummaries, which computes every summary anew (docs/nomad/fsm.md 2.12).
 
 use super::*;
-use crate::types::sort::CompactSort;
 
 impl Txn<'_> {
     pub(super) fn reconcile_job_summaries(&mut self) -> Applied {
         let mut jobs: Vec<Arc<Job>> = self.state.jobs().cloned().collect();
-        jobs.compact_sort_by(|a, b| a.key.cmp(&b.key));
+        jobs.sort_by(|a, b| a.key.cmp(&b.key));
         let children = count_children(&jobs);
         for job in &jobs {
             let row = if job.is_parent() {

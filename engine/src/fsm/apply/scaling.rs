@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::entry::body::job::{ScalingBody, ScalingEventRegister};
-use crate::types::sort::CompactSort;
 
 /// Per task group.
 const EVENTS_KEPT: usize = 20;
@@ -102,7 +101,7 @@ impl Txn<'_> {
             }
             None => groups.push(((*request.task_group).into(), vec![event])),
         }
-        groups.compact_sort_by(|a, b| a.0.cmp(&b.0));
+        groups.sort_by(|a, b| a.0.cmp(&b.0));
         self.put_row(TableName::ScalingEvents, &key, self.made(None, Detail::ScalingEvents(groups)));
         self.applied("scaling_event")
     }

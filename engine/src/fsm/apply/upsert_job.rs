@@ -6,7 +6,6 @@ use super::*;
 use crate::entry::body::job::{CsiPluginConfigBody, GroupBody, JobBody, JobRegister, VolumeRequestBody};
 use crate::entry::content::Digest;
 use crate::fsm::csi::PluginTask;
-use crate::types::sort::CompactSort;
 
 const SUBMISSIONS_KEPT: usize = 6;
 
@@ -115,7 +114,7 @@ impl Txn<'_> {
             return;
         }
         row.push(Submission { version: job.version, job_modify_index: self.index, origin });
-        row.compact_sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
+        row.sort_by_key(|s| Reverse((s.job_modify_index, s.version)));
         row.truncate(SUBMISSIONS_KEPT);
         self.put_row(TableName::JobSubmissions, &job.key, self.made(None, Detail::Submissions(row)));
     }

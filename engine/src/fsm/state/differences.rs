@@ -9,7 +9,6 @@ use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Alloc, GroupSummary, Job, Summary};
 use crate::types::JobKey;
-use crate::types::sort::CompactSort;
 
 /// The rows in which two states differ, in words, jobs and summaries first.
 pub fn differences(ours: &State, theirs: &State) -> Vec<String> {
@@ -92,7 +91,7 @@ pub(super) fn differing<K: Clone + Hash + Ord, V>(
 ) -> Vec<K> {
     let all = a.keys().chain(b.keys().filter(|key| !a.contains_key(key)));
     let mut keys: Vec<K> = all.filter(|key| !is_same(key)).cloned().collect();
-    keys.compact_sort();
+    keys.sort();
     keys
 }
 

@@ -18,7 +18,6 @@ use crate::entry::message_type::MessageTypes;
 use crate::entry::writer::WriterSigns;
 use crate::evidence::{DamageKind, Evidence, EvidenceError, Scanned};
 use crate::fsm::rules::Rules;
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Version};
 use probe::Probe;
 use survey::{Era, Survey};
@@ -58,7 +57,7 @@ fn candidates(signs: &WriterSigns) -> Vec<Version> {
     let client = signs.newest_client.filter(|client| (Version::OLDEST..=Version::NEWEST).contains(client));
     let writer = signs.possible();
     let mut versions: Vec<Version> = releases().chain(client).filter(|version| writer.contains(*version)).collect();
-    versions.compact_sort();
+    versions.sort();
     versions.dedup();
     versions
 }

@@ -10,7 +10,6 @@ use crate::fsm::outcome::{FsmStep, Outcome};
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, differences};
 use crate::replay::rules::{Dissent, DissentKind};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Version};
 
 /// What a branch made of an entry on which the branches disagree.
@@ -141,7 +140,7 @@ impl Probe {
     /// The versions that nothing has ruled out, oldest first.
     pub fn fitting(&self) -> Vec<Version> {
         let mut versions: Vec<Version> = self.branches.iter().flat_map(|branch| branch.fsm.versions()).collect();
-        versions.compact_sort();
+        versions.sort();
         versions
     }
 

@@ -9,7 +9,6 @@ use crate::entry::split;
 use crate::entry::writer::WriterSigns;
 use crate::evidence::snapshot::Snapshot;
 use crate::evidence::{Evidence, EvidenceError, LogType};
-use crate::types::sort::CompactSort;
 use crate::types::{Index, Term};
 
 /// How many entries of each type and term have their keys read. One would do, but parts of a request can be nil.
@@ -54,7 +53,7 @@ impl Survey {
                 None => terms.push((info.term, Era { first: info.index, signs, ..Era::default() })),
             }
         }
-        terms.compact_sort_by_key(|(_, era)| era.first);
+        terms.sort_by_key(|(_, era)| era.first);
         for (_, term) in terms {
             match survey.eras.last_mut() {
                 Some(era) if !era.signs.contradict(&term.signs) => {

@@ -2,7 +2,6 @@
 //! 7.3).
 
 use super::{Row, default, filled, json, zeros};
-use crate::types::sort::CompactSort;
 
 /// Canonicalizes the node of a register or of a snapshot.
 pub fn node(node: &mut Row) {
@@ -38,7 +37,7 @@ fn processors(resources: &mut Row) {
         _ => usable().map(speed).fold(0, i64::saturating_add),
     };
     let mut ids: Vec<i64> = usable().map(|core| core.int("ID")).collect();
-    ids.compact_sort();
+    ids.sort();
     if let Some(cpu) = resources.get_mut("Cpu") {
         cpu.set("CpuShares", shares);
         cpu.set("TotalCpuCores", ids.len());

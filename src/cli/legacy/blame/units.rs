@@ -9,7 +9,6 @@ use raftscope::entry::message_type::MessageTypes;
 use raftscope::fsm::state::State;
 use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Rebased, Replayed, Subscriber};
-use raftscope::types::sort::CompactSort;
 use raftscope::types::{Index, JobKey, Term};
 use serde::Serialize;
 
@@ -119,7 +118,7 @@ impl ParentAccounts {
         for (account, value) in self.0.iter_mut().zip(stored) {
             let children = state.children(parent).filter(|job| value > 0 && job.status.as_str() == account.status);
             let mut children: Vec<&Arc<str>> = children.map(|job| &job.key.id).collect();
-            children.compact_sort();
+            children.sort();
             let mut children = children.into_iter();
             account.units.clear();
             account.sum = 0;
