@@ -124,6 +124,17 @@ impl Agent {
         text(&self.get("agent/self")["stats"]["raft"], "last_log_index").parse().unwrap()
     }
 
+    /// Saves a backup under this name, in place of an earlier one, and returns its path.
+    pub fn save_backup(&self, name: &str) -> String {
+        let path = self.path(name);
+        // `nomad` refuses to overwrite a file.
+        if fs::exists(&path).unwrap() {
+            fs::remove_file(&path).unwrap();
+        }
+        stdout_of(self.nomad(self.root_secret(), "operator snapshot save").arg(&path));
+        path
+    }
+
     /// Copies the raft directory as it is at one moment.
     pub fn copy_raft(&self, name: &str) -> String {
         let pid = self.process.id();

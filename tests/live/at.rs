@@ -177,7 +177,8 @@ impl Moment {
         Self::record_with(agent, further_lines, || {})
     }
 
-    /// Also runs `also` while the log stands still.
+    /// Also runs `also` while the log stands still. Raft writes an empty entry every minute, which spoils an attempt, so
+    /// `also` must be safe to repeat.
     fn record_with(agent: &Agent, further_lines: &str, also: impl Fn()) -> Self {
         let attempt = |_| {
             let index = eventually(|| {
@@ -300,7 +301,7 @@ fn prints_the_same(version: &str) {
     wait_for(&agent, "allocations?namespace=*", 2, "/ClientStatus", "running");
     let third = Moment::record(&agent, THIRD_MOMENT);
     differences.extend(third.differences(&agent, &agent.copy_raft("third")));
-    let saved = Moment::record_with(&agent, THIRD_MOMENT, || act(&agent, "operator snapshot save third.snap"));
+    let saved = Moment::record_with(&agent, THIRD_MOMENT, || drop(agent.save_backup("third.snap")));
     let backup = agent.path("third.snap");
     differences.extend(saved.differences(&agent, &backup));
     assert!(differences.is_empty(), "{}", differences.join("\n"));

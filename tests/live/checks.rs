@@ -134,9 +134,7 @@ impl<'a> Checks<'a> {
     /// Saves a backup, checks it and returns it.
     pub fn backup(&mut self, acts: &[Act]) -> String {
         self.copies += 1;
-        let name = format!("backup-{}.snap", self.copies);
-        stdout_of(&mut self.agent.nomad(self.agent.root_secret(), &format!("operator snapshot save {name}")));
-        let backup = self.agent.path(&name);
+        let backup = self.agent.save_backup(&format!("backup-{}.snap", self.copies));
         self.older_senders(acts, &history(&[&backup]));
         backup
     }

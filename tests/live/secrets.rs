@@ -15,7 +15,7 @@ use rayon::prelude::*;
 use serde_json::Value;
 
 use crate::agent::{Agent, stdout_of, text};
-use crate::at::{act, nomad_folder};
+use crate::at::nomad_folder;
 use plant::{ENCRYPTED, PLANTED, Planter};
 use readable::{readable, readable_files};
 
@@ -157,7 +157,7 @@ fn api_line(agent: &Agent, evidence: &Evidence) -> Vec<String> {
 fn no_output_shows_a_planted_secret(version: &str) {
     let agent = Agent::start(version);
     let mut secrets = Planter::plant_all(&agent);
-    act(&agent, "operator snapshot save backup.snap");
+    agent.save_backup("backup.snap");
     let log = agent.copy_raft("copy");
 
     let mut show = Command::new(env!("CARGO_BIN_EXE_raftscope"));

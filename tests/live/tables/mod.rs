@@ -71,8 +71,7 @@ impl Operator<'_> {
     }
 
     fn save_backup(&mut self) {
-        let backup = self.agent.path(&format!("{}.snap", self.backups.len()));
-        stdout_of(&mut self.agent.nomad(self.agent.root_secret(), &format!("operator snapshot save {backup}")));
+        let backup = self.agent.save_backup(&format!("{}.snap", self.backups.len()));
         self.backups.push(backup);
     }
 

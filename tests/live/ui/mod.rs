@@ -4,6 +4,7 @@ mod answers;
 mod page;
 mod time_bar;
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -48,7 +49,6 @@ fn populate(agent: &Agent) {
     act(agent, "namespace apply shop");
     act(agent, "node pool apply pool.hcl");
     ["crash", "web", "huge", "nightly", "cart", "plugin"].iter().for_each(|name| submit(agent, name, ""));
-    act(agent, "job periodic force -detach nightly");
     act(agent, "volume register csi.hcl");
     if agent.version != "1.7.7" {
         act(agent, "volume create host.hcl");
@@ -57,12 +57,19 @@ fn populate(agent: &Agent) {
     act(agent, "job scale -detach web 3");
     wait_for(agent, "job/web/deployments", 2, "/Status", "successful");
     wait_for(agent, "allocations", 2, "/ClientStatus", "failed");
+    // Nomad's `jobs/statuses`, which feeds the list of jobs, omits all but one of the jobs that share a ModifyIndex.
+    // One update of the client can end two batch jobs, so the launch waits until `crash` has ended.
+    wait_for(agent, "jobs?prefix=crash", 1, "/Status", "dead");
+    act(agent, "job periodic force -detach nightly");
     wait_for(agent, "allocations", 1, "/ClientStatus", "complete");
     wait_for(agent, "allocations?namespace=*", 4, "/ClientStatus", "running");
     // Their deadlines would end them while the pages are compared.
     for job in ["web-huge", "plugin"] {
         act(agent, &format!("deployment pause {}", text(&agent.get(&format!("job/{job}/deployment")), "ID")));
     }
+    let jobs = agent.jobs();
+    let indexes = HashSet::<_>::from_iter(jobs.iter().map(|job| job["ModifyIndex"].as_u64()));
+    assert_eq!(indexes.len(), jobs.len(), "the real server will omit jobs that share a ModifyIndex: {jobs:#?}");
 }
 
 fn with_ids(agent: &Agent, path: &str) -> String {
@@ -171,7 +178,7 @@ fn shows_the_same(version: &str) {
     pair.compare_servers();
     pair.at_rest(|pair| answers::compare(&agent, &pair.ui, pair.index));
 
-    // The same page once its moment is in the past.
+    // The first page must look the same once its moment is in the past.
     let Pair { mut replayed, real, .. } = pair;
     drop(real);
     act(&agent, "job stop -detach -purge web-huge");
