@@ -1,5 +1,4 @@
-//! `audit` finds what `case.json` of every case expects, and of those kinds nothing else
-//! (`tests/support/findings.rs` says which kinds and causes are due).
+//! `audit` finds what the `case.json` of every case expects, and no other finding of the kinds that cases record.
 
 use std::collections::BTreeMap;
 
@@ -16,14 +15,17 @@ use serde_json::{Value, json};
 
 #[test]
 fn audit_finds_what_each_case_expects_and_nothing_else() {
-    compare_all(Recording::is_due, |recording| {
-        let evidence = recording.evidence.to_str().unwrap();
-        let audit = raftscope(["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"]);
-        let report = audit.json();
-        let told = misjudged(&report, audit.code);
-        assert!(told.is_empty(), "{}\n{}\n{}", audit.line, told.join("\n"), audit.stderr);
-        report
-    });
+    compare_all(
+        |_| true,
+        |recording| {
+            let evidence = recording.evidence.to_str().unwrap();
+            let audit = raftscope(["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"]);
+            let report = audit.json();
+            let told = misjudged(&report, audit.code);
+            assert!(told.is_empty(), "{}\n{}\n{}", audit.line, told.join("\n"), audit.stderr);
+            report
+        },
+    );
 }
 
 #[test]
@@ -55,7 +57,7 @@ fn of_a_case_in_which_nothing_is_wrong_nothing_is_said() {
 
 #[test]
 fn of_the_real_cluster_nothing_but_what_its_case_names_is_more_than_a_note() {
-    let Some(case) = cases::all().into_iter().find(|case| case.name == "real-2.0.5") else { return };
+    let case = cases::named("real-2.0.5");
     let recordings: Vec<_> = case.recordings().into_iter().filter(|recording| recording.rules == "2.0.5").collect();
     assert_eq!(recordings.len(), 3);
     for recording in recordings {
@@ -116,7 +118,7 @@ fn wrong_in(state: &Value) -> Counts {
 fn open_faults_are_exactly_the_counts_that_differ_at_the_end_and_come_first() {
     let mut open = 0;
     let step = if crate::support::full() { 1 } else { 8 };
-    for recording in cases::all().iter().flat_map(|case| case.recordings()).filter(Recording::is_due).step_by(step) {
+    for recording in cases::all().iter().flat_map(|case| case.recordings()).step_by(step) {
         let evidence = recording.evidence.to_str().unwrap();
         let faults = report(&recording)["faults"].clone();
         let is_open: Vec<bool> = faults.as_array().unwrap().iter().map(|fault| fault["wrong_now"] == true).collect();
@@ -143,11 +145,11 @@ fn open_faults_are_exactly_the_counts_that_differ_at_the_end_and_come_first() {
     assert!(open > 50 / step || std::env::var_os("RAFTSCOPE_CASE").is_some(), "{open} counts are wrong");
 }
 
-fn compare_all(due: fn(&Recording) -> bool, audit: fn(&Recording) -> Value) {
+fn compare_all(is_wanted: fn(&Recording) -> bool, audit: fn(&Recording) -> Value) {
     let mut compared = 0;
     let mut failures = Vec::new();
     for case in cases::all() {
-        for recording in case.recordings().into_iter().filter(due) {
+        for recording in case.recordings().into_iter().filter(is_wanted) {
             let Some(expected) = expected(&case, &recording) else { continue };
             let told = differences(expected, printed(&audit(&recording)));
             compared += 1;

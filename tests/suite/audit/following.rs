@@ -49,16 +49,23 @@ fn prints_each_new_finding_once(command: &[&str]) {
     write_bolt(&path, Layout::default(), &mut history, 350).unwrap();
 
     let following = Following::with(command, &path);
-    let mut findings: Vec<Value> = Vec::new();
-    for _ in 0..2 {
+    let append = |entries: &[Entry]| {
         let mut transaction = Transaction::default();
-        history.by_ref().take(200).for_each(|entry| put(&mut transaction, &entry));
+        entries.iter().for_each(|entry| put(&mut transaction, entry));
         Db::open(&path).unwrap().commit(transaction).unwrap();
-        if findings.is_empty() {
-            findings.push(following.next());
-        }
+    };
+    append(&Vec::from_iter(history.by_ref().take(200)));
+    let mut findings: Vec<Value> = vec![following.next()];
+
+    // The last entry cannot be decoded, so its finding shows that the follower has read the whole log.
+    let mut entries = Vec::from_iter(history.by_ref().take(200));
+    let last = entries.last_mut().unwrap();
+    (last.kind, last.data) = (LogType::Command, Vec::new());
+    let last_index = last.index;
+    append(&entries);
+    while !findings.iter().any(|finding| finding["index"] == last_index) {
+        findings.push(following.next());
     }
-    std::thread::sleep(std::time::Duration::from_millis(1100));
     findings.extend(following.end());
     let planted = history.planted().unwrap().index;
     assert!(planted > 350 && findings.iter().any(|f| f["index"] == planted), "{planted}: {findings:#?}");

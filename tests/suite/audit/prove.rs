@@ -56,7 +56,7 @@ fn every_cause_of_every_case_is_confirmed() {
 fn every_cause_is_confirmed_behind_a_snapshot_and_out_of_a_write_ahead_log_too() {
     let mut confirmed = 0;
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {
-        if recording.stores == [Store::Bolt] || !recording.is_due() {
+        if recording.stores == [Store::Bolt] {
             continue;
         }
         let evidence = recording.evidence.to_str().unwrap();

@@ -3,6 +3,8 @@
 mod bad_input;
 #[cfg(unix)]
 mod help_examples;
+#[cfg(unix)]
+mod interrupted;
 mod mistakes;
 mod options;
 mod output_safety;

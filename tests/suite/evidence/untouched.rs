@@ -89,23 +89,10 @@ fn run_all(path: &Path) {
     }
 }
 
-/// Follows a form until it has looked once and once more.
+/// Follows a log until it has been read twice: a follower reads once more after Ctrl-C.
 #[cfg(unix)]
 fn follow(path: &Path) {
-    use std::io::{BufRead, BufReader};
-    use std::process::{Command, Stdio};
-
-    let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"))
-        .args(["audit", "--follow", path.to_str().unwrap()])
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut stderr = BufReader::new(child.stderr.take().unwrap()).lines();
-    assert!(stderr.any(|line| line.unwrap().contains("waiting for new entries")));
-    std::thread::sleep(std::time::Duration::from_millis(600));
-    crate::support::run::interrupt(&child);
-    assert_eq!(child.wait().unwrap().code(), Some(130));
+    crate::follow::program::Following::with(&["audit", "--follow"], path).end();
 }
 
 #[cfg(not(unix))]
@@ -198,53 +185,4 @@ fn only_earlier_files_of_raftscope_are_replaced() {
     symlink(path("page.html"), path("latest")).unwrap();
     run("report -o", &path("latest")).expect_code(0);
     assert!(path("latest").is_symlink() && fs::read(path("page.html")).unwrap() == page);
-}
-
-#[cfg(unix)]
-#[test]
-fn a_run_that_is_ended_early_leaves_nothing_behind() {
-    use std::process::{Command, Stdio};
-    use std::time::Instant;
-
-    use crate::support::synth::bolt::Layout;
-    use crate::support::synth::history::{History, Plot};
-    use crate::support::synth::write_bolt;
-
-    let evidence = tempdir().unwrap();
-    let log = evidence.path().join("raft.db");
-    write_bolt(&log, Layout::default(), &mut History::new(Plot { seed: 12, ..Plot::default() }), 2000).unwrap();
-    let start = |command: &str, out: &TempDir| {
-        let mut child = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-        child.args(command.split(' ')).arg(out.path().join("made")).arg(&log);
-        child.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
-    };
-    let mut commands = vec!["report -o", "audit --exit-zero --db"];
-    if cfg!(feature = "parquet") {
-        commands.push("export --cluster c --server s -o");
-    }
-    let timed = |command: &str| {
-        let (begun, out) = (Instant::now(), tempdir().unwrap());
-        assert!(start(command, &out).wait().unwrap().success());
-        (begun.elapsed(), stamps(out.path()).len())
-    };
-    for command in commands {
-        let (mut whole, made) = timed(command);
-        for (part, signal) in ["INT", "TERM", "KILL"].into_iter().enumerate() {
-            // A signal can hit the moment in which the finished files get their names, but not every time.
-            for attempts_left in (0..5).rev() {
-                let out = tempdir().unwrap();
-                let mut child = start(command, &out);
-                std::thread::sleep(whole.mul_f64((part + 2) as f64 / 6.0));
-                let kill = format!("kill -{signal} {}", child.id());
-                Command::new("sh").args(["-c", &kill]).status().unwrap();
-                child.wait().unwrap();
-                let left = stamps(out.path());
-                if [1, made].contains(&left.len()) {
-                    break;
-                }
-                assert!(attempts_left > 0, "{command}, {signal}: {:?}", left.keys());
-                (whole, _) = timed(command);
-            }
-        }
-    }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use crate::support::run::interrupt;
+use crate::support::run::{interrupt, send_signal};
 
 /// For a line, on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -71,7 +71,7 @@ impl Following {
 
     /// Sends SIGTERM; the lines that were not read yet.
     pub fn terminate(mut self) -> Vec<Value> {
-        assert!(Command::new("sh").args(["-c", &format!("kill {}", self.child.id())]).status().unwrap().success());
+        send_signal(&self.child, "TERM");
         assert_eq!(self.child.wait().unwrap().code(), Some(0), "{:?}", Vec::from_iter(&self.stderr));
         self.stdout.iter().map(|line| serde_json::from_str(&line).unwrap()).collect()
     }

@@ -1,11 +1,10 @@
-//! A run with `--db` that is killed, at whatever moment: the ledger is what it was before, and the next run goes on from
-//! there to what a whole run comes to.
+//! A run with `--db` that is killed leaves the ledger as it was, and the next run completes it.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use crate::support::commands::run_to;
+use crate::support::run::{kill_at_file_size, runs_until};
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{History, Plot};
 use crate::support::synth::{put, write_bolt};
@@ -14,11 +13,18 @@ use rusqlite::Connection;
 const FIRST: u64 = 1_500;
 const SECOND: u64 = 4_000;
 
-fn command(db: &Path, log: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-    command.args(["audit", "--all", "--json", "--exit-zero", "--quiet", "--db"]).arg(db).arg(log);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-    command
+fn arguments<'a>(db: &'a Path, log: &'a Path) -> [&'a str; 6] {
+    ["audit", "--exit-zero", "--quiet", "--db", db.to_str().unwrap(), log.to_str().unwrap()]
+}
+
+fn size(file: &Path) -> u64 {
+    file.metadata().unwrap().len()
+}
+
+/// Sizes between `from` and `to`, at which to kill a run.
+fn sizes_between(from: u64, to: u64) -> impl Iterator<Item = u64> {
+    let step = if crate::support::full() { 1 } else { 3 };
+    (1..=9).step_by(step).map(move |tenths| from + (to - from) * tenths / 10)
 }
 
 /// The last entry in a ledger, and how many rows its tables have; checks that the file is whole.
@@ -39,37 +45,30 @@ fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
     let fault = Some("register_with_status@2500".parse().unwrap());
     let mut history = History::new(Plot { seed: 11, fault, ..Plot::default() });
     write_bolt(&log, Layout::default(), &mut history, FIRST).unwrap();
-    assert!(command(&db, &log).status().unwrap().success());
+    run_to(0, &arguments(&db, &log));
     let before = looked_at(&db);
     assert_eq!(before.0, FIRST);
 
     let mut transaction = Transaction::default();
     history.take((SECOND - FIRST) as usize).for_each(|entry| put(&mut transaction, &entry));
     Db::open(&log).unwrap().commit(transaction).unwrap();
-    let begun = Instant::now();
-    assert!(command(&whole, &log).status().unwrap().success());
-    let a_run = begun.elapsed();
+    run_to(0, &arguments(&whole, &log));
     let after = looked_at(&whole);
 
-    let (mut killed, step) = (0, if crate::support::full() { 1 } else { 3 });
-    for part in (1..=9).step_by(step) {
-        let mut child = command(&db, &log).spawn().unwrap();
-        std::thread::sleep(a_run.mul_f64(f64::from(part) / 10.0).max(Duration::from_millis(1)));
-        child.kill().unwrap();
-        let ended = child.wait().unwrap();
-        let now = looked_at(&db);
-        if ended.success() {
-            assert_eq!(now, after, "it had come to its end");
-            break;
-        }
-        assert!(now == before || now == after, "killed after {part} tenths: {now:?}");
-        if now == after {
-            // The commit stood already.
-            break;
-        }
-        killed += 1;
+    // The file grows during the commit, so these runs end with a part of their pages written.
+    for limit in sizes_between(size(&db), size(&whole)) {
+        kill_at_file_size(limit, &arguments(&db, &log));
+        assert_eq!(looked_at(&db), before, "killed at {limit} bytes");
     }
-    assert!(killed >= 3 / step, "only {killed} runs were killed before their end");
+    // The journal appears with the first change. This run can reach its commit before the signal reaches it.
+    let mut program = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    let mut child = program.args(arguments(&db, &log)).stdout(Stdio::null()).spawn().unwrap();
+    runs_until(&mut child, || dir.path().join("ledger.db-journal").exists());
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let now = looked_at(&db);
+    assert!(now == before || now == after, "{now:?}");
+
     let (db, log) = (db.to_str().unwrap(), log.to_str().unwrap());
     let kept = run_to(0, &["audit", "--all", "--json", "--exit-zero", "--db", db, log]).stdout;
     assert_eq!(kept, run_to(0, &["audit", "--all", "--json", "--exit-zero", log]).stdout);
@@ -79,26 +78,17 @@ fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
 }
 
 #[test]
-fn a_first_run_that_is_killed_leaves_no_ledger_or_all_of_it() {
+fn a_first_run_that_is_killed_leaves_no_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let (log, db, whole) = (dir.path().join("raft.db"), dir.path().join("ledger.db"), dir.path().join("whole.db"));
     write_bolt(&log, Layout::default(), &mut History::new(Plot { seed: 12, ..Plot::default() }), SECOND).unwrap();
-    let begun = Instant::now();
-    assert!(command(&whole, &log).status().unwrap().success());
-    let a_run = begun.elapsed();
+    run_to(0, &arguments(&whole, &log));
     let after = looked_at(&whole);
-    let step = if crate::support::full() { 1 } else { 3 };
-    for part in (1..=9).step_by(step) {
-        let mut child = command(&db, &log).spawn().unwrap();
-        std::thread::sleep(a_run.mul_f64(f64::from(part) / 10.0));
-        child.kill().unwrap();
-        child.wait().unwrap();
-        if std::fs::metadata(&db).is_ok_and(|file| file.len() > 0) {
-            assert_eq!(looked_at(&db), after, "killed after {part} tenths");
-            std::fs::remove_file(&db).unwrap();
-        }
+    for limit in sizes_between(0, size(&whole)) {
+        kill_at_file_size(limit, &arguments(&db, &log));
+        assert!(!db.exists(), "killed at {limit} bytes");
     }
-    assert!(command(&db, &log).status().unwrap().success());
+    run_to(0, &arguments(&db, &log));
     assert_eq!(looked_at(&db), after);
     let beside: Vec<_> = std::fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
     assert_eq!(beside.len(), 3, "{beside:?}");

@@ -5,6 +5,7 @@ mod damage;
 mod export;
 mod file;
 mod growth;
+#[cfg(unix)]
 mod killed;
 mod large;
 #[cfg(feature = "parquet")]

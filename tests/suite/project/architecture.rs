@@ -1,11 +1,11 @@
-//! The plan of the house: which room may use which, and one name for one type.
+//! Modules import only from those before them, and no two exported types share a name.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Each room uses only those before it.
-const ROOMS: &[&str] = &[
+/// Each top-level module may use only those before it.
+const MODULES: &[&str] = &[
     "types",
     "error",
     "evidence",
@@ -35,7 +35,7 @@ const ROOMS: &[&str] = &[
     "cli",
 ];
 
-/// The files of the house, each with its room and its lines without comments. The aliases in `src/moved/` are no room.
+/// Each source file, with its top-level module and its lines without comments. The aliases in `src/moved/` are left out.
 fn files() -> Vec<(PathBuf, String, Vec<String>)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let (mut folders, mut found) = (vec![root.join("engine/src"), root.join("src")], Vec::new());
@@ -46,11 +46,11 @@ fn files() -> Vec<(PathBuf, String, Vec<String>)> {
                 folders.extend(Some(path).filter(|folder| !folder.ends_with("src/moved")));
             } else if path.extension().is_some_and(|extension| extension == "rs") && !path.ends_with("tests.rs") {
                 let inside = path.strip_prefix(root).unwrap().to_path_buf();
-                let room = inside.iter().skip_while(|part| *part != "src").nth(1).unwrap().to_str().unwrap();
-                let room = room.trim_end_matches(".rs").to_owned();
+                let module = inside.iter().skip_while(|part| *part != "src").nth(1).unwrap().to_str().unwrap();
+                let module = module.trim_end_matches(".rs").to_owned();
                 let text = fs::read_to_string(&path).unwrap();
                 let lines = text.lines().map(str::trim).filter(|line| !line.starts_with("//")).map(str::to_owned);
-                found.push((inside, room, lines.collect()));
+                found.push((inside, module, lines.collect()));
             }
         }
     }
@@ -64,10 +64,10 @@ fn word(text: &str) -> &str {
 
 #[test]
 fn imports_run_one_way() {
-    let place = |room: &str| ROOMS.iter().position(|known| *known == room);
+    let place = |module: &str| MODULES.iter().position(|known| *known == module);
     let mut wrong = Vec::new();
-    for (file, room, lines) in files().iter().filter(|(_, room, _)| !["lib", "main"].contains(&room.as_str())) {
-        let own = place(room).unwrap_or_else(|| panic!("{room} is not in the list of rooms"));
+    for (file, module, lines) in files().iter().filter(|(_, module, _)| !["lib", "main"].contains(&module.as_str())) {
+        let own = place(module).unwrap_or_else(|| panic!("{module} is not in the list of modules"));
         for line in lines {
             for used in line.split("crate::").skip(1).map(word) {
                 if place(used).is_some_and(|used| used > own) {
@@ -76,7 +76,7 @@ fn imports_run_one_way() {
             }
         }
     }
-    assert!(wrong.is_empty(), "a room uses one that comes after it:\n{}", wrong.join("\n"));
+    assert!(wrong.is_empty(), "a module uses one that comes after it:\n{}", wrong.join("\n"));
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn a_type_name_that_leaves_its_module_is_unique() {
 #[test]
 fn the_command_line_has_no_tests_inside() {
     // `Cargo.toml` does not build them, so they would never run.
-    for (file, _, lines) in files().iter().filter(|(_, room, _)| ["cli", "main"].contains(&room.as_str())) {
+    for (file, _, lines) in files().iter().filter(|(_, module, _)| ["cli", "main"].contains(&module.as_str())) {
         assert!(!lines.iter().any(|line| line == "#[test]"), "{}: tests belong in tests/suite/", file.display());
     }
 }

@@ -1,6 +1,5 @@
-//! The test that matters most: `timeline` equals what real Nomad state machines answered, row by row, for every
-//! case in `fixtures/` and every rules version that is due (`tests/support/cases.rs` says which). The replay loop by itself is
-//! compared in `equals_nomad.rs`, on more versions and on random histories.
+//! `timeline` equals what real Nomad state machines answered, row by row, for every case in `fixtures/` and every
+//! recorded version. `equals_nomad.rs` compares the replay loop by itself, and on random histories too.
 
 use crate::support;
 
@@ -35,7 +34,7 @@ fn real_clusters_get_the_answers_of_their_own_version_without_rules() {
 fn compare_all(cases: Vec<Case>) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for recording in cases.iter().flat_map(Case::recordings).filter(Recording::is_due) {
+    for recording in cases.iter().flat_map(Case::recordings) {
         let told = compare(&recording, &["--rules", &recording.rules]);
         compared += 1;
         if !told.is_empty() {

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use crate::support::answers::recorded_refusal;
 use crate::support::cases::{self, Case, Recording};
 use crate::support::commands::{fixture, run_to};
-use crate::support::findings::is_due;
 use crate::support::run::raftscope;
 
 /// The kinds that tell an entry which had not its effect.
@@ -19,8 +18,8 @@ fn refused_and_undecodable_entries_are_those_of_the_recorded_state_machines() {
 fn compare_all(cases: Vec<Case>) {
     let mut compared = 0;
     let mut failures = Vec::new();
-    for recording in cases.iter().flat_map(Case::recordings).filter(Recording::is_due) {
-        let recorded: BTreeSet<_> = recording.results().iter().filter_map(recorded_refusal).filter(due).collect();
+    for recording in cases.iter().flat_map(Case::recordings) {
+        let recorded: BTreeSet<_> = recording.results().iter().filter_map(recorded_refusal).collect();
         let printed = printed(&recording);
         compared += 1;
         if recorded != printed {
@@ -37,10 +36,6 @@ fn compare_all(cases: Vec<Case>) {
     assert!(compared > 0 || std::env::var_os("RAFTSCOPE_CASE").is_some(), "nothing was compared");
 }
 
-fn due((_, kind): &(u64, &'static str)) -> bool {
-    is_due(kind)
-}
-
 fn printed(recording: &Recording) -> BTreeSet<(u64, &'static str)> {
     let evidence = recording.evidence.to_str().unwrap();
     let audit = raftscope(["audit", evidence, "--rules", &recording.rules, "--all", "--format", "json"]);
@@ -55,7 +50,6 @@ fn printed(recording: &Recording) -> BTreeSet<(u64, &'static str)> {
             let kind = KINDS.into_iter().find(|kind| finding["kind"] == **kind)?;
             Some((finding["index"].as_u64().unwrap(), kind))
         })
-        .filter(due)
         .collect()
 }
 

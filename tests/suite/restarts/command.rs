@@ -1,5 +1,7 @@
 //! `restarts` on the recorded logs.
 
+use std::io::{BufRead, BufReader, Read};
+
 use crate::support::commands::{check_schema, fixture, refused, run_to};
 use crate::support::restart_log::RestartLog;
 use serde_json::{Value, json};
@@ -414,13 +416,16 @@ fn a_restart_is_followed_until_it_ends() {
     log.ask(0, "alloc-stop");
     let new = log.replace(0);
     let path = log.path();
-    let child = std::process::Command::new(env!("CARGO_BIN_EXE_raftscope"))
+    let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_raftscope"))
         .args(["restarts", "--id", "web", "--follow", "--format", "ndjson", &path])
         .stdout(std::process::Stdio::piped())
         .stderr(std::process::Stdio::piped())
         .spawn()
         .unwrap();
-    std::thread::sleep(std::time::Duration::from_millis(700));
+    // The first step shows that the follower has found the restart while it is still under way.
+    let mut stdout = BufReader::new(child.stdout.take().unwrap());
+    let mut text = String::new();
+    stdout.read_line(&mut text).unwrap();
     log.now += 1.0;
     log.status(0, "complete");
     log.status(new, "running");
@@ -431,8 +436,8 @@ fn a_restart_is_followed_until_it_ends() {
     log.status(1, "complete");
     log.status(last, "running");
     log.path();
+    stdout.read_to_string(&mut text).unwrap();
     let output = child.wait_with_output().unwrap();
-    let text = String::from_utf8(output.stdout).unwrap();
     let steps: Vec<Value> = text.lines().map(|l| serde_json::from_str(l).unwrap()).collect();
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     assert_eq!(steps.len(), 8, "{text}");

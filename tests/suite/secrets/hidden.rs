@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::support::commands::{fixture, planted_secrets};
 use crate::support::declared::{self, DeclaredCommand};
 use crate::support::readable::{readable, readable_files};
-use crate::support::run::raftscope;
+use crate::support::run::{interrupt, raftscope};
 
 /// How every secret of the case begins, and nothing else in it does.
 fn prefixes() -> Vec<String> {
@@ -281,8 +281,7 @@ fn lines(scene: &Scene) -> BTreeSet<Line> {
 
 /// How a command line ended, and what it printed and wrote.
 struct Said {
-    /// `None` for a follower that was ended by the test.
-    code: Option<i32>,
+    code: i32,
     /// By the name of the file; the streams are `.stdout` and `.stderr`.
     texts: Vec<(String, String)>,
 }
@@ -297,35 +296,38 @@ impl Said {
         let [stdout, stderr] = files.each_ref().map(|path| fs::File::create(path).unwrap());
         let mut child = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().unwrap();
         let follows = line.iter().any(|word| word == "--follow" || word == "watch");
-        let printed = || files.each_ref().map(|path| fs::metadata(path).unwrap().len());
-        let (mut last_printed, mut since) = ([0, 0], Instant::now());
+        let is_quiet = line.iter().any(|word| word == "-q" || word == "--quiet");
+        // A follower says when it has caught up. A quiet one does not, but it finishes its read before it obeys a signal.
+        let can_be_stopped = || match is_quiet {
+            true => fs::metadata(&files[0]).unwrap().len() > 0,
+            false => String::from_utf8_lossy(&fs::read(&files[1]).unwrap()).contains("waiting for new entries"),
+        };
+        let (started, mut runs_forever) = (Instant::now(), follows);
         let status = loop {
             if let Some(status) = child.try_wait().unwrap() {
                 break status;
             }
-            if printed() != last_printed {
-                (last_printed, since) = (printed(), Instant::now());
+            if runs_forever && can_be_stopped() {
+                interrupt(&child);
+                runs_forever = false;
             }
-            // A follower never ends by itself. It has caught up when it has printed something and then stays quiet.
-            let has_caught_up = follows && last_printed != [0, 0] && since.elapsed() > QUIET;
-            if has_caught_up || since.elapsed() > HANG {
+            if started.elapsed() > HANG {
                 child.kill().unwrap();
-                let status = child.wait().unwrap();
-                assert!(has_caught_up, "{line:?} hangs");
-                break status;
+                child.wait().unwrap();
+                panic!("{line:?} hangs");
             }
             std::thread::sleep(Duration::from_millis(2));
         };
-        assert!(follows || status.code().is_some(), "{line:?}: {status}");
+        let code = status.code().unwrap_or_else(|| panic!("{line:?}: {status}"));
         let texts = readable_files(out.path());
         let panicked = texts.iter().find(|(_, text)| text.contains("panicked at"));
         assert!(panicked.is_none(), "{line:?}: {panicked:?}");
-        Said { code: status.code(), texts }
+        Said { code, texts }
     }
 
     /// It was not refused, and gave more than notes.
     fn is_answer(&self) -> bool {
-        self.code != Some(2) && self.texts.iter().any(|(name, text)| name != ".stderr" && !text.is_empty())
+        self.code != 2 && self.texts.iter().any(|(name, text)| name != ".stderr" && !text.is_empty())
     }
 
     fn leaks(&self, prefixes: &[String]) -> Vec<String> {
@@ -333,7 +335,6 @@ impl Said {
     }
 }
 
-const QUIET: Duration = Duration::from_millis(400);
 const HANG: Duration = Duration::from_secs(120);
 
 #[test]

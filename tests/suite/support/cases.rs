@@ -20,20 +20,6 @@ pub enum Store {
     Snapshots,
 }
 
-/// What the program must already be able to answer. A later version or store is added here, and nowhere else.
-pub struct Due {
-    /// Rules versions whose recorded answers must be met.
-    pub rules: &'static [&'static str],
-    /// Stores that may lie in a folder; a folder with any other one is not due.
-    pub stores: &'static [Store],
-}
-
-/// The one place that says what is due now.
-pub const DUE: Due = Due {
-    rules: &["1.0.3", "1.0.4", "1.2.0", "1.9.5", "1.11.2", "1.11.3", "2.0.5"],
-    stores: &[Store::Bolt, Store::Wal, Store::Snapshots],
-};
-
 /// One folder of `fixtures/` (or of an unpacked archive of such folders).
 pub struct Case {
     /// The folder's name.
@@ -62,11 +48,6 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// True when [`DUE`] covers its rules and its stores.
-    pub fn is_due(&self) -> bool {
-        DUE.rules.contains(&self.rules.as_str()) && self.stores.iter().all(|store| DUE.stores.contains(store))
-    }
-
     /// The rows of `oracle-V.ndjson`.
     pub fn rows(&self) -> Vec<Value> {
         read_ndjson(&self.rows)
@@ -98,21 +79,24 @@ pub fn all() -> Vec<Case> {
 /// Every case folder directly below `root`, by name, narrowed by `RAFTSCOPE_CASE`.
 pub fn below(root: &Path) -> Vec<Case> {
     let only = std::env::var("RAFTSCOPE_CASE").ok();
-    entries(root)
-        .into_iter()
-        .filter_map(|dir| {
-            let name = dir.file_name()?.to_str()?.to_owned();
-            if only.as_ref().is_some_and(|only| *only != name) {
-                return None;
-            }
-            let description = [dir.join("case.json"), dir.join("meta.json")].into_iter().find(|path| path.is_file())?;
-            let description = serde_json::from_slice(&fs::read(description).unwrap()).unwrap();
-            Some(Case { name, dir, description })
-        })
-        .collect()
+    let cases = entries(root).into_iter().filter_map(Case::read);
+    cases.filter(|case| only.as_ref().is_none_or(|only| *only == case.name)).collect()
+}
+
+/// The case in this folder of `fixtures/`, which must exist.
+#[track_caller]
+pub fn named(name: &str) -> Case {
+    Case::read(fixture(name)).unwrap_or_else(|| panic!("fixtures/{name} is not a case"))
 }
 
 impl Case {
+    fn read(dir: PathBuf) -> Option<Self> {
+        let name = dir.file_name()?.to_str()?.to_owned();
+        let description = [dir.join("case.json"), dir.join("meta.json")].into_iter().find(|path| path.is_file())?;
+        let description = serde_json::from_slice(&fs::read(description).unwrap()).unwrap();
+        Some(Case { name, dir, description })
+    }
+
     /// Every log of this case with recorded rows, one for each version and server.
     pub fn recordings(&self) -> Vec<Recording> {
         entries(&self.dir)

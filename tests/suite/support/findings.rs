@@ -1,7 +1,6 @@
 //! Comparing what `audit` finds with what `case.json` expects.
 //!
-//! `case.json` uses the recording's names (`fixtures/README.md`); here they become ours. What is not due yet is left
-//! out on both sides.
+//! `case.json` uses the recording's names (`fixtures/README.md`), which this module translates to ours.
 
 use std::collections::BTreeMap;
 
@@ -9,26 +8,9 @@ use serde_json::{Value, json};
 
 use super::cases::{Case, Recording};
 
-/// Finding kinds that `audit` must get right now. A later kind is added here, and nowhere else.
-const KINDS_DUE: [&str; 7] =
+/// The kinds of findings that cases list. A case that expects another kind fails until it is added here.
+const RECORDED_KINDS: [&str; 7] =
     ["negative", "drift", "rejected_entry", "undecodable_entry", "unknown_type", "gap", "snapshot_mismatch"];
-
-/// Cause rules that `audit` must name now; for any other mechanism it says `unexplained`, or already names it.
-const CAUSES_DUE: [&str; 8] = [
-    "base",
-    "register_with_status",
-    "double_pending",
-    "parent_recreated",
-    "status_without_count",
-    "child_reregistered",
-    "reconcile_merged_namespaces",
-    "lost_parent",
-];
-
-/// True when a kind is compared at all.
-pub fn is_due(kind: &str) -> bool {
-    KINDS_DUE.contains(&kind)
-}
 
 /// A finding reduced to what both sides say: its place, and its values by our names.
 pub type Finding = BTreeMap<String, Value>;
@@ -41,7 +23,7 @@ pub type Finding = BTreeMap<String, Value>;
 pub fn expected(case: &Case, recording: &Recording) -> Option<Vec<Finding>> {
     let description = &case.description;
     let rules = recording.rules.as_str();
-    let findings = match &recording.server {
+    Some(match &recording.server {
         None if description.get("from_entry_1").is_some() => from_entry_1(description, rules)?,
         None => listed(description, rules, &description["expected"], description.get("expected_by_profile")?)?,
         Some(server) => {
@@ -51,8 +33,7 @@ pub fn expected(case: &Case, recording: &Recording) -> Option<Vec<Finding>> {
             let primary = &description["expected"]["servers"][server];
             listed(description, rules, primary, profiles.get(server).unwrap_or(&Value::Null))?
         }
-    };
-    Some(findings.into_iter().filter(due).collect())
+    })
 }
 
 /// The list of `primary` for the case's own rules, that of `profiles` for other ones.
@@ -115,11 +96,11 @@ pub fn all(audit: &Value) -> Vec<Value> {
 /// The findings that are compared.
 pub fn printed(audit: &Value) -> Vec<Finding> {
     let findings = all(audit).into_iter();
-    findings.map(|finding| finding.as_object().unwrap().clone().into_iter().collect()).filter(due).collect()
+    findings.map(|finding| finding.as_object().unwrap().clone().into_iter().collect()).filter(is_recorded).collect()
 }
 
-fn due(finding: &Finding) -> bool {
-    finding["kind"].as_str().is_some_and(is_due)
+fn is_recorded(finding: &Finding) -> bool {
+    finding["kind"].as_str().is_some_and(|kind| RECORDED_KINDS.contains(&kind))
 }
 
 /// A finding of `case.json` in our names.
@@ -273,10 +254,6 @@ fn unlike(expected: &Finding, ours: &Finding) -> Vec<String> {
 }
 
 fn same_cause(expected: &Value, ours: &Value) -> bool {
-    let rule = expected["rule"].as_str().unwrap_or_default();
-    if !CAUSES_DUE.contains(&rule) && ours["rule"] == json!("unexplained") {
-        return true;
-    }
     let expected = expected.as_object().unwrap();
     // An empty status may be left out.
     expected.iter().all(|(key, value)| match ours.get(key) {

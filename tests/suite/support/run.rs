@@ -5,6 +5,8 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
+#[cfg(unix)]
+use std::process::Child;
 use std::process::{Command, Stdio};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
@@ -72,13 +74,46 @@ where
     output
 }
 
-/// Sends a child what Ctrl-C sends. By the shell, which has `kill` built in: the program of that name is not on every
-/// system.
+/// Sends a child what Ctrl-C sends.
 #[cfg(unix)]
 #[track_caller]
-pub fn interrupt(child: &std::process::Child) {
-    let line = format!("kill -INT {}", child.id());
+pub fn interrupt(child: &Child) {
+    send_signal(child, "INT");
+}
+
+/// Uses the shell's own `kill`, because the program of that name is not on every system.
+#[cfg(unix)]
+#[track_caller]
+pub fn send_signal(child: &Child, name: &str) {
+    let line = format!("kill -{name} {}", child.id());
     assert!(Command::new("sh").args(["-c", &line]).status().unwrap().success(), "{line}");
+}
+
+/// Waits until `is_reached` holds, without pausing, so that it also catches short moments. Returns false if the child
+/// ended first.
+#[cfg(unix)]
+pub fn runs_until(child: &mut Child, is_reached: impl Fn() -> bool) -> bool {
+    while child.try_wait().unwrap().is_none() {
+        if is_reached() {
+            return true;
+        }
+        std::thread::yield_now();
+    }
+    false
+}
+
+/// Runs the program until one of its files would grow past `bytes`. The system then ends it with a signal, at the same
+/// write in every run. Fails if the program ends in any other way.
+#[cfg(unix)]
+#[track_caller]
+pub fn kill_at_file_size(bytes: u64, arguments: &[&str]) {
+    use std::os::unix::process::ExitStatusExt;
+
+    let script = format!("ulimit -c 0; ulimit -f {}; exec \"$@\"", bytes / 512);
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &script, "sh", env!("CARGO_BIN_EXE_raftscope")]).args(arguments);
+    let status = shell.stdin(Stdio::null()).output().unwrap().status;
+    assert_eq!(status.signal(), Some(signal_hook::consts::SIGXFSZ), "{arguments:?} at {bytes} bytes: {status}");
 }
 
 /// What a run cost, beside what it gave.
