@@ -1,4 +1,7 @@
-//! The log that the benches measure on.
+//! This module provides the log that the benchmarks run on.
+//!
+//! `log` writes a synthetic `raft.db` with the test suite's generator, `synth`, and keeps it for the next run.
+//! Environment variables set its size or select another log.
 
 #[path = "../../tests/suite/support/synth/mod.rs"]
 pub mod synth;

@@ -11,7 +11,7 @@ pub enum Error {
     /// The evidence is there but does not reach to what was asked for.
     #[error("{0}")]
     OutOfEvidence(String),
-    /// The error of a room, such as evidence that cannot be read at all.
+    /// A module failed with its own error type, for example because the evidence cannot be read at all.
     #[error(transparent)]
     Room(Box<dyn std::error::Error + Send + Sync>),
     #[error("cannot write the output: {0}")]
@@ -27,7 +27,8 @@ pub enum Error {
     Internal(String),
 }
 
-/// The error of one room, whose message follows the same rule.
+/// Marks a module's own error type, so that it converts to `Error`. Its message must also be one line that names the
+/// place and the next step.
 pub trait RoomError: std::error::Error + Send + Sync + 'static {}
 
 impl<E: RoomError> From<E> for Error {

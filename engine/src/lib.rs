@@ -1,11 +1,12 @@
-//! The engine: reads the raft evidence of Nomad servers and replays it under the rules of any version.
+//! The engine reads the raft logs and snapshots of Nomad servers, and replays them under the rules of any Nomad
+//! version. These input files are called the evidence.
 //!
-//! Each room uses only those above it:
+//! Each module uses only the modules listed before it:
 //!
-//! - [`types`] and [`error`] serve all rooms.
-//! - [`evidence`] reads raft entries from files, and [`entry`] Nomad's messages from their bytes.
+//! - [`types`] and [`error`] are shared by all modules.
+//! - [`evidence`] reads raft entries from files, and [`entry`] decodes Nomad's messages from their bytes.
 //! - [`fsm`] is the state machine of each Nomad version, and [`rows`] prints its rows as Nomad does.
-//! - [`replay`] is the front door: it opens evidence and runs the state machine for subscribers.
+//! - [`replay`] is the entry point: it opens the evidence, runs the state machine and passes each entry to subscribers.
 
 pub mod entry;
 pub mod error;

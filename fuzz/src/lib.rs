@@ -1,7 +1,10 @@
-//! What is done with hostile bytes: one module for each kind of input, each with a function `run` that takes the bytes
-//! and panics where something does not hold.
+//! This crate checks how raftscope handles hostile input.
 //!
-//! The fuzz targets call these functions, and so does `tests/suite/evidence/fuzzed.rs`, which takes this room in by path.
+//! Each kind of input has a module with a function `run`, which takes the bytes and panics if an invariant is broken.
+//! `look` has the shared checks, which read evidence the way commands do.
+//!
+//! The fuzz targets call the `run` functions. So does `tests/suite/evidence/fuzzed.rs`; the test suite includes this
+//! file as a module by its path.
 
 pub mod apply;
 pub mod archive;

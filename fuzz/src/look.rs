@@ -21,7 +21,7 @@ use raftscope::types::{Index, Term, Version};
 
 pub const ALL: std::ops::RangeInclusive<Index> = Index(0)..=Index(u64::MAX);
 
-/// So many entries of one log are looked at more closely; a small file cannot hold more that differ.
+/// The number of entries per log that get the closer checks. A small file cannot hold more distinct entries.
 const SOME: usize = 64;
 
 /// The input behind its first byte, and that byte: by bit 0 it says whether `mend` puts sums right first, since few changes

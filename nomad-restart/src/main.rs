@@ -1,4 +1,12 @@
-//! `nomad-restart`: from the command line to an exit code.
+//! `nomad-restart` restarts a Nomad job in batches, and waits until each batch is healthy before it starts the next.
+//!
+//! This file parses the command line (`args`), finds the job (`lookup`) and turns the result into an exit code. `start`
+//! checks a new restart and prints its plan. `attach` follows, pauses, resumes or cancels an existing restart.
+//!
+//! The process that performs a restart is called the driver (`run`). It reads the cluster through `observe`, judges
+//! allocations with `health`, and picks each batch with `plan`. It keeps its progress in a Nomad variable (`record`,
+//! `lease`), so that another machine can take over. `api` and `consul` send the requests, and `say` prints the
+//! progress.
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;

@@ -1,4 +1,7 @@
-//! Which allocations come next, and may they? Pure functions.
+//! This module decides which allocations of a task group restart next.
+//!
+//! `GroupNow` holds the current health of a group's allocations. Its method `next` returns a `Step`: restart a batch,
+//! wait until more allocations are up, or stop because waiting cannot help. All functions are pure.
 
 use crate::checks::CheckKeys;
 use crate::health::{Health, Observation, up_word};
@@ -73,7 +76,7 @@ impl<'a> GroupNow<'a> {
         Step::Restart(due.into_iter().take(self.settings.batch(self.want)).map(|(seen, _)| *seen).collect())
     }
 
-    /// Why the floor leaves no room, even with all allocations up.
+    /// Returns an error message if `--min-running` allows no restart, even when all allocations are up.
     pub fn dead_end(&self) -> Option<String> {
         let (name, floor, want) = (self.name, self.settings.floor(self.want), self.want);
         (floor >= want).then(|| format!("{name}: --min-running {floor} of {want} leaves nothing to restart"))

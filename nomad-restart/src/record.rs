@@ -264,7 +264,7 @@ impl Record {
     }
 }
 
-/// Whether a record can hold the IDs of so many allocations, and the start times of one batch.
+/// True if a record can hold the IDs of `total` allocations and the start times of one batch.
 pub fn has_room(total: usize, batch: usize) -> bool {
     total.saturating_mul(37).saturating_add(batch.min(total).saturating_mul(32)) < ROOM
 }

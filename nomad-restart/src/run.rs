@@ -28,7 +28,7 @@ pub const TICK: Duration = Duration::from_millis(500);
 const QUIET: Duration = Duration::from_secs(5);
 /// How long a driver that has ended waits for its open requests.
 const LAST_CALLS: Duration = Duration::from_secs(3);
-/// How long to watch a job before the first batch, so that the servers have heard of restarts that began just before.
+/// How long to watch a job before the first batch. This gives clients time to report restarts that began just before.
 const REPORT_LAG: Duration = Duration::from_secs(2);
 /// How often to send a request that has no effect.
 const ATTEMPTS: usize = 3;
@@ -84,7 +84,7 @@ pub struct Driver<'a> {
     /// How many members ended without coming back.
     gone: usize,
     bystanders: Option<Bystanders>,
-    /// Those of groups that no batch has touched yet.
+    /// The risks of the groups that no batch has touched yet.
     risks: Vec<Risk>,
     /// What the last lines repeat.
     warnings: Vec<String>,

@@ -1,10 +1,12 @@
-//! Nomad's messages: from bytes to typed values, to JSON and back, and which of their fields are secret.
+//! This module decodes Nomad's messages from bytes into typed values, converts them to JSON and back, and knows which
+//! of their fields are secret. It knows the wire format, but neither files nor state.
 //!
-//! This module knows the wire format, but neither files nor state.
+//! Several decoders share one msgpack reader, because a single decoder would make each replay pay for printing. `body`
+//! reads only the fields that the state machine needs, `json` writes every field straight to text, and `writer` reads
+//! the keys that identify a release.
 //!
-//! Several decoders share one msgpack reader, because a single decoder would make each replay pay for printing.
-//! `body` reads only the fields that the state machine needs, `json` writes every field straight to text, and `writer`
-//! reads the keys that identify a release.
+//! `message` chooses the body for a command's type byte, and `wire` has the macros that declare bodies. `redact`
+//! replaces secrets with markers, and `encode` turns edited JSON back into msgpack.
 
 pub mod body;
 pub(crate) mod content;

@@ -124,7 +124,8 @@ macro_rules! wire_struct {
 }
 pub(crate) use wire_struct;
 
-/// The same for structs that the state keeps as they were read, and prints as Nomad does.
+/// Declares structs that are read from the wire, like `wire_struct!`. The state keeps these structs as they were read,
+/// and they serialize under Nomad's field names.
 macro_rules! kept_struct {
     ($($(#[$meta:meta])* $name:ident { $($(#[$fmeta:meta])* $field:ident: $ty:ty = $key:literal,)* })*) => {$(
         $(#[$meta])*

@@ -73,7 +73,7 @@ impl File {
         self.is_cut
     }
 
-    /// The same file with the length that it has now; a part of one keeps its length.
+    /// Returns a handle to this file with its current length. A handle to a part of a file keeps its length.
     pub fn again(&self) -> Self {
         let mut again = self.clone();
         if let Inner::Disk(file) = &self.inner

@@ -14,7 +14,7 @@ use super::window::{TermSpan, Window, extend_terms};
 use super::{Damage, DamageKind, EvidenceError, Log, LogSink, LogType, Scanned};
 use crate::types::{Index, IndexSpan};
 
-/// So many entries before a snapshot are searched for an ID that the snapshot has too.
+/// The number of entries before a snapshot that are searched for an ID that the snapshot also contains.
 const SEARCHED: u64 = 256;
 
 /// An unbroken run of the retired store that ends where a gap of the live one ends.

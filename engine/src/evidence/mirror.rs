@@ -14,7 +14,7 @@ use super::window::{self, StoreKind, Window};
 use super::{Damage, Evidence, EvidenceError, Log, NoLog, Remarks, at_or_after, last_entry_of};
 use crate::types::{Index, IndexSpan, Position};
 
-/// Reading ahead stops after so many bytes, so that a reader that hangs does not fill the disk.
+/// The limit on reading ahead, in bytes. It keeps the disk from filling up when the reader hangs.
 const MOST_READ_AHEAD: u64 = 1 << 30;
 
 /// How the server's log departed from the entries that were read before.

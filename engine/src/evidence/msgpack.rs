@@ -121,7 +121,7 @@ impl<'a> Reader<'a> {
         Ok(out)
     }
 
-    /// A length or a count of so many bytes.
+    /// Reads a big-endian length or count that is `BYTES` bytes wide.
     fn size<const BYTES: usize>(&mut self) -> Result<usize> {
         Ok(self.be::<BYTES>()?.iter().fold(0, |size, byte| size << 8 | usize::from(*byte)))
     }
@@ -183,7 +183,7 @@ impl<'a> Reader<'a> {
         self.skip_values(1)
     }
 
-    /// Moves past so many whole values, however deep.
+    /// Skips `count` whole values, however deeply they are nested.
     pub fn skip_values(&mut self, count: u64) -> Result<()> {
         self.pass(count).map(|_| ())
     }
@@ -199,8 +199,8 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Moves past so many values without recursion, and counts the containers among them. Most heads are told apart by
-    /// branches, which a processor foresees better than it waits for a table.
+    /// Skips `values` whole values without recursion, and returns the number of containers among them. Branches
+    /// distinguish most type bytes, because a predicted branch is faster than a table lookup.
     fn pass(&mut self, values: u64) -> Result<usize> {
         let early = DecodeError::Eof { at: self.buf.len() };
         let (mut pos, mut left, mut containers) = (self.pos, values, 0);

@@ -1,7 +1,7 @@
-//! What evidence travels in: gzip, bzip2, zstd and xz, tar and zip.
+//! This module opens compressed files (gzip, bzip2, zstd and xz) and archives (tar and zip).
 //!
-//! A tar is read in place. What is compressed is unpacked once, into memory while it is small and
-//! else into a temporary file without a name, which lies outside of the evidence and goes away by itself.
+//! A tar is read in place, and `zipped` unpacks a zip. Compressed data is unpacked once: into memory while it is small,
+//! and otherwise into an unnamed temporary file. That file lies outside the evidence and is removed automatically.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
@@ -32,8 +32,8 @@ const SUSPECT: u64 = 1 << 30;
 /// See [`SUSPECT`]. A gzip can expand some thousandfold, zstd and xz any number of times.
 const MOST_FOLD: u64 = 250;
 
-/// What unpacking an xz may ask for, in bytes: `xz -9` needs half of it, and a file can claim gigabytes. zstd's own limit is
-/// the same.
+/// The most memory that the xz decoder may use, in bytes. `xz -9` needs half of it, but a file can ask for gigabytes.
+/// zstd has the same limit built in.
 const MOST_MEMORY: u32 = 128 << 20;
 
 /// True for a size that `stored` bytes cannot mean in a real log.

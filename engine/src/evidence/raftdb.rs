@@ -270,7 +270,7 @@ impl Log for RaftDb {
                         && self.bounds.is_none_or(|(_, last)| end > last)
                         && let Some(detail) = self.unaccounted()
                     {
-                        // A break has no more to hear.
+                        // The scan ends here, so it does not matter whether the sink asks to stop.
                         let _ = sink(Scanned::Damaged(Damage::somewhere(detail)));
                     }
                     return Ok(());

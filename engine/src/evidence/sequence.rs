@@ -213,7 +213,7 @@ mod tests {
     }
     use Met::{Bad, Entry, Hole};
 
-    /// What the sink hears: `5` for an entry, `gap 6-8` and `bad 9-9` for damage.
+    /// Returns what the sink receives, as text: `5` for an entry, and `gap 6-8` or `bad 9-9` for damage.
     fn told(next: Option<u64>, end: u64, met: &[Met]) -> String {
         let mut out = Vec::new();
         let sink = &mut |met: Scanned<'_>| {

@@ -1,8 +1,10 @@
-//! Nomad's state machine: `(state, entry, rules) -> step`. It knows no clock and no files, and prints nothing, so
-//! replaying a log twice gives the same answer.
+//! This module implements Nomad's state machine: `(state, entry, rules) -> step`. It reads no clock and no files, and
+//! prints nothing, so replaying a log twice gives the same answer.
 //!
-//! [`rules`] says what differs between Nomad versions, [`state`] holds the tables, and `apply` has a function for each
-//! message type. `docs/nomad/fsm.md` describes the behaviour that all of this follows.
+//! `Fsm` applies one entry at a time. [`rules`] says what differs between Nomad versions, [`state`] holds the tables,
+//! and `apply` has a function for each message type. `row` and `table` define the rows, `outcome` describes what an
+//! entry did, and `restore` builds a state from a snapshot. `docs/nomad/fsm.md` describes the behaviour that all of
+//! this follows.
 
 /// Returns an error that says why Nomad refuses the entry.
 macro_rules! refuse {

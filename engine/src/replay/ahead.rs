@@ -42,7 +42,7 @@ struct Batch {
 }
 
 impl Batch {
-    /// With room for a full one, so that nothing is copied as it grows.
+    /// Allocates the capacity of a full batch, so that nothing is copied as the batch grows.
     fn new() -> Self {
         Batch { heads: Vec::with_capacity(ENTRIES), bytes: Vec::with_capacity(BYTES + BYTES / 8), damage: None }
     }

@@ -94,7 +94,8 @@ impl Holdings {
         self.oldest_across(&[])
     }
 
-    /// The same for a replay that continues through the restores in the log.
+    /// Returns the base for the longest history, like `oldest`, for a replay that continues through the snapshot
+    /// restores in the log.
     pub fn oldest_in(&self, evidence: &Evidence) -> Option<Base> {
         let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restore_explains_gap(hole.last);
         self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>())
@@ -138,7 +139,8 @@ impl Holdings {
         self.bases().into_iter().rev().find(|base| base.index() <= wanted && self.reaches(*base, wanted))
     }
 
-    /// The same, or why there is none. After a hole that no snapshot bridges, the replay comes as far as the hole.
+    /// Returns the base for the state at `wanted`, or an error that explains why no base reaches it. If `wanted` lies
+    /// after a hole and the evidence has no snapshots, this returns the oldest base, and the replay stops at the hole.
     pub fn base_for(&self, wanted: Index) -> Result<Base, Error> {
         if let Some(base) = self.newest_for(wanted) {
             return Ok(base);

@@ -92,7 +92,7 @@ impl EntryTime {
         Self::in_body(entry.message?.as_ref().ok()?)
     }
 
-    /// The same outside of a replay.
+    /// Returns the time of an entry outside of a replay. It decodes the body if raft recorded no time.
     pub fn of_record(record: &Record<'_>) -> Option<Self> {
         match record.appended_at {
             Some(time) => Some(EntryTime { time, time_from: None }),

@@ -1,8 +1,12 @@
-//! The library's front door: replays the log of a Nomad server, and lets subscribers hear of every entry.
+//! This module is the library's entry point. It replays the log of a Nomad server and passes every entry to
+//! subscribers.
 //!
-//! It opens evidence, alters the log where somebody asks "what if", chooses the rules and a state to start from, and
-//! knows how sure it is that an entry was committed. It does not know what subscribers are looking for, and prints
-//! nothing: remarks go to [`notes::Notes`].
+//! `ReplaySource` opens the evidence, and `whatif` alters the log if the user asks "what if". `rules` and `infer`
+//! choose the rules of a Nomad version, and `base` chooses the state to start from. `steps` has the loop that applies
+//! the entries and calls the subscribers. `committed` says how certain it is that an entry was committed, and `follow`
+//! continues a replay beside a running server.
+//!
+//! The module does not know what subscribers are looking for, and prints nothing: remarks go to [`notes::Notes`].
 //!
 //! ```text
 //! let source = ReplaySource::open(path, ())?;
@@ -135,8 +139,8 @@ impl ReplaySource {
         self.start(plan, Extent::States, notes)
     }
 
-    /// The same for subscribers that also read [`Subscriber::unreplayed`] entries. The range can begin and end before
-    /// the base; [`Replay::state`] is then later than the range.
+    /// Brings a replay to its base, for subscribers that also read [`Subscriber::unreplayed`] entries. The range can
+    /// begin and end before the base; [`Replay::state`] is then later than the range.
     pub fn replay_whole_log(self, plan: &ReplayPlan, notes: impl Notes) -> Result<Option<Replay>, Error> {
         self.start(plan, Extent::Entries, notes)
     }

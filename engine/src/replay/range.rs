@@ -1,4 +1,7 @@
-//! How people name moments of a log, and which entries these are.
+//! This module resolves the moments that users name, such as `1609`, `15:30` or `10m`, to entries of a log.
+//!
+//! `parse` turns the text into a `LogMoment` before any log is open. A moment, or a range between two moments, is later
+//! resolved to indexes using the log's bounds and the times of its entries.
 
 use std::fmt;
 
@@ -64,7 +67,7 @@ impl LogMoment {
         self.resolve_with_notes(log, oldest, last, ())
     }
 
-    /// The same, with a warning for a time after the last entry.
+    /// Finds the index of this moment, like `resolve`, and warns if it is a time after the last entry.
     #[doc(hidden)]
     pub fn resolve_with_notes(
         self,
@@ -181,7 +184,8 @@ impl Range {
         self.among(&mut || LogTimes::read(log, oldest, last), oldest, last, notes)
     }
 
-    /// The same without a log: `times` has the times of its entries.
+    /// Finds the first and last index of the range, like `resolve`, but without a log. `times` supplies the times of
+    /// the entries.
     pub fn among(
         &self,
         times: TimesReader<'_>,

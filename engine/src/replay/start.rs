@@ -55,7 +55,8 @@ pub fn at(
     Ok(started)
 }
 
-/// The same with the rules of every stretch.
+/// Returns a state machine at `base`, with its index and term. `chosen` has the rules for every stretch of the log,
+/// which can differ after an upgrade.
 pub(super) fn under(
     chosen: &Chosen,
     evidence: &Evidence,

@@ -61,7 +61,7 @@ pub struct Rebased<'a> {
     pub differences: &'a [String],
 }
 
-/// Hears of every entry, in order of index.
+/// A subscriber receives every entry of a replay, in order of index.
 pub trait Subscriber {
     /// The state that the replay starts from, and its index and term; 0 for a server before its first entry.
     fn base(&mut self, _state: &State, _index: Index, _term: Term) {}
@@ -76,7 +76,7 @@ pub trait Subscriber {
         self.rebase(restored);
     }
 
-    /// True to hear of [`Subscriber::unreplayed`] entries, which takes a further pass over them.
+    /// Returns true to receive [`Subscriber::unreplayed`] entries, which costs an extra pass over them.
     fn wants_unreplayed(&self) -> bool {
         false
     }
@@ -147,7 +147,7 @@ pub struct Reached {
     pub undecodable: Vec<Index>,
     /// Entries of a type that the rules do not know and that has no ignore flag.
     pub unknown_type: Vec<Index>,
-    /// Those of them that belong to Nomad Enterprise.
+    /// The entries in `unknown_type` whose type belongs to Nomad Enterprise.
     pub enterprise: Vec<Index>,
 }
 
@@ -206,7 +206,8 @@ pub fn replay(
     resume(log, fsm, base, last, checkpoints, subscribers)
 }
 
-/// The same for subscribers that know the state in `fsm` already.
+/// Continues a replay up to and including `last`. The subscribers already know the state in `fsm`, so it is not sent to
+/// them as a base.
 pub(super) fn resume(
     log: &dyn Log,
     fsm: &mut Fsm,

@@ -1,9 +1,12 @@
-//! Rows of the state as `nomad operator raft state` prints them.
+//! This module builds the rows of the state as `nomad operator raft state` prints them.
 //!
-//! The state keeps of each row only what decides statuses and counts, and the place in the evidence that the row came
-//! from ([`Origin`](crate::fsm::row::Origin)). This room reads the rest again from there, puts it into the newest
-//! Nomad's shape, fills in Nomad's defaults and adds what the state machine changed since. It knows nothing of how rows
-//! are shown.
+//! For each row, the state keeps only the fields that decide statuses and counts, and the row's place in the evidence
+//! ([`Origin`](crate::fsm::row::Origin)). This module rebuilds the full row in four steps. `bodies` reads the original
+//! value from the evidence, and `shape` converts it to the struct of the newest Nomad. `canonical` fills in Nomad's
+//! defaults. Finally, the table's own file, such as `job` or `alloc`, adds what the state machine has changed since.
+//!
+//! `print` writes whole tables as JSON, and `delta` compares two forms of a row. The module does not know how commands
+//! present the rows.
 
 mod acl;
 mod alloc;

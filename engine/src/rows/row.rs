@@ -114,7 +114,7 @@ impl Row {
         if let Row::List(items) = &self[key] { items } else { &[] }
     }
 
-    /// The same, to change them.
+    /// Returns the items of the list under `key` for editing. The slice is empty if that field is not a list.
     pub fn list_mut(&mut self, key: &str) -> &mut [Row] {
         if let Some(Row::List(items)) = self.get_mut(key) { items } else { &mut [] }
     }

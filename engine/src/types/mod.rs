@@ -1,4 +1,7 @@
-//! Types that all other modules share: raft positions, names of jobs, releases, hints for mistyped words.
+//! This module defines the small types that all other modules share.
+//!
+//! This file has raft's indexes and terms, and the names of jobs. `version` represents Nomad releases, `suggest` finds
+//! hints for mistyped words, and `text` shortens text for display.
 
 use std::cmp::Ordering;
 use std::fmt;

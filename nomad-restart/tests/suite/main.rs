@@ -1,4 +1,7 @@
-//! Runs the program against a stand-in server, and with `--ignored` against real Nomad and Consul agents.
+//! These tests run the `nomad-restart` program and check what it does and prints.
+//!
+//! `program` starts it. The tests in `scenarios`, `options` and `overlaps` use the mock Nomad server in `stand_in`. The
+//! tests in `live` use real Nomad and Consul agents, and run only with `--ignored`.
 
 #![cfg(unix)]
 

@@ -1,7 +1,8 @@
-//! Request bodies, one file for each family, reduced to what the FSM looks at.
+//! This module declares the bodies of Nomad's requests, with one file for each family, such as jobs or nodes.
 //!
-//! Everything else that a body holds stays in the entry, and is read from there when a row or an
-//! entry is shown.
+//! The structs have only the fields that the state machine reads. All other fields stay in the entry, and are read from
+//! there when a row or an entry is shown. `details` and `task_events` decode some of those other fields on demand, and
+//! `snapshot` declares the records that only snapshots contain.
 
 pub mod acl;
 pub mod alloc;

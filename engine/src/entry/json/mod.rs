@@ -1,7 +1,10 @@
-//! Message bodies as JSON, straight from msgpack (docs/nomad/fsm.md 6).
+//! This module prints message bodies as JSON, straight from msgpack (docs/nomad/fsm.md 6).
 //!
-//! The layout is that of `nomad operator raft logs`, keys sorted bytewise, without its weaknesses: bytes are base64
-//! and not mangled, only times become times, and nothing that the entry carries is dropped.
+//! `BodyTokens` first splits a body into tokens, so that a body that cannot be read to its end prints nothing. It then
+//! writes the tokens through a `Redactor`, which hides secrets.
+//!
+//! The layout is that of `nomad operator raft logs`, with keys sorted bytewise. It avoids that command's weaknesses:
+//! bytes are printed intact as base64, only real times are printed as times, and nothing in the entry is dropped.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -21,7 +24,7 @@ use crate::evidence::time::GoTime;
 
 /// Nothing longer is printed, in bytes of JSON. A small packed file can hold an entry that takes gigabytes.
 const LARGEST: usize = 32 << 20;
-/// The same for a single text, which may grow sixfold when it is printed.
+/// The longest single string that is printed, in bytes. Escaping can make a string six times as long in JSON.
 const LARGEST_TEXT: usize = LARGEST / 4;
 /// Values of a body, keys included.
 const MOST_TOKENS: usize = 1 << 21;
@@ -80,7 +83,7 @@ impl<'a> BodyTokens<'a> {
     /// Takes the msgpack value at the start of `bytes` apart.
     pub fn read(bytes: &'a [u8]) -> Result<Self> {
         let mut reader = Reader::new(bytes);
-        // Room for all, so that the list of a common body is not copied while it grows.
+        // Reserve enough capacity that the token list of a typical body is not reallocated.
         let list = Vec::with_capacity((bytes.len() / 4).min(1 << 12));
         let mut tokens = BodyTokens { bytes, list };
         tokens.add(&mut reader, 0)?;

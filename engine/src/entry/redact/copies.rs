@@ -127,7 +127,8 @@ impl SecretIndex {
         self.secrets.get(self.prefix_of(text, not_after)?)
     }
 
-    /// The same as a position, given how many secrets do not sort after `text`. It is the last of those, or its prefix.
+    /// Returns the position of the longest secret that `text` begins with. `not_after` is the number of secrets that do
+    /// not sort after `text`. The match is the last of those secrets, or a prefix of it.
     fn prefix_of(&self, text: &[u8], not_after: usize) -> Option<usize> {
         let mut at = not_after.checked_sub(1)?;
         let mut secret = self.secrets.get(at)?;

@@ -1,8 +1,12 @@
-//! Secrets are replaced by markers before anything is printed.
+//! This module replaces secrets with markers before anything is printed.
 //!
-//! A marker is `[Name#N]`: the field in which the secret first appeared in this output, and one running number for
-//! all secrets, in order of first appearance. Equal secrets get the same marker wherever they stand, so a token
-//! and the requests made with it can still be told to belong together, and the same input gives the same output.
+//! A marker has the form `[Name#N]`. `Name` is the field in which the secret first appeared in this output. `N` numbers
+//! all secrets in order of first appearance. Equal secrets get the same marker everywhere, so a reader can still match
+//! a token to the requests made with it. The same input always gives the same output.
+//!
+//! `Redactor` assigns the markers. `secrecy` decides from a value's place in a message or row whether it is secret. It
+//! uses the known fields in `fields`, and `name_hints` for unknown ones. `credentials`, `acl_rules` and `task_errors`
+//! find secrets inside longer texts, and `copies` finds copies of a secret in other fields.
 
 mod acl_rules;
 mod copies;

@@ -1,5 +1,8 @@
-//! Which Nomad wrote an entry or a snapshot. Neither stores a version, but every release writes all the fields that it
-//! knows, so the keys give it away (docs/nomad/fsm.md 3).
+//! This module works out which Nomad releases can have written an entry or a snapshot (docs/nomad/fsm.md 3).
+//!
+//! Neither stores a version. But every release writes all the fields that it knows, so the msgpack keys identify it.
+//! `keys` lists the keys that each release added or removed. `WriterSigns` collects the keys that are present or
+//! missing, and `WriterRelease` is the resulting range of releases.
 
 mod keys;
 

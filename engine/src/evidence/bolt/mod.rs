@@ -1,7 +1,9 @@
-//! A read-only reader of bolt and bbolt files, which distrusts every byte (storage.md 2).
+//! This module reads bolt and bbolt files. It never writes to them, and trusts none of their bytes
+//! (docs/nomad/storage.md 2). Both libraries use the same format, on Nomad's servers and on its clients.
 //!
-//! Nomad's servers and clients write both with the same format. Reading needs no list of free pages; where there is one,
-//! it shows whether pages are missing.
+//! `meta` reads the two meta pages, which point to the root of the tree. `page` decodes single pages, `tree` walks a
+//! bucket past any damage, and `facts` reports what the file says about itself. Reading does not need the list of free
+//! pages. If the file has that list, it shows whether pages are missing.
 //!
 //! Each loss is reported as a range of indexes. The reader uses `pread`, because a memory map would kill the process if
 //! the server truncated the file.

@@ -38,7 +38,8 @@ const META: u16 = 0x04;
 const FREELIST: u16 = 0x10;
 const BUCKET: u32 = 0x01;
 
-/// Of a page so many bytes are held, which is room for as many elements as one can have.
+/// The maximum number of bytes of a page that are kept in memory. This is enough for as many elements as a page can
+/// have.
 const MOST_HELD: u64 = 1 << 20;
 
 /// The largest value that is believed, in bytes. Nomad's garbage collection has written entries of

@@ -96,8 +96,8 @@ pub enum WalkError {
 /// Leaves that are held back at most. A walk begins with one, so that a look-up reads no more than it needs.
 const MOST_HELD: usize = 64;
 
-/// Walks a bucket's tree in order, beginning with the page on which `from` would lie. `unchanged` is asked before the
-/// sink hears of anything.
+/// Walks a bucket's tree in order, beginning with the page on which `from` would lie. The walk checks `unchanged`
+/// before it passes anything to the sink.
 pub fn walk(
     pager: &Pager,
     root: Root,

@@ -1,8 +1,8 @@
-//! The log as `nomad operator raft logs` prints it, and as `raftscope logs` does: one JSON array, or
-//! objects one after the other.
+//! This module reads a log that `nomad operator raft logs` or `raftscope logs` printed as JSON. The file is either one
+//! array or a sequence of objects.
 //!
-//! The file is gone through once to learn where each entry stands; bodies are turned back into
-//! msgpack when they are asked for.
+//! `JsonLog` scans the file once with `split` to find the offset of each entry. When a caller asks for an entry,
+//! `encode` turns its body back into msgpack, so later code treats it like an entry from any other store.
 
 pub(crate) mod encode;
 mod split;
@@ -275,7 +275,7 @@ impl Log for JsonLog {
             }
         }
         lost.for_each(|(_, span)| sequence.hole(span.clone()));
-        // A break from the sink has no more to hear.
+        // The scan ends here, so it does not matter whether the sink asks to stop.
         let _ = sequence.finish(None);
         Ok(())
     }

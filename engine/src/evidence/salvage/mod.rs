@@ -1,9 +1,14 @@
-//! Carving: entries that are in the files and not in the log (storage.md 2.10, 5.4).
+//! This module recovers, or carves, entries that are still in the files but not in the log (docs/nomad/storage.md 2.10,
+//! 5.4).
 //!
-//! A page of a bolt file that has been freed keeps its content until it is used again, and so does a closed segment of a
-//! write-ahead log whose end was cut off. It may hold an older copy of an entry, an entry that compaction has removed,
-//! one that another leader's entry has replaced, or, in a damaged file, one that is lost otherwise. Nothing says which,
-//! so what is carved is never a part of the log.
+//! A freed page of a bolt file keeps its content until it is reused. So does a closed segment of a write-ahead log
+//! whose end was cut off. An entry found there may be an older copy, may have been removed by compaction, or may have
+//! been replaced by another leader's entry. In a damaged file, it may be an entry that is otherwise lost. Nothing shows
+//! which case applies, so carved entries never become part of the log.
+//!
+//! `find` opens the files. `pages` searches a bolt file and `segments` searches a write-ahead log. `probe` finds the
+//! page size when the meta pages are lost. `Carver` sorts the entries, and drops duplicates and entries that the log
+//! has.
 
 mod find;
 mod pages;
@@ -120,7 +125,7 @@ fn key(record: &Record<'_>) -> Key {
     (record.index.0, record.term.0, hasher.finish())
 }
 
-/// Those of some spots, in order of index, whose entry is not in the log.
+/// Returns the spots whose entry is not in the log. `spots` must be sorted by index.
 fn strangers(mut spots: Vec<CarvedSpot>, log: &dyn Log) -> Result<Vec<CarvedSpot>, EvidenceError> {
     let ends = spots.first().zip(spots.last()).map(|(first, last)| (Index(first.key.0), Index(last.key.0)));
     let Some((from, to)) = ends.filter(|_| log.bounds().is_some()) else { return Ok(spots) };

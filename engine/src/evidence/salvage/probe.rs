@@ -10,7 +10,7 @@ use super::super::file::{File, Pieces};
 /// Page sizes that are looked for, as powers of two.
 const SIZES: std::ops::Range<u32> = 9..25;
 
-/// So many headers leave no doubt.
+/// The search stops as soon as this number of page headers agree on a page size and a byte order.
 const ENOUGH: u32 = 256;
 
 /// The page size that most headers in the file agree on, in bytes; `None` where there is no header.

@@ -1,5 +1,8 @@
-//! Snapshots: a `meta.json` and a `state.bin` in a directory or an archive, or a `state.bin` alone
-//! (storage.md 6).
+//! This module reads raft snapshots (docs/nomad/storage.md 6).
+//!
+//! A snapshot is a `meta.json` and a `state.bin` in a directory or an archive, or a `state.bin` alone. `files` finds
+//! these files and reads the metadata, and `stream` splits `state.bin` into records. `Snapshot` combines the two, and
+//! can verify the snapshot's integrity.
 
 mod files;
 pub mod stream;

@@ -1,5 +1,8 @@
-//! The write-ahead log of Nomad 2.0 and newer (storage.md 5), read without opening it as its server
-//! does: that would repair the tail and delete segments.
+//! This module reads the write-ahead log of Nomad 2.0 and newer (docs/nomad/storage.md 5). It does not open the log the
+//! way a server does, because that would repair the tail and delete segments.
+//!
+//! `meta` reads the list of segments from `wal-meta.db`. `parts` matches that list to the files, and `segment` decodes
+//! and verifies one file. `Wal` presents all segments as one log.
 
 pub mod meta;
 pub mod parts;
@@ -20,7 +23,8 @@ use segment::{EntrySpan, Segment};
 /// The file that lists the segments.
 pub const META: &str = "wal-meta.db";
 
-/// A server lists a segment before it makes the file. One that is not there after so many looks is missing.
+/// The number of attempts to find the newest segment's file before it counts as missing. A server lists a segment
+/// before it creates the file.
 const LOOKS_FOR_NEWEST: u32 = 100;
 
 #[derive(Clone, Debug)]
@@ -96,7 +100,8 @@ impl Wal {
         Self::open_after(&self.dir, &self.parts)
     }
 
-    /// The same segments with what was appended since, even if the server has deleted them.
+    /// Returns a copy of this log that includes the entries appended to its segments since they were last read. This
+    /// works even if the server has deleted the segments.
     pub(super) fn read_on(&self) -> Self {
         let mut wal = self.clone();
         wal.parts.iter_mut().for_each(|part| part.read_on_from(&self.parts));

@@ -12,8 +12,8 @@ use super::meta::Listed;
 use super::segment::{self, EntrySpan, Segment, SegmentContent};
 use crate::types::Index;
 
-/// So many segments are kept open, the oldest first: a server that removes one does not take it from its reader then.
-/// With segments of 64 MiB these are 8 GiB.
+/// The number of segment files that are kept open, starting with the oldest. An open segment stays readable after the
+/// server deletes it. With segments of 64 MiB, this covers 8 GiB.
 const HELD: usize = 128;
 
 #[derive(Clone, Debug)]
@@ -62,8 +62,8 @@ pub struct SegmentPart {
 }
 
 impl SegmentPart {
-    /// What its file holds, read once. A server may have been writing the tail: damage in one is believed when it stays
-    /// the same.
+    /// Returns the content of the segment's file, which is read once and cached. The server may be writing to the last
+    /// segment, so damage there counts only if another read finds the same damage.
     pub fn content(&self) -> Result<&SegmentContent, String> {
         self.content_after(&[])
     }

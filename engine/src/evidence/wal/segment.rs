@@ -26,8 +26,8 @@ const LARGEST_ENTRY: u32 = 64 << 20;
 /// How far a batch is looked for behind zeros that may stand in the place of others, and behind one that was found after
 /// damage and may be a copy of it.
 const NEAR: u64 = 1 << 20;
-/// A segment is read at most so many times over to find where it goes on after damage: in one that was made to hurt,
-/// each place may look like a batch that reaches to the end.
+/// Limits the search for the next batch after damage, as a multiple of the segment's length. In a crafted segment,
+/// every offset can look like the start of a batch that reaches to the end.
 const MOST_READS: u64 = 64;
 /// What following a frame costs, in bytes that could be summed meanwhile.
 const FRAME_COST: u64 = 64;
@@ -129,7 +129,8 @@ impl Segment {
         self.content_from(0, self.base, Vec::new())
     }
 
-    /// The same for a segment that held these entries before. Their last batch shows whether it is still that segment.
+    /// Returns the segment's content without rereading all the `known` entries from an earlier read. If their last
+    /// batch has changed, this is no longer the same segment, and it is read from the start.
     pub(super) fn content_after(&mut self, known: &[EntrySpan]) -> SegmentContent {
         let adjoin =
             |a: &EntrySpan, b: &EntrySpan| a.offset + u64::from(a.len).next_multiple_of(8) + FRAME_HEADER == b.offset;
@@ -280,7 +281,7 @@ impl Segment {
                 && batch.good
                 && let Some(index) = self.first_index(&batch)
                 && index >= next
-                // What lies between must have had room.
+                // The missing entries must fit into the bytes that were skipped.
                 && (index - next).saturating_mul(SMALLEST_FRAME) <= at - broken
             {
                 if found.is_none_or(|(_, other)| index <= other) {

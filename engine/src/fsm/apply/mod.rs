@@ -1,4 +1,8 @@
-//! One function for each message type, one file for each family.
+//! This module applies decoded messages to the state.
+//!
+//! `Txn::message` dispatches each message to the function for its type, and returns the outcome. The functions are
+//! grouped into one file for each family, such as jobs, nodes or deployments. Most of those files share the imports of
+//! this one.
 
 mod acl;
 mod alloc;

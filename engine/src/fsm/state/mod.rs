@@ -1,7 +1,10 @@
-//! The tables, their indexes, and the journal through which every write goes.
+//! This module holds the state: the tables, their indexes, and the journal that records every write.
 //!
-//! Rows are immutable values behind `Arc`. A write replaces one and notes the old one in the journal, from which
-//! refused transactions are undone and subscribers learn what an entry changed.
+//! Rows are immutable values behind `Arc`. A write replaces a row and records the old row in the journal. The journal
+//! is used to undo refused transactions, and to tell subscribers what an entry changed.
+//!
+//! `write` has the functions that change rows. `differences` and `mismatch` compare two states, and `rescheduling`
+//! keeps the facts about rescheduling that lie outside the journal.
 
 mod differences;
 mod mismatch;

@@ -1,4 +1,7 @@
-//! A replay that continues beside a running server (`docs/recorder.md`).
+//! This module continues a replay while a running server appends to its log (`docs/recorder.md`).
+//!
+//! The caller polls a `Follower`. `tail` reads the new entries, `renewal` moves the replay onto the server's newest
+//! snapshot so that older evidence can be released, and `version` notices when the inferred version may be wrong.
 //!
 //! ```text
 //! let mut follower = Follower::new(path, FollowPlan::default());
@@ -9,7 +12,8 @@
 //! }
 //! ```
 //!
-//! Subscribers cannot unlearn an entry. When what they heard no longer holds, the caller starts over with new ones.
+//! Subscribers cannot undo an entry. When the entries that they received no longer hold, the caller starts over with
+//! new subscribers.
 
 mod renewal;
 mod tail;
@@ -39,7 +43,8 @@ use renewal::Renewal;
 use tail::LogTail;
 use version::VersionWatch;
 
-/// Without a replay, so many entries are kept to recognise what a new leader overwrites.
+/// The number of past entries that are kept when following without a replay. They are needed to recognise which entries
+/// a new leader overwrites.
 const KEPT_ENTRIES: u64 = 8192;
 
 #[derive(Clone, Debug, Default)]
@@ -103,7 +108,7 @@ pub struct Follower {
     tail: LogTail,
     bodies: FollowedBodies,
     cause: StartCause,
-    /// The last entry that the caller has heard of since the start.
+    /// The index of the last entry that the caller has received since the start.
     heard: Option<Index>,
     renewal: Renewal,
     version: VersionWatch,

@@ -17,7 +17,8 @@ use crate::replay::committed;
 use crate::replay::notes::Notes;
 use crate::types::Index;
 
-/// A server's files are inconsistent for moments. Trouble gets a warning once it has lasted for so many reads.
+/// The number of consecutive reads that must run into trouble before a warning is given. A running server's files are
+/// often inconsistent for a moment.
 const PATIENCE: u64 = 3;
 
 pub(super) struct LogTail {

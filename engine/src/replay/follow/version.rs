@@ -15,7 +15,7 @@ use crate::replay::rules::choose;
 use crate::replay::{Replay, Replayed, Subscriber};
 use crate::types::{Index, Term, Version};
 
-/// So many entries show the keys of the current leader at a start.
+/// The number of recent entries that are read at a start, to learn which keys the current leader writes.
 const SAMPLE: u64 = 256;
 
 /// Contradictions can come without end, so after each inference they wait this many times its duration.

@@ -1,7 +1,8 @@
-//! Infers the version of Nomad from the evidence (docs/reference.md).
+//! This module infers the version of Nomad from the evidence (docs/reference.md).
 //!
-//! [`survey`] finds the releases that write the keys in the evidence. [`probe`] keeps those whose state fits the later
-//! entries and snapshots. Both finish before any subscriber hears of an entry.
+//! [`survey`] finds the releases that write the keys in the evidence. [`probe`] replays the log, and keeps the releases
+//! whose state fits the later entries and snapshots. `witness` extracts what an entry shows about the state it was
+//! written from. Inference finishes before any subscriber receives an entry.
 
 mod probe;
 mod survey;

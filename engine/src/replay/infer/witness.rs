@@ -28,7 +28,8 @@ pub(super) fn can_testify(command: RaftCommand<'_>) -> bool {
 /// One statement of an entry about one row, to hold against any state.
 pub(in crate::replay) type Witness<'w> = &'w dyn Fn(&State) -> Testimony;
 
-/// Each row is heard alone, so that a row that all versions have cannot vouch for one that only some have.
+/// Passes the callback each statement that the message makes about a row. Rows are checked separately, so a row that
+/// fits every version cannot hide a row that fits only some.
 pub(in crate::replay) fn witnesses(message: &Message<'_>, mut hear: impl FnMut(Witness<'_>)) {
     match message {
         Message::ApplyPlanResults(plan) => {

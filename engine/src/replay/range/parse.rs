@@ -110,7 +110,8 @@ fn offset(zone: &str) -> Option<Offset> {
 
 /// `10m`, `-10m`, `10 minutes ago` and `an hour ago` all count backwards.
 fn duration(text: &str) -> Option<SignedDuration> {
-    // The beginning of an ID can look like so many days, and `1M` can mean a minute or a month.
+    // Reject ambiguous text: an ID prefix such as `1234567d` looks like a number of days, and `1M` can mean a minute or
+    // a month.
     let is_id = text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     if is_id || text.contains(':') || text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M") {
         return None;

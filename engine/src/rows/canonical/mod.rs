@@ -1,7 +1,9 @@
-//! The defaults that the FSM itself fills in, on rows (docs/nomad/state-rows.md 7).
+//! This module fills in the defaults that Nomad's state machine sets on rows (docs/nomad/state-rows.md 7). This file
+//! handles jobs, `task` handles tasks, services and networks, and `node` handles nodes.
 //!
-//! The leader has canonicalized a job before it writes it, so these show only for what older writers and clients left
-//! out. They are the newest Nomad's, whatever the rules, save for those in [`JobDefaults`]: a row has the newest shape.
+//! The leader canonicalizes a job before it writes it, so these defaults show only in fields that older writers and
+//! clients left out. A row always has the newest shape, so the defaults are those of the newest Nomad, whatever the
+//! rules. The exceptions are in [`JobDefaults`].
 
 mod node;
 mod task;
@@ -27,7 +29,8 @@ fn default(object: &mut Row, key: &'static str, value: impl Into<Row>) {
     default_with(object, key, || value);
 }
 
-/// The same for a struct, which is made only where it is needed.
+/// Sets the field `key` if it is null or an empty string. `value` is called only then, so a default struct is built
+/// only when it is needed.
 fn default_with<V: Into<Row>>(object: &mut Row, key: &'static str, value: impl FnOnce() -> V) {
     if matches!(&object[key], blank @ (Row::Null | Row::Text(_)) if blank.is_empty()) {
         object.set(key, value());

@@ -9,7 +9,7 @@ use crate::entry::json_text;
 use crate::entry::redact::{RecordSecrets, Redactor, Secrecy, SecretCollector, fingerprint, may_hide};
 use crate::rows::Row;
 
-/// Room for a common row without its task groups, in bytes.
+/// The initial capacity of a draft, in bytes. It fits a typical row without its task groups.
 const USUAL_SIZE: usize = 1536;
 
 #[derive(Default)]
@@ -17,7 +17,7 @@ pub(super) struct Draft {
     bytes: Vec<u8>,
     gaps: Vec<DraftGap>,
     secrets: RecordSecrets,
-    /// Those of its graft, which are gathered once for all rows that share it.
+    /// The secrets of the draft that was grafted into this one. They are gathered once for all rows that share it.
     grafted_secrets: RecordSecrets,
 }
 

@@ -1,7 +1,9 @@
-//! Prints whole tables. The JSON is that of [`StateRow::build`] and [`Row::write`].
+//! This module prints whole tables on several threads. The JSON is the same as from [`StateRow::build`] and
+//! [`Row::write`].
 //!
-//! Markers are numbered in order of appearance, so only one thread can hide secrets. The other threads do the rest: they
-//! read a row, write it as a [`Draft`] with gaps for possible secrets, and free it.
+//! Markers are numbered in order of appearance, so only one thread can hide secrets. The other threads do the rest:
+//! they read a row, write it as a [`Draft`] with gaps for possible secrets, and free it. `groups` drafts equal task
+//! groups only once, and `sorted` sorts maps so that equal groups have equal bytes.
 
 mod draft;
 mod groups;

@@ -1,4 +1,8 @@
-//! Restarts on real Nomad and Consul agents.
+//! These tests restart jobs on real Nomad and Consul agents. They run only with `--ignored`.
+//!
+//! `lab` starts the agents on loopback, and `probe` counts the instances of a job that accept connections. This file
+//! runs the scenarios of `budget`, `changes` and `overlaps` concurrently on one cluster. `access` tests a cluster with
+//! mTLS and ACLs.
 
 mod access;
 mod budget;
