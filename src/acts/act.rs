@@ -73,7 +73,7 @@ pub(crate) enum Effect {
     Unknown,
     /// Only a snapshot shows the act; its entry is older than the log.
     BeforeLog,
-    /// The same for an entry in a gap of the log.
+    /// Only a snapshot shows the act; its entry is in a gap of the log.
     InGap,
 }
 
@@ -200,7 +200,7 @@ pub(crate) enum JobAction {
     Launched,
     LaunchForced,
     Dispatched,
-    /// An allocation of a periodic or dispatched job ended, after so many nanoseconds.
+    /// An allocation of a periodic or dispatched job ended. `nanos` is how long it ran.
     RunEnded {
         ending: RunEnding,
         nanos: Option<i64>,
@@ -325,7 +325,7 @@ pub(crate) enum AllocAction {
         status: Word,
         failure: Option<FailedTask>,
     },
-    /// The same where the earlier status is unknown.
+    /// The allocation has this status, and its earlier status is unknown.
     Reported {
         status: Word,
         failure: Option<FailedTask>,

@@ -1,10 +1,13 @@
-//! Acts: what happened, to which object, by which sender. They are facts; `words/` turns them into sentences last.
+//! Extracts acts from the log. An act records what happened, to which object, and who sent the request. Acts are plain
+//! data; `words/` turns them into sentences as the last step.
 //!
-//! [`ActReader`] subscribes to a replay and reads the acts of each entry. `senders.rs` is the registry of who sent
-//! what, and `tasks.rs` reads the task events that clients report.
+//! `act.rs` defines the types. [`ActReader`] subscribes to a replay and reads the acts of each entry. It uses
+//! `senders.rs` to identify who sent an entry, and `tasks.rs` to read the task events that clients report. Other files
+//! describe the details of an act, such as what changed in a job or why a placement failed.
 //!
-//! An act comes from its entry alone, because a server keeps thousands of entries that are older than its snapshots.
-//! Subscribers receive them as `unreplayed`, without a state. `read/recall.rs` supplies what other evidence shows.
+//! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than its
+//! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/recall.rs`
+//! supplies what earlier requests and the next snapshot show.
 
 mod act;
 pub mod carried;

@@ -1,4 +1,4 @@
-//! What changed on a node between two registrations.
+//! Compares two registrations of a node and lists what changed.
 
 use serde::{Deserialize, Serialize};
 

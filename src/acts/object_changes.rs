@@ -1,4 +1,4 @@
-//! What a request changed in a policy, a configuration or the like. Secrets stay hidden.
+//! Lists what a request changed in a policy, a configuration or a similar object. Secrets stay hidden.
 
 use std::collections::VecDeque;
 

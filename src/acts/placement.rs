@@ -11,7 +11,7 @@ use crate::rows::Bodies;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct UnplacedGroup {
     pub name: String,
-    /// Those of the nodes that came closest are first.
+    /// The obstacles of the nodes that came closest to fitting are listed first.
     pub obstacles: Vec<Obstacle>,
 }
 
@@ -42,7 +42,7 @@ pub(crate) enum Obstacle {
 }
 
 impl UnplacedGroup {
-    /// Some nodes would do if they had room.
+    /// True if some nodes were rejected only for lack of resources, a free port or quota.
     pub fn lacks_room(&self) -> bool {
         use Obstacle::{Exhausted, PortTaken, Quota};
         self.obstacles.iter().any(|obstacle| matches!(obstacle, Exhausted { .. } | PortTaken { .. } | Quota(_)))
@@ -54,7 +54,7 @@ pub(crate) fn of_stored(eval: Origin, bodies: &dyn Bodies) -> Vec<UnplacedGroup>
     bodies.body(eval).map(|body| of_eval(&body.bytes, body.offset as u64)).unwrap_or_default()
 }
 
-/// The same for the evaluation at `offset` of an entry.
+/// The groups that the evaluation at `offset` of an entry could not place; empty if it cannot be read.
 pub(crate) fn of_eval(data: &[u8], offset: u64) -> Vec<UnplacedGroup> {
     let mut reader = Reader::at(data, usize::try_from(offset).unwrap_or(usize::MAX));
     let mut groups = EvalDetails::read(&mut reader).unwrap_or_default().failed_groups.0;

@@ -134,7 +134,7 @@ impl Namesakes {
     }
 }
 
-/// At least so many deleted tokens stay known. Logins create tokens without end.
+/// The minimum number of deleted tokens to remember. Not all can be kept, because logins keep creating tokens.
 const DELETED_TOKENS: usize = 8192;
 
 /// The tokens that the replay has met. Deleted ones stay for a while, since entries that they sent can come later.

@@ -1,4 +1,9 @@
-//! Nomad's read API, answered from a replayed state, and its web UI on top of that (docs/at.md).
+//! Answers Nomad's read API from a replayed state, and serves Nomad's web UI on top of it (docs/at.md).
+//!
+//! `ReadApi` holds the replay. `socket.rs` offers the API on a Unix socket, and `port.rs` on a loopback port that
+//! requires a token. `server.rs` translates HTTP, and `routes.rs` picks the handler. The handlers are grouped by
+//! resource, as in `jobs.rs` and `nodes.rs`. `paging.rs` sorts, filters and pages lists, and `reply.rs` writes the JSON
+//! and hides secrets. The web UI is in `ui/`.
 //!
 //! Rows are built when a request needs them, so the API is ready as soon as the replay ends.
 

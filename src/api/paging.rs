@@ -67,7 +67,8 @@ impl ApiCall<'_> {
         self.reply_stubs(rows, position, &build, &build)
     }
 
-    /// The same for a list that shows only a `stub` of each row. As on a server, a filter sees the `whole` row.
+    /// Sorts the rows, and builds a `stub` for each row of the requested page. As on a server, a filter sees the
+    /// `whole` row.
     pub(super) fn reply_stubs<T: Copy>(
         &self,
         rows: impl Iterator<Item = T>,

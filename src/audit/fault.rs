@@ -23,7 +23,7 @@ pub struct Fault {
     pub until: Option<FaultEnd>,
     /// Every children counter that was wrong.
     pub counters: BTreeMap<&'static str, WrongCount>,
-    /// The same by task group.
+    /// The counters that were wrong in each task group.
     pub groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
     /// One for each rule, the oldest first. Empty for wrong group counts that no known bug explains.
     pub causes: Vec<FaultCause>,
@@ -115,7 +115,8 @@ pub(super) fn job_of(finding: &Finding) -> Option<JobKey> {
     Some(JobKey::new(finding.namespace.clone()?, name.clone()?))
 }
 
-/// The same, unless nobody sees these counts now: the job is gone, or is no longer a parent.
+/// The job whose counts a finding is about. Also returns `None` if the finding is still open but nobody can see the
+/// counts, because the job is gone or is no longer a parent.
 fn counted_job(finding: &Finding, state: &State) -> Option<JobKey> {
     let key = job_of(finding)?;
     let is_seen = || state.job(&key).is_some_and(|job| finding.kind == FindingKind::GroupDrift || job.is_parent());

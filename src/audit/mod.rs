@@ -1,9 +1,12 @@
-//! Judgement: what is wrong in a replayed history, since when, and which entry did it.
+//! Finds what is wrong in a replayed history, since when, and which entry caused it.
 //!
-//! An [`Audit`] subscribes to a replay. Its detectors watch the changes of each entry, one file each; a new one goes into
-//! the list of `detectors`. [`cause`](self) names the mechanism behind a wrong count, and [`prove`] tests it by an altered
-//! replay. [`fault`] joins what was wrong with one job, [`remedy`] tests the repair, [`words`] says it in sentences, and
-//! [`report`] sums up. This room prints nothing and reads no files.
+//! An [`Audit`] subscribes to a replay. Its detectors inspect the changes of each entry and record findings. Each
+//! detector has its own file; to add one, list it in `detectors`.
+//!
+//! [`cause`](self) identifies the mechanism that made a count wrong, and [`prove`] tests that cause by replaying an
+//! altered log. [`fault`] joins the findings about one job into a fault, and [`remedy`] tests whether reconciling the
+//! summaries would repair it. [`report`] assembles the results and the verdict, and [`words`] turns them into
+//! sentences. This module prints nothing and reads no files.
 
 pub mod fault;
 pub mod finding;

@@ -144,7 +144,7 @@ pub struct AuditReport {
     /// The releases of Nomad that fit each part of the log.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub versions: Vec<VersionStretch>,
-    /// The same in words, to follow "Nomad".
+    /// `versions` as a phrase that follows the word "Nomad".
     #[serde(skip)]
     pub version_words: String,
     pub verdict: AuditVerdict,

@@ -311,7 +311,7 @@ pub fn totals(report: &AuditReport) -> String {
     totals_with(report, "Every count is right.")
 }
 
-/// The same with another first sentence for a complete log in which no count is wrong.
+/// The totals of an audit in words. `all_right` is the first sentence if the log is complete and no count is wrong.
 #[doc(hidden)]
 pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
     let outside = match report.wrong_outside_filter.len() {

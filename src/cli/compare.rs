@@ -16,7 +16,7 @@ use super::exit::Exit;
 use super::flags::{Output, all_different};
 use super::terminal::Reporter;
 
-/// So many differences are told in sentences.
+/// The maximum number of differences that the text output describes.
 const SHOWN: usize = 20;
 
 /// Compare the logs and the states of a cluster's servers.

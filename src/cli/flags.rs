@@ -163,7 +163,7 @@ impl ReplayFlags {
         self.source(&[path.to_path_buf()], types, reporter)?.replay(&self.plan(range, purpose, types)?, reporter)
     }
 
-    /// The same for commands that also read the entries before the base.
+    /// Opens the evidence for a command that also reads the entries before the replay's base.
     pub fn open_whole_log(
         &self,
         path: &Path,
@@ -349,7 +349,8 @@ impl Query {
         self.open_one(&[path.to_path_buf()], purpose, reporter)
     }
 
-    /// The same for the logs of several servers. The most up-to-date one is replayed.
+    /// Opens the logs of several servers, and brings a replay of the most up-to-date one to its base. Checks that the
+    /// objects in the filter exist, and returns `None` for an empty range.
     pub fn open_one(&self, paths: &[PathBuf], purpose: Purpose, reporter: &Reporter) -> Result<Option<Replay>, Error> {
         let source = self.replay.source(paths, &self.rows.types, reporter)?;
         self.rows.filter.check(&source.evidence)?;
@@ -501,7 +502,7 @@ impl Output {
         if self.style.width.is_some() { self.exact_text(&brief(text)) } else { self.exact_text(text) }
     }
 
-    /// The same without shortening IDs and times, for text that people copy.
+    /// Prints lines fitted to the terminal, without shortening IDs and times. Use it for text that people copy.
     pub fn exact_text(&self, text: &str) -> Result<(), Error> {
         let mut out = self.stdout();
         for line in text.lines() {

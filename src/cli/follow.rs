@@ -1,4 +1,8 @@
-//! What every `--follow` shares: waiting for entries, signals, and warnings (`docs/recorder.md`).
+//! Provides what every `--follow` shares: it waits for new entries, handles signals and prints warnings
+//! (`docs/recorder.md`).
+//!
+//! Commands drive a `Following` in a loop, and start a new replay when it has to start over. `follow/metrics.rs`
+//! declares the options for Prometheus metrics.
 
 pub mod metrics;
 
@@ -163,7 +167,8 @@ impl Following {
         Ok(false)
     }
 
-    /// The same, but it also returns after a second without entries.
+    /// Replays the next entries, or returns after a second without any. Returns `None` when the replay has to start
+    /// over, and after a signal.
     pub fn advance_or_wait(
         &mut self,
         replay: &mut Replay,

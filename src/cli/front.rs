@@ -1,4 +1,7 @@
-//! `raftscope PATH`: what this is, what is wrong now, what people changed last, and where to look next.
+//! Prints the front page, which `raftscope PATH` shows when no command is given.
+//!
+//! The page says what the path holds, what is wrong now, what people changed last, and where to look next.
+//! `front/ledger.rs` prints the page for a ledger.
 
 mod ledger;
 

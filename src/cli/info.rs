@@ -1,4 +1,6 @@
-//! `info`: what evidence is this.
+//! The `info` command describes what a log, a backup or a ledger holds.
+//!
+//! `info/contents.rs` prints the tables that `--types` shows for a snapshot.
 
 use std::fmt::Write as _;
 use std::ops::ControlFlow;

@@ -1,7 +1,10 @@
-//! The command line: arguments in, one command run, an exit code out.
+//! Implements the command line: it parses the arguments, runs one command and returns an exit code.
 //!
-//! Each command is one file, with its arguments, its run and its columns; [`flags`] declares the options that commands
-//! share. Only this room prints, knows clap and decides exit codes.
+//! Each command has its own file or folder, with its arguments, its `run` method and its columns. [`flags`] declares
+//! the options that commands share, `terminal.rs` prints notes and warnings, and `exit.rs` defines the exit codes.
+//! `legacy/` keeps the commands and options of the first release working.
+//!
+//! Only this module prints, parses arguments with clap and decides exit codes.
 
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -8,7 +8,7 @@ use raftscope::replay::{Replayed, Subscriber};
 use raftscope::types::Index;
 
 const QUIET_START: Duration = Duration::from_millis(500);
-/// So many entries pass between two looks at the clock.
+/// The number of entries between two readings of the clock.
 const LOOK_EVERY: u64 = 256;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

@@ -1,4 +1,7 @@
-//! `report`: a post-mortem for people who do not have raftscope, as one HTML page or as Markdown.
+//! The `report` command writes a post-mortem for people who do not have raftscope, as one HTML page or as Markdown.
+//!
+//! This file declares the options and gathers the data for the HTML page from a log. `report/text.rs` makes the
+//! Markdown report of a log, and `report/ledger.rs` makes the report of a ledger.
 
 mod ledger;
 mod text;
@@ -41,7 +44,8 @@ use super::{audit, doctor, print};
 
 /// Of a page, in bytes, so that it can be sent around.
 const LARGEST: usize = 2_000_000;
-/// So many entries are explained, each with so many changes of so many letters.
+/// The page explains up to `ENTRIES` entries. Each shows up to `CHANGES` changes, whose cells are cut to `LETTERS`
+/// characters.
 const ENTRIES: usize = 60;
 const CHANGES: usize = 24;
 const LETTERS: usize = 160;
@@ -102,7 +106,8 @@ struct MadePage {
     is_empty: bool,
 }
 
-/// Draws a page with all its room, then with half of it, and so on, until it is small enough.
+/// Draws a page with its full size budget, then with half of it, and so on, until the page is small enough. `draw`
+/// receives the divisor of the budget.
 fn fitted(draw: impl Fn(usize) -> String) -> String {
     [1, 2, 4, 8, 16, 32].into_iter().map(&draw).find(|page| page.len() < LARGEST).unwrap_or_else(|| draw(64))
 }

@@ -1,4 +1,6 @@
-//! `restarts`: every job restart in the log.
+//! The `restarts` command lists every job restart in the log.
+//!
+//! `restarts/follow.rs` implements `--follow`, which prints the steps of restarts as they happen.
 
 use std::path::Path;
 

@@ -1,4 +1,7 @@
-//! `spec`: a job's specification, ready to be submitted again.
+//! The `spec` command prints a job's specification, ready to be submitted again.
+//!
+//! `spec/all.rs` implements `--all`, which writes every job into a folder. `spec/tags.rs` finds the version of a job
+//! that has a given tag.
 
 mod all;
 mod tags;

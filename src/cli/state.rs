@@ -1,4 +1,7 @@
-//! `state`: the whole server state right after an entry.
+//! The `state` command prints the whole server state right after an entry.
+//!
+//! In `state/`, `choice.rs` selects the rows. `columns.rs` prints them as tables or CSV, and `json.rs` prints them as
+//! JSON. `claims.rs` lists the claims on volumes.
 
 mod choice;
 mod claims;

@@ -102,7 +102,7 @@ impl Reporter {
         }
     }
 
-    /// The same one without notes and progress; warnings and errors stay.
+    /// A copy of this reporter that prints warnings and errors, but no notes or progress.
     pub fn quieter(&self) -> Self {
         Reporter { least: self.least.map(|_| Level::Warning), progress: ProgressWhen::Never, ..self.clone() }
     }

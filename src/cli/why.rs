@@ -1,4 +1,6 @@
-//! `why`: one entry explained, or why an allocation or evaluation exists and ended.
+//! The `why` command explains one entry, or why an allocation or evaluation was created and why it ended.
+//!
+//! `why/ledger.rs` answers from a ledger, and `why/panic.rs` explains a pasted Go panic.
 
 mod ledger;
 mod panic;

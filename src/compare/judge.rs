@@ -64,7 +64,8 @@ impl Configuration {
         Configuration { index, voters, majority: voters / 2 + 1, servers }
     }
 
-    /// The configuration if a majority of it can be seen in so many logs, or why not.
+    /// Returns the configuration if `logs` logs can be counted as its servers to find a majority. Otherwise returns the
+    /// reason why they cannot.
     pub(super) fn voting(known: Option<Self>, logs: usize) -> Result<Self, String> {
         let known = known.filter(|known| known.voters > 0).ok_or("the evidence does not tell who the voters are")?;
         match known.servers.len() {

@@ -1,7 +1,9 @@
-//! Do the servers of one cluster hold the same log and load the same state, and where do they part
-//! (docs/nomad/storage.md 7, 4)?
+//! Checks whether the servers of one cluster hold the same log and load the same state, and finds where they diverge
+//! (docs/nomad/storage.md 7, 4).
 //!
-//! `server.rs` reads the log of each server, `tally.rs` compares them index by index, and `judge.rs` says what follows.
+//! `server.rs` reads the log of each server, and `tally.rs` compares the logs index by index. `judge.rs` derives the
+//! verdict from the tally, and `report.rs` defines the result. As a separate step, `states.rs` compares the states that
+//! the servers would load at their next start.
 
 mod judge;
 mod report;

@@ -162,9 +162,9 @@ pub enum CommitProof {
 pub enum DifferenceKind {
     /// From here on other terms: all but one tail are, or will be, superseded. No damage.
     Divergence,
-    /// The same index and term with another type or payload, which raft rules out.
+    /// Two entries have the same index and term but a different type or payload, which raft rules out.
     Corruption,
-    /// The same index and term after they had parted, which raft rules out.
+    /// Two logs have an entry with the same index and term after they diverged, which raft rules out.
     LogMatching,
     /// Entry 1, the bootstrap configuration, differs, which is allowed.
     Bootstrap,
@@ -195,7 +195,7 @@ pub struct Difference {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Holders {
     pub servers: Vec<Arc<str>>,
-    /// The same by their number, from 0.
+    /// The numbers of the servers in `servers`, counted from 0.
     #[serde(skip)]
     pub members: Vec<usize>,
     pub term: Term,

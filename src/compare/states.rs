@@ -26,7 +26,7 @@ use crate::replay::{Replayed, Subscriber, replay, start};
 use crate::rows::{self, LogBodies, RowId, StateRow};
 use crate::types::{Index, JobKey, Version};
 
-/// So many fields of a job are told.
+/// The maximum number of differing fields that are described for one job.
 const TOLD: usize = 3;
 
 /// A server that can load the state at the common index.
@@ -56,7 +56,7 @@ pub fn compare_states(
     let apart = comparison.differences.iter().filter(|d| d.kind.counts()).map(|d| d.first_index.prev()).min();
     let (at, starters) = starters(given, apart, &mut notes)?;
     let Some((first, others)) = starters.split_first() else { return Ok(()) };
-    // The same entries from the beginning lead to the same state.
+    // Servers that replay identical entries from the beginning reach the same state, so they need no comparison.
     let others: Vec<_> = others.iter().filter(|other| other.base != Base::Empty).collect();
     if others.is_empty() {
         return Ok(());

@@ -15,7 +15,7 @@ pub struct Pair {
     pub servers: (usize, usize),
     /// Commands and configurations above entry 1 that both hold, by index.
     pub telling: u64,
-    /// Those of them that are equal.
+    /// How many of the entries counted in `telling` are equal on both servers.
     pub equal: u64,
     /// Since when they are apart, and the place of that divergence in the list.
     parted: Option<(Index, usize)>,
@@ -33,7 +33,7 @@ pub struct ComparisonTally<'g> {
     pub servers: Vec<ComparedServer<'g>>,
     /// That of the most up-to-date server.
     pub configuration: Option<Configuration>,
-    /// The same, or why no majority of it can be seen.
+    /// The configuration that is used to count majorities, or the reason why none can be counted.
     pub voters: Result<Configuration, String>,
     pub pairs: Vec<Pair>,
     pub shared: Option<Shared>,

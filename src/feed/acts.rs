@@ -13,7 +13,7 @@ use crate::replay::Replay;
 use crate::types::Index;
 use crate::words::Event;
 
-/// So many of the last lines can be retracted. A leader without a majority steps down within seconds.
+/// The number of recent lines that can be retracted. A leader without a majority steps down within seconds.
 const RETRACTABLE: usize = 4096;
 
 #[derive(Clone, Serialize)]
@@ -120,7 +120,7 @@ impl ActFeed {
         Vec::new()
     }
 
-    /// `acts` are the [news](crate::history::ActHistory::news) of a history that has heard `replay`.
+    /// `acts` are the [news](crate::history::ActHistory::news) of a history that subscribes to `replay`.
     pub fn news(&mut self, mut acts: Vec<Act>, replay: &Replay) -> ActNews {
         // The last repeated entry can gain acts, such as a recovery.
         acts.retain(|act| !self.printed.is_repeated(act.index().next()));

@@ -9,7 +9,7 @@ use serde::{Serialize, Serializer};
 
 use crate::history::EventId;
 
-/// So many of a cluster's last IDs are remembered.
+/// The number of recent IDs that are remembered for a cluster.
 const REMEMBERED: usize = 1 << 16;
 
 const RETRACTED: &str = "-retracted";

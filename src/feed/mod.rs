@@ -1,7 +1,11 @@
-//! What is new while a log is followed (`docs/recorder.md`).
+//! Decides what is new while raftscope follows a log (`docs/recorder.md`).
 //!
-//! A follower's replay starts over from time to time, and its subscribers then repeat themselves. A feed outlasts them:
-//! it passes each act, problem, finding or step on once. All feeds remember through `PrintedLines`.
+//! A follower's replay starts over from time to time, and its subscribers then repeat their results. A feed outlives
+//! these replays and passes on each result only once. There is one feed each for acts, problems, findings and the steps
+//! of restarts. All of them use `PrintedLines` to remember what they have passed on.
+//!
+//! `ids.rs` assigns the IDs of lines, and `resume.rs` finds out what became of the last act that an earlier run
+//! printed.
 
 mod acts;
 mod findings;

@@ -25,7 +25,7 @@ pub struct ProblemFeed {
 }
 
 impl ProblemFeed {
-    /// Problems that had ended by the entry `heard` are not announced.
+    /// Creates a feed that does not announce problems that had ended by the given entry.
     pub fn after(heard: Index) -> Self {
         let mut open = PrintedLines::default();
         open.reach(heard);

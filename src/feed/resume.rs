@@ -5,7 +5,7 @@ use crate::history::{EventId, Scope};
 use crate::replay::Replay;
 use crate::types::Index;
 
-/// A leader without a majority steps down before it has logged so many entries.
+/// A leader without a majority steps down before it has logged this many entries.
 const MOST_UNCOMMITTED: u64 = 1024;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

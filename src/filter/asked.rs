@@ -63,7 +63,7 @@ impl Filter {
         self.one_value(Key::Job)
     }
 
-    /// The same for `namespace=`.
+    /// The value of `namespace=`, if there is exactly one and it has no wildcard.
     #[doc(hidden)]
     pub fn one_namespace(&self) -> Option<&str> {
         self.one_value(Key::Namespace)

@@ -1,17 +1,20 @@
-//! `--filter KEY=VALUE`: which rows are printed. It never limits the replay.
+//! Implements `--filter KEY=VALUE`, which selects the rows to print. A filter never limits the replay.
 //!
-//! A row is known by its [`Facts`], of which an entry can carry several of a kind. It knows nothing of how rows are made
-//! or printed. The rules are:
+//! `parse.rs` reads the conditions, and `asked.rs` adds those that come from a name, `--namespace` or `--by`.
+//! `known.rs` checks that the named objects exist, so that a typo does not look like a clean result.
 //!
-//! - Conditions on different keys must all hold; of several `KEY=` for one key, one must.
-//! - `KEY=VALUE` holds where any fact of that key has the value. `parent`, `job`, `namespace` and
-//!   `status` together must hold for one and the same job: a plan that touches `a` in one
-//!   namespace and `b` in another does not match `a` in the other's.
-//! - `KEY!=VALUE` holds where no fact of that key has the value, so also where there is none.
-//!   Several of them must all hold.
-//! - IDs match by their beginning, as everywhere in Nomad.
-//! - A job or parent can have its namespace in front, as in `shop/web`, and a node can be named.
-//! - Case does not matter in keys, types, statuses, IDs and the names of nodes. It does in other names.
+//! A filter sees only the [`Facts`] of a row, and an entry can carry several facts of one kind. This module does not
+//! know how rows are made or printed. The rules are:
+//!
+//! - Conditions on different keys must all hold. If one key has several `KEY=` conditions, one of them must hold.
+//! - `KEY=VALUE` holds if any fact of that key has the value. `parent`, `job`, `namespace` and `status` must all hold
+//!   for the same job: a plan that touches `a` in one namespace and `b` in another does not match `a` in the namespace
+//!   of `b`.
+//! - `KEY!=VALUE` holds if no fact of that key has the value, even if the row has no such fact. Several `KEY!=`
+//!   conditions must all hold.
+//! - IDs match by prefix, as everywhere in Nomad.
+//! - A job or parent can be prefixed with its namespace, as in `shop/web`, and a node can be given by name.
+//! - Keys, types, statuses, IDs and node names are case-insensitive. Other names are case-sensitive.
 
 use std::borrow::Cow;
 use std::cell::{OnceCell, RefCell};
@@ -106,7 +109,7 @@ enum Value {
     Type(EntryType),
     /// Both ends belong to it.
     Numbers(u64, u64),
-    /// The last so many indexes of the log.
+    /// The last N indexes of the log.
     Last(u64),
 }
 

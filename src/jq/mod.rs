@@ -1,8 +1,12 @@
-//! jq expressions over our own JSON, run by jaq.
+//! Runs jq expressions on raftscope's JSON, using the jaq library.
 //!
-//! An expression sees no environment, no files and no further inputs, and only values whose secrets are hidden already.
-//! This module adds what jaq lacks: definitions of jq's own, errors with a column and a suggestion, numbers printed as jq
-//! prints them, and what of its input an expression looks at.
+//! An expression has no access to the environment, to files or to further inputs. It sees only values whose secrets are
+//! already hidden. The exception is an expression that alters a log (`patch.rs`): it reads the stored bodies, but its
+//! messages come from the redacted ones.
+//!
+//! This module also adds what jaq lacks. It supplies some of jq's own definitions and prints numbers as jq does.
+//! `compile_error.rs` reports errors with a column and a suggestion, and `reach.rs` works out which parts of its input
+//! an expression reads.
 
 use std::fmt;
 use std::sync::OnceLock;

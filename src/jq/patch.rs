@@ -8,7 +8,7 @@ use crate::replay::whatif::Patch;
 #[derive(Debug)]
 pub struct Expression {
     code: String,
-    /// Runs on what is stored; nobody hears it.
+    /// Runs on the stored body. Its messages are discarded, because they could reveal secrets.
     mute: Program,
     /// Runs on what may be shown.
     heard: Program,

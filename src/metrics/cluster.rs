@@ -6,7 +6,7 @@ use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity};
 use crate::types::JobKey;
 use crate::words::first_of;
 
-/// An incident's description names so many of its objects.
+/// The maximum number of objects that an incident's description lists.
 const NAMES: usize = 10;
 
 /// Each list has its most urgent items first, so the limit cuts the others.

@@ -1,7 +1,11 @@
-//! Prometheus metrics: open incidents, what each job wants and has, and the health of the follower (`docs/alerts.md`).
+//! Exports Prometheus metrics for open incidents, the wanted and actual capacity of each job, and the health of the
+//! follower (`docs/alerts.md`).
 //!
-//! An [`Observation`] is plain data. A follower hands it to the [`MetricsServer`], whose own thread writes the text, so
-//! a scrape never waits for the replay, nor the replay for a scrape.
+//! An [`Observation`] is plain data about the cluster at one moment. `cluster.rs` and `health.rs` derive the series,
+//! and `families.rs` writes them in Prometheus's text format.
+//!
+//! A follower hands each observation to the [`MetricsServer`], which writes the text on its own thread. A scrape
+//! therefore never waits for the replay, and the replay never waits for a scrape.
 
 mod cluster;
 mod families;

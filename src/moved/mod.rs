@@ -1,4 +1,8 @@
-//! Deprecated aliases for public items that have moved. Types are aliased, not re-exported: only then does rustc warn.
+//! Keeps the old paths of public items working after the items have moved. The old paths are deprecated.
+//!
+//! `root.rs` has the modules that the first release had at the root of the crate, and `engine.rs` has the old paths
+//! inside the engine's modules. Types are aliased rather than re-exported, because rustc does not warn about a
+//! deprecated re-export.
 
 mod body_writer;
 pub mod engine;

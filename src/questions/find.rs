@@ -112,7 +112,7 @@ impl<'f> Finder<'f> {
         for (id, row) in &self.rows {
             lists.entry(id.table).or_default().push(row.clone());
         }
-        // The same tables as in `state --jq`.
+        // The document has the tables that `state --jq` would give to the expression.
         let printed = |(table, list): &(TableName, Vec<Value>)| {
             self.program.mentions(table.name()) || table.printed() == Printed::Always || !list.is_empty()
         };

@@ -15,7 +15,7 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::{self, Bodies, ChangedRow, KeyedRow, LogBodies, RowError, RowId};
 use crate::types::{Index, Term};
 
-/// One replay is at most so many entries ahead of the other, so that memory does not grow with the log.
+/// The maximum number of entries by which one replay leads the other, so that memory does not grow with the log.
 const STRETCH: u64 = 10_000;
 
 /// A row without its CreateIndex, which can differ too.
@@ -40,7 +40,7 @@ pub struct FieldApart {
     /// `None` if the first replay does not have it.
     pub a: Option<RawJson>,
     pub b: Option<RawJson>,
-    /// The same as a change from `a` to `b`.
+    /// This difference, described as a change from `a` to `b`.
     #[serde(skip)]
     pub line: ChangeLine,
 }
@@ -58,7 +58,8 @@ struct ChangedRows {
 }
 
 impl Parting {
-    /// Runs two replays of one log side by side and compares these tables. `progress` hears how far both have come.
+    /// Runs two replays of one log side by side and compares these tables. `progress` receives the index that both have
+    /// reached.
     pub fn of(
         replays: &mut [Replay; 2],
         tables: &[TableName],

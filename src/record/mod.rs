@@ -1,4 +1,8 @@
-//! Audits a replay and records it in a ledger, once or while the log grows.
+//! Audits a replay and records it in a ledger, either once or continuously while the log grows.
+//!
+//! `Recorder` holds the subscribers that fill the ledger. The function `audit` runs an audit to its report, with a
+//! recorder if a ledger was requested. `subscribers` connects an audit and a recorder for callers that run the replay
+//! themselves.
 
 mod recorder;
 

@@ -1,7 +1,8 @@
-//! Rows and documents as a table, JSON, NDJSON or CSV.
+//! Writes rows and documents as a table, JSON, NDJSON or CSV.
 //!
-//! A command declares each field of its rows once, as a [`Field`]: heading, key and cell. This room knows nothing of
-//! what rows mean.
+//! A command declares each field of its rows once, as a [`Field`] with a heading, a key and a cell. `table/`, `json.rs`
+//! and `csv.rs` write the formats, and `Style` holds the output options. `text.rs` wraps text and makes untrusted text
+//! safe to display. This module does not know what the rows mean.
 
 use std::cell::LazyCell;
 use std::collections::HashMap;

@@ -107,7 +107,7 @@ pub fn wrapped(text: &str, width: Option<usize>) -> Vec<String> {
     wrap_first_fit(&words, &[width as f64]).into_iter().map(joined).collect()
 }
 
-/// The same, with every line but the first set in.
+/// Wraps `text` between words to fit `width`, and indents every line except the first.
 pub fn hanging(text: &str, width: Option<usize>) -> Vec<String> {
     const INDENT: usize = 4;
     let mut lines = wrapped(text, width.map(|width| width.saturating_sub(INDENT).max(20)));

@@ -1,4 +1,8 @@
-//! Gathers the traces of restarts from a replay.
+//! Gathers the traces of job restarts from a replay.
+//!
+//! `Collector` is the subscriber, and its `finish` method assembles the traces into restarts. `collect/details.rs`
+//! provides further details of a restart. `collect/settle.rs` forgets settled restarts, so that memory stays bounded
+//! while raftscope follows a log.
 
 mod details;
 mod settle;
@@ -80,7 +84,7 @@ impl Collector {
         self.finish_among(&mut self.jobs.iter(), min_running)
     }
 
-    /// Those of one job, or of all.
+    /// The restarts of one job so far, or of all jobs if `job` is `None`.
     pub(crate) fn restarts_of(&self, job: Option<&JobKey>) -> Vec<Restart> {
         match job {
             Some(job) => self.finish_among(&mut self.jobs.get_key_value(job).into_iter(), None).restarts,
@@ -144,7 +148,7 @@ impl Collector {
         self.counts.shortfalls(job, self.last, Shortfall::takes_in)
     }
 
-    /// The same without joining those that follow each other closely.
+    /// Every period in which a service had too few allocations. Periods that follow each other closely stay separate.
     pub(crate) fn single_shortfalls(&self) -> Vec<(JobKey, Shortfall)> {
         self.counts.shortfalls(None, self.last, |_, _| false)
     }

@@ -82,7 +82,7 @@ pub(crate) struct Shortfall {
     pub least: i64,
     /// At the first moment at which only `least` ran.
     pub wanted: i64,
-    /// `None` if no allocation was lost: there was no room for all.
+    /// `None` if no allocation was lost, and the cluster just lacked the capacity to run them all.
     pub loss: Option<Loss>,
     /// How often it happened in a row.
     pub times: usize,
@@ -329,7 +329,7 @@ pub(crate) const STARTING: i64 = 60 * SECOND;
 /// Shortfalls of one kind that come so soon after each other are one.
 const SOON: i64 = 60 * SECOND;
 
-/// A group that flaps without a pause begins a new shortfall after so many samples.
+/// A group that flaps without a pause begins a new shortfall after this many samples.
 const MOST_SAMPLES: usize = 1024;
 
 /// The samples of a group that later entries can still make part of a shortfall, after one that they start from.

@@ -1,18 +1,18 @@
-//! Job restarts in the log (docs/nomad/fsm.md 7).
+//! Reconstructs job restarts from the log (docs/nomad/fsm.md 7).
 //!
-//! `nomad job restart` runs in the client and has no raft entry of its own. This room finds what it leaves behind
-//! and puts it together again:
+//! `nomad job restart` runs in the client and has no raft entry of its own. This module finds the traces that it
+//! leaves:
 //!
-//! - in place: events of tasks inside client updates, each with the client's clock (`rings.rs`);
-//! - with `-reschedule`: desired transitions, the plans and client updates that follow (`stops.rs`);
-//! - in builds that had it, the entry of an early design (`recorded.rs`).
+//! - A restart in place leaves task events in client updates, each timed by the client's clock (`rings.rs`).
+//! - A restart with `-reschedule` leaves desired transitions, followed by plans and client updates (`stops.rs`).
+//! - Builds with an early design of the command wrote a dedicated entry (`recorded.rs`).
 //!
-//! `nomad-restart` leaves the same traces, and writes a variable (`driven.rs`). Its writes show which requests it sent
-//! (`requests.rs`), who ran it (`runs.rs`) and how it ended (`ending.rs`).
+//! `nomad-restart` leaves the same traces, and also writes a variable (`driven.rs`). Its writes show which requests it
+//! sent (`requests.rs`), who ran it (`runs.rs`) and how it ended (`ending.rs`).
 //!
 //! A [`Collector`] subscribes to a replay and gathers these traces. [`Collector::finish`] sorts them into batches and
-//! restarts (`batches.rs`), and judges each (`judge.rs`). It knows nothing of formats and findings. Times are in unix
-//! nanoseconds.
+//! restarts (`batches.rs`), and assesses how each restart went (`judge.rs`). The collector knows nothing about output
+//! formats or audit findings. Times are in Unix nanoseconds.
 
 use std::fmt;
 use std::sync::Arc;

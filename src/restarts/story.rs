@@ -25,7 +25,7 @@ pub fn story(restart: &Restart) -> Vec<RestartStep> {
     story_with(restart, [])
 }
 
-/// The same with steps of the restart as a whole.
+/// The steps of a restart in log order, including those in `more`, which concern the restart as a whole.
 pub(super) fn story_with(restart: &Restart, more: impl IntoIterator<Item = (Moment, String)>) -> Vec<RestartStep> {
     let mut steps: Vec<_> = more.into_iter().map(|(at, what)| (at, None, None, what)).collect();
     for (i, batch) in restart.batches.iter().enumerate() {

@@ -1,4 +1,9 @@
-//! Sentences, times, durations and plurals. They are made last, from facts, and no code reads them back.
+//! Turns facts into text for people: sentences, times, durations and plurals.
+//!
+//! `acts.rs` renders an act as an `Event`, with the help of the files for changes, placements, storage, tasks and
+//! summaries. `times.rs` formats times, and this file has small helpers for plurals, lists and durations.
+//!
+//! Text is produced as the last step, and no code parses it again.
 
 mod acts;
 mod changes;
@@ -28,7 +33,7 @@ pub(crate) fn first_few(items: &[String]) -> String {
     first_of(items, 8)
 }
 
-/// The same with at most `shown` items.
+/// Joins at most `shown` items and counts the rest, as in `a, b, c and 4 more`.
 pub fn first_of(items: &[String], shown: usize) -> String {
     match items.split_at_checked(shown) {
         Some((shown, rest)) if !rest.is_empty() => format!("{} and {} more", shown.join(", "), rest.len()),

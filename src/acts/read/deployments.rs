@@ -82,7 +82,7 @@ impl ActReader<'_> {
         }
     }
 
-    /// The same from a request without a state.
+    /// Adds the acts for deployments that start or end in a request that has no state.
     pub(super) fn carried_deployments(&mut self, request: &Request<'_>) {
         let (new, updates) = match request.message {
             Message::ApplyPlanResults(plan) => (plan.deployment.as_ref(), plan.deployment_updates.as_slice()),

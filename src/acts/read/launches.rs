@@ -10,11 +10,12 @@ use crate::entry::body::job::JobBody;
 use crate::replay::clock::EntryTime;
 use crate::types::{Index, JobKey};
 
-/// A launch that is submitted within so many nanoseconds of its second counts as scheduled, whatever our reading of
-/// the schedule says.
+/// A launch that is submitted less than this many nanoseconds after the second in its ID counts as scheduled, even if
+/// our reading of the schedule disagrees.
 const PUNCTUAL: i64 = 10_000_000;
 
-/// A new leader makes up for missed launches within this time or, in a log without exact times, so many entries.
+/// A new leader makes up for missed launches within `CATCH_UP`. In a log without exact times, the limit is
+/// `CATCH_UP_ENTRIES` entries.
 const CATCH_UP: SignedDuration = SignedDuration::from_secs(10);
 const CATCH_UP_ENTRIES: u64 = 100;
 

@@ -1,5 +1,11 @@
-//! Reads the acts of each entry of a replay. An act comes from the entry alone, because a server keeps thousands of
-//! entries that are older than any of its snapshots. A state adds detail.
+//! Reads the acts of each entry of a replay.
+//!
+//! `ActReader` is the subscriber. It passes each request to `requests.rs`, which turns it into acts with the help of
+//! the files for jobs, nodes, deployments and other objects. `cluster.rs` handles elections, restores and gaps, and
+//! `before_log.rs` recovers acts that only a snapshot still shows.
+//!
+//! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than any of
+//! its snapshots. If the entry has a state, the state adds detail. Otherwise `recall.rs` stands in for it.
 
 mod before_log;
 mod carried_lives;

@@ -71,7 +71,8 @@ impl ActReader<'_> {
         Revision { id: write.id.clone(), before, after, effect }
     }
 
-    /// The same without a state: earlier requests and the next snapshot supply what they can.
+    /// Builds the revision of an object for a request that has no state. Earlier requests and the next snapshot supply
+    /// the previous value and the effect, where they can.
     fn requested(&mut self, write: &ObjectWrite, request: &Request<'_>) -> Revision {
         let before = self.recall.object_before(&write.id, self.at.index);
         let effect = self.recall.object_effect(write, request.message, self.at.index);

@@ -1,8 +1,9 @@
-//! The expressions of the `filter` parameter, such as `Status == "running" and Name matches "^web"`.
+//! Evaluates the expressions of the API's `filter` parameter, such as `Status == "running" and Name matches "^web"`.
+//! `parse.rs` has the grammar, and this file tests a row against the parsed expression.
 //!
-//! The operators are `==`, `!=`, `in`, `contains`, `matches`, `is empty`, `is nil`, `any`, `all`, `and`, `or` and `not`.
-//! They work on the lists of jobs, job statuses, allocations, evaluations, deployments, nodes, node pools, volumes and
-//! variables, and on a service's registrations. An unknown field of a row is an error.
+//! The operators are `==`, `!=`, `in`, `contains`, `matches`, `is empty`, `is nil`, `any`, `all`, `and`, `or` and
+//! `not`. They work on the lists of jobs, job statuses, allocations, evaluations, deployments, nodes, node pools,
+//! volumes and variables, and on a service's registrations. An unknown field of a row is an error.
 
 mod parse;
 #[cfg(test)]

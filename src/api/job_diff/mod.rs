@@ -1,4 +1,8 @@
-//! The difference between two versions of a job, which servers compute for `nomad job history -p`.
+//! Computes the difference between two versions of a job, as a server does for `nomad job history -p`.
+//!
+//! `JobDiffer` walks both versions block by block. `blocks.rs` lists the blocks in the server's order, and `fields.rs`
+//! compares the fields of one block as text. `written.rs` finds the fields that the server wrote, so that the diff
+//! omits those that only a newer Nomad has.
 
 mod blocks;
 mod fields;

@@ -27,7 +27,8 @@ use crate::types::text::cut;
 use crate::words::Event;
 use crate::words::times::TimeStyle;
 
-/// A page gets so many marks of each kind on either side of its moment, and beyond them one in each slot of the bar.
+/// The number of marks of each kind that a page gets on either side of its moment. Beyond those, it gets one mark in
+/// each slot of the time bar.
 const NEARBY: usize = 100;
 const SLOTS: u64 = 300;
 const LONGEST_TEXT: usize = 400;

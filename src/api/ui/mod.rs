@@ -1,7 +1,11 @@
-//! Nomad's own web UI at any moment of a log (docs/at.md).
+//! Serves Nomad's own web UI at any moment of a log (docs/at.md).
 //!
-//! The UI's `files` come from an `agent` of the user's `nomad`. Each page gets the scripts in `page/`, which add the
-//! time bar and name the page's moment in every request. `states` has the state of that moment.
+//! `agent.rs` starts an empty agent with the user's `nomad` program, and `files.rs` fetches the UI's files from it.
+//! `site.rs` serves them to the browser together with the API. It adds the scripts in `page/` to each page; they draw
+//! the time bar and send the page's moment with every request.
+//!
+//! `moments.rs` knows which moments have a state, and `states.rs` provides the state at such a moment. `marks.rs`
+//! collects the incidents and acts that the time bar shows.
 
 mod agent;
 mod files;

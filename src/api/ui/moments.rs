@@ -10,7 +10,7 @@ use crate::replay::notes::Notes;
 use crate::replay::range::{LogMoment, Range};
 use crate::types::Index;
 
-/// Before Nomad 1.3, an entry without a time takes that of one of so many entries before it.
+/// How many entries to search backwards for a time. Before Nomad 1.3, an entry may have no time of its own.
 const TIMELESS_ENTRIES: u64 = 200;
 
 /// The entries whose states can be replayed. A gap in the log parts two runs.

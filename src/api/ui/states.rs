@@ -9,7 +9,7 @@ use crate::replay::base::Base;
 use crate::replay::{Replay, Replayed, Subscriber, start};
 use crate::types::{Index, Term};
 
-/// At most so many states are spread over the log, at equal distances in work.
+/// The maximum number of states that are saved along the log. Equal amounts of replay work separate them.
 const SPREAD: usize = 8;
 /// The states that pages asked for last.
 const RECENT: usize = 3;

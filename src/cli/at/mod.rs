@@ -1,4 +1,7 @@
-//! `at`: runs a command that sees the cluster as it was at one moment.
+//! The `at` command runs another command against the cluster as it was at one moment.
+//!
+//! This file replays the log up to that moment and serves the state through Nomad's read API. `child.rs` runs the other
+//! command, and handles its environment, signals and exit code.
 
 #[cfg(unix)]
 mod child;

@@ -1,4 +1,7 @@
-//! `audit`: which counts are wrong now, since when, and which entry did it?
+//! The `audit` command reports which counts are wrong now, since when, and which entry caused it.
+//!
+//! This file declares the options and runs the audit, and `text.rs` writes the report as text. `follow.rs` implements
+//! `--follow`, with `continuous.rs` for the case in which one replay can continue as the log grows.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -221,7 +224,7 @@ pub(super) fn of_nothing(path: &Path) -> Result<AuditReport, Error> {
     Ok(AuditReport::new(summary, Default::default(), FailOn::default(), true))
 }
 
-/// Replays and audits. The subscribers in `also` hear the same replay.
+/// Runs the replay and audits it. The subscribers in `also` receive the same replay.
 pub(super) fn audit_replay(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,

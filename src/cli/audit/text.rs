@@ -37,8 +37,8 @@ pub fn report(report: &AuditReport, fail_on: FailOn, all: bool, style: &Style) -
     }
 }
 
-/// The same without the faults that healed, which the totals count. With `open_problems`, as in `2 errors`, the
-/// totals do not read as an all-clear.
+/// The audit's report as text, without the healed faults, which appear only in the totals. If `open_problems` is given,
+/// as in `2 errors`, the totals mention it so that they do not read as an all-clear.
 pub fn overview(report: &AuditReport, open_problems: Option<&str>, style: &Style) -> String {
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now), style);
     others(&mut text, report.findings.iter().filter(|finding| FailOn::default().lists(finding)), false, style);

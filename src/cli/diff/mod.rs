@@ -1,4 +1,8 @@
-//! `diff`: what changed in the state between two moments or two backups, or where two Nomad versions part on one log.
+//! The `diff` command shows what changed in the state between two moments or two backups. It can also show where the
+//! rules of two Nomad versions diverge on one log.
+//!
+//! `evidence.rs` compares the last states of two backups or logs. `overview.rs` prints one line for each changed object
+//! that people manage.
 
 mod evidence;
 mod overview;

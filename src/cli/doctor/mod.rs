@@ -1,4 +1,7 @@
-//! `doctor`: what is wrong with jobs, nodes and the cluster, since when, and what led to it?
+//! The `doctor` command reports what is wrong with jobs, nodes and the cluster, since when, and what led to it.
+//!
+//! This file runs a doctor and an audit on one replay and combines their results. `text.rs` writes the incidents as
+//! text, `subject.rs` answers `doctor NAME` for a job without problems, and `follow.rs` implements `--follow`.
 
 mod follow;
 mod subject;
@@ -181,7 +184,7 @@ impl DoctorCommand {
     }
 }
 
-/// The report of a doctor and an audit that have heard the same replay.
+/// Combines the results of a doctor and an audit that subscribed to the same replay.
 pub(super) fn report(doctor: &Doctor<'_>, audit: &AuditReport, replay: &Replay, path: &Path) -> DoctorReport {
     let problems = doctor.problems(replay.state());
     DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete && doctor.is_complete(), path)

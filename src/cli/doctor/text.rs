@@ -11,10 +11,12 @@ use crate::cli::terminal;
 
 /// Longer lines are hard to read.
 const LONGEST: usize = 110;
-/// Without `--all`, an incident lists its problems if it has at most so many. Otherwise it lists a few names.
+/// Without `--all`, an incident lists up to `PER_INCIDENT` problems. If it has more, it lists up to `NAMES` names
+/// instead.
 const PER_INCIDENT: usize = 4;
 const NAMES: usize = 3;
-/// On a terminal that is too short, so many incidents keep their causes, and so many more get a headline.
+/// If the terminal is too short, at least `IN_FULL` incidents keep their causes, and up to `HEADLINES` more get a
+/// headline.
 const IN_FULL: usize = 3;
 const HEADLINES: usize = 12;
 

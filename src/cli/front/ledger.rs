@@ -19,7 +19,7 @@ use crate::cli::history::EventLines;
 use crate::cli::ledger;
 use crate::cli::terminal::Reporter;
 
-/// So many acts are listed, from among so many of the last entries.
+/// The page lists up to `LAST_ACTS` acts, and looks for them in the last `LAST_ENTRIES` entries.
 const LAST_ACTS: usize = 5;
 const LAST_ENTRIES: u64 = 100_000;
 

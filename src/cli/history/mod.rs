@@ -1,4 +1,7 @@
-//! `history`: who did what, and when.
+//! The `history` command lists who did what, and when.
+//!
+//! This file declares the options and collects the events. `lines.rs` prints one line for each event, and `follow.rs`
+//! implements `--follow`.
 
 mod follow;
 mod lines;
@@ -135,7 +138,7 @@ impl HistoryCommand {
     }
 }
 
-/// Prints the last events of a history that has heard its replay.
+/// Prints the last events of a history whose replay has finished.
 pub fn print_last(mut history: ActHistory<'_>, output: &Output) -> Result<(), Error> {
     const SHOWN: usize = 5;
     let mut events = history.finish();

@@ -27,7 +27,7 @@ const UNDECODABLE: u8 = 0xc1;
 /// The encoder replaces the body of an entry, so a new entry starts with this one.
 const EMPTY_BODY: &[u8] = b"\x80";
 
-/// The same for a batch deregister. It shows the encoder that the keys of `Jobs` are maps.
+/// The initial body of a new batch deregister entry. It shows the encoder that the keys of `Jobs` are maps.
 const BATCH_BODY: &[u8] = b"\x81\xa4Jobs\x81\x82\xa2ID\xa0\xa9Namespace\xa0\xc0";
 
 #[derive(Args, Clone, Debug, Default)]

@@ -1,4 +1,7 @@
-//! Commands and options of the first release. They work as they did, but stay out of the short help.
+//! Keeps the commands and options of the first release working. They behave as they did then, but the short help does
+//! not list them.
+//!
+//! Each file covers one old command or a few related options. `keys.rs` supplies the first release's JSON keys.
 
 pub mod append;
 pub mod audit;

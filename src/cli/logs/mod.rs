@@ -1,4 +1,7 @@
-//! `logs`: the entries of the log, decoded.
+//! The `logs` command prints the decoded entries of the log.
+//!
+//! This file selects the entries, and `row.rs` turns each one into a row. `follow.rs`, `resolve.rs` and `salvage.rs`
+//! implement the options of the same names.
 
 use std::ops::ControlFlow;
 

@@ -28,7 +28,7 @@ impl RowChoice<'_> {
         self.first(usize::MAX, tables)
     }
 
-    /// The same, up to a number of rows in all tables together.
+    /// The first `limit` wanted rows, counted across all of these tables.
     pub fn first(&self, mut limit: usize, tables: &[TableName]) -> Result<Vec<TableRows>, Error> {
         let mut found = Vec::new();
         for &table in tables {

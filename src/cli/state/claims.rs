@@ -26,7 +26,7 @@ pub static FIELDS: &[Field<HeldVolume>] = &[
     Field::text("State", "State"),
 ];
 
-/// Those of the volumes among `tables`.
+/// The claims on the volumes whose rows are in `tables`.
 pub fn of_rows(tables: &[TableRows], replay: &Replay) -> Result<Vec<HeldVolume>, Error> {
     let volumes = tables.iter().filter(|(table, _)| TABLES.contains(table));
     let keys: HashSet<_> = volumes.flat_map(|(table, rows)| rows.iter().map(|(id, _)| (*table, &id.key))).collect();

@@ -1,4 +1,7 @@
-//! `ui`: Nomad's own web UI, at any moment of a log.
+//! The `ui` command serves Nomad's own web UI at any moment of a log. It needs a Unix system.
+//!
+//! This file declares the options. `serve.rs` replays the log while the UI's files are fetched, and then serves the
+//! pages.
 
 #[cfg(unix)]
 mod serve;

@@ -105,7 +105,7 @@ fn check_task(task: &Counterparts<'_>) -> Checked {
     ["config", "env", "meta"].into_iter().try_for_each(|name| task.same_map(name))
 }
 
-/// The same block in the file and in the job.
+/// A block of the job file, paired with the matching block of the stored job.
 struct Counterparts<'s> {
     file: &'s Setting,
     job: &'s Setting,

@@ -1,4 +1,11 @@
-//! A job's specification: the file that somebody submitted, or JSON that can be submitted again.
+//! Recovers a job's specification, either as the file that somebody submitted or as JSON that can be submitted again.
+//!
+//! `SpecKeeper` subscribes to a replay and keeps every version of one job; `past.rs` collects the versions, and
+//! `life.rs` provides the specification of each. `submittable.rs` removes what cannot be submitted again, and
+//! `fidelity.rs` checks whether the stored file would produce the stored job. `unproven.rs` checks whether the result
+//! depends on an entry that may not be committed.
+//!
+//! To export all jobs, `current.rs` reads them from a state and `folder.rs` writes their files.
 
 mod current;
 mod fidelity;

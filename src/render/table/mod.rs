@@ -1,4 +1,8 @@
-//! `--format table`: fitted to the terminal; plain and whole where the output is none.
+//! Implements `--format table`.
+//!
+//! `Table` buffers the first rows to measure the columns, and then chooses a layout. On a terminal, `terminal.rs` fits
+//! the table to the available width. For a pipe or a file, `piped.rs` writes one line for each row and shortens
+//! nothing.
 
 use std::borrow::Cow;
 use std::io::Write;
@@ -18,7 +22,7 @@ use terminal::TerminalLayout;
 /// Between two columns.
 const GAP: &str = "  ";
 
-/// The table holds back so many rows to learn the widths of its columns, and then writes rows as they come.
+/// The number of rows that the table buffers to measure its columns. It writes later rows as they arrive.
 const HELD_BACK: usize = 1000;
 
 #[derive(Clone, Copy, Debug)]
@@ -29,7 +33,7 @@ pub struct Heading {
     pub is_spare: bool,
 }
 
-/// A heading, and how much room the cells below it need.
+/// A heading, and the widths that the cells below it need.
 struct Column {
     heading: Heading,
     widest_cell: usize,

@@ -15,7 +15,7 @@ use crate::render::Cell;
 /// Separates the cells in comfy-table's lines. Cells cannot contain it, because control characters are escaped.
 const BORDER: char = '\x1f';
 
-/// A column that the terminal has room for.
+/// A column that fits on the terminal.
 #[derive(PartialEq, Eq)]
 struct ShownColumn {
     position: usize,
@@ -87,14 +87,14 @@ fn table_of(row: impl Iterator<Item = String>) -> Table {
     table
 }
 
-/// The widths that comfy-table gives to columns that share `room`. It reveals them only by drawing a row.
+/// The widths that comfy-table gives to columns whose total width is `room`. It reveals them only by drawing a row.
 fn arranged(wanted: &[u16], minimums: &[u16], room: u16) -> Vec<u16> {
     let mut table = table_of(wanted.iter().map(|width| "x".repeat(room.min(*width).into())));
     table.set_content_arrangement(ContentArrangement::Dynamic).set_width(room);
     loop {
         let line = table.lines().next().unwrap_or_default();
         let widths: Vec<u16> = line.split(BORDER).map(|cell| clamped(cell.len())).collect();
-        // A `LowerBoundary` on every column would keep some at their minimum even when there is room for more.
+        // A `LowerBoundary` on every column would keep some at their minimum even when they could be wider.
         let mut columns = table.column_iter_mut().zip(minimums).zip(&widths);
         let Some(((column, minimum), _)) = columns.find(|((_, minimum), width)| width < minimum) else { return widths };
         column.set_constraint(ColumnConstraint::Absolute(Width::Fixed(*minimum)));

@@ -10,13 +10,14 @@ use crate::restarts::clock::SECOND;
 use crate::restarts::{Member, Moment, Restart, RestartStatus};
 use crate::types::{Index, JobKey};
 
-/// Forgetting looks at every job, so it waits for so many entries.
+/// The minimum number of entries between two sweeps for settled restarts, because a sweep visits every job.
 const SWEEP_ENTRIES: u64 = 256;
 
 /// A restart that is resumed later than this counts as another one.
 const LONGEST_PAUSE: i64 = 7 * 24 * 3600 * SECOND;
 
-/// A job that is restarted without a quiet hour is forgotten between two restarts, once it has so many traces.
+/// If a job is restarted without ever having a quiet hour, it is forgotten between two restarts once it has more than
+/// this many traces.
 const MOST_TRACES: usize = 1024;
 
 impl Restart {

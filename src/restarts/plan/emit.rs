@@ -73,7 +73,7 @@ pub fn entries(plan: &RestartPlan, end: PlannedEnd, position: EmitPosition) -> R
     Ok((0..=batches + 1).map(entry).collect())
 }
 
-/// The same plan always gets the same ID.
+/// Derives the ID from a hash of the plan and its end, so that repeated runs give the same ID.
 fn uuid(plan: &RestartPlan, end: PlannedEnd) -> String {
     let hash = Sha256::digest(format!("{} {end:?}", serde_json::to_string(plan).unwrap_or_default()));
     let mut bytes = hash.iter().map(|byte| format!("{byte:02x}"));

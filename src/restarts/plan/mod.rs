@@ -1,4 +1,7 @@
-//! What `nomad job restart` would do to a replayed state.
+//! Predicts what `nomad job restart` would do to a replayed state.
+//!
+//! `plan` takes the command's options and returns the batches of allocations that it would restart. `emit.rs` turns
+//! such a plan into log entries of the early restart design.
 
 use std::sync::Arc;
 

@@ -204,6 +204,6 @@ fn secrets_are_hidden_unless_asked_for() {
         planted_secrets().into_iter().filter(|secret| answers.contains(secret)).collect::<Vec<_>>()
     };
     assert_eq!(found(&[]), [""; 0]);
-    // Those of the two jobs, their file and the mount flags of a volume. Tokens and keys are never served.
+    // These are the secrets of the two jobs, their file and a volume's mount flags. Tokens and keys are never served.
     assert_eq!(found(&["--unsafe-show-secrets"]).len(), 11);
 }

@@ -1,4 +1,5 @@
-//! `at` and `ui`, without Nomad: the tests speak HTTP to them. `tests/live/` compares them with real servers.
+//! Tests `at` and `ui` by sending them HTTP requests, without Nomad. The tests in `tests/live/` compare them with real
+//! servers.
 
 mod answers;
 mod port;

@@ -1,4 +1,4 @@
-//! What all commands share: operands, errors, help, and output on a terminal or in a pipe.
+//! Tests what all commands share: operands, errors, help, and output to a terminal or a pipe.
 
 mod bad_input;
 #[cfg(unix)]

@@ -1,3 +1,3 @@
-//! `compare`, which checks the logs and states of several servers against each other.
+//! Tests `compare`, which checks the logs and states of several servers against each other.
 
 mod servers;

@@ -1,4 +1,4 @@
-//! `doctor`, without options, on recordings of real servers.
+//! Tests `doctor` on recordings of real servers.
 
 mod causes;
 mod checks;

@@ -1,4 +1,4 @@
-//! The same log in every form that evidence takes gives the same entries.
+//! Tests that a log yields the same entries in every form that evidence can take.
 
 use crate::support::cases::fixture;
 use std::fs;

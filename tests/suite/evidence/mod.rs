@@ -1,4 +1,4 @@
-//! Reading raft stores, snapshots and archives, whether they are whole, damaged, hostile or in use.
+//! Tests how raftscope reads raft stores, snapshots and archives that are intact, damaged, hostile or in use.
 
 mod all_clear;
 mod archives;

@@ -78,7 +78,7 @@ fn path(source: &Source, dir: &Path) -> PathBuf {
     if source.files.len() > 1 { dir.to_path_buf() } else { dir.join(&source.files[0].0) }
 }
 
-/// Hears of all that makes an audit incomplete.
+/// Counts the reports of damage, each of which makes an audit incomplete.
 #[derive(Default)]
 struct Doubts(usize);
 
@@ -178,7 +178,7 @@ fn sweep(source: &Source, share: f64) {
     let _ = writeln!(std::io::stderr(), "{}: none of {tried} damaged copies passes for whole", source.name);
 }
 
-/// Sweeps with about so many flips, or with all.
+/// Sweeps with about `flips` bit flips, or a quarter of that outside a full run. `RAFTSCOPE_SWEEP=all` flips every bit.
 fn sample(source: &Source, flips: usize) {
     let bits: usize = source.structure.iter().map(|(_, range)| 8 * range.len()).sum();
     let all = std::env::var("RAFTSCOPE_SWEEP").is_ok_and(|value| value == "all");

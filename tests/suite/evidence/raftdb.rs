@@ -32,7 +32,7 @@ fn walk(evidence: &Evidence) -> (Vec<Row>, Vec<String>) {
     (entries, damage)
 }
 
-/// The same from the recording beside the file.
+/// Reads the expected entries from the recording in the folder `case`.
 fn recorded(case: &Path) -> Vec<Row> {
     let mut text = String::new();
     match fs::File::open(case.join("entries.ndjson.gz")) {

@@ -97,7 +97,7 @@ fn an_archive_that_ends_inside_of_a_segment_is_missed() {
     fs::write(&path, &whole[..end * 9 / 10]).unwrap();
     let rows = run_to(3, &["logs", "--format", "ndjson", path.to_str().unwrap()]).ndjson();
     told_everywhere(&path, rows.last().unwrap()["Index"].as_u64().unwrap(), "ends inside of");
-    // The same, packed.
+    // A truncated archive is also reported when it is compressed.
     let mut packed = flate2::write::GzEncoder::new(Vec::new(), Compression::fast());
     packed.write_all(&whole).unwrap();
     let packed = packed.finish().unwrap();

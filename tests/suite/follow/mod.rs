@@ -1,4 +1,4 @@
-//! Following a log while a stand-in server appends to it, compacts it and deletes snapshots.
+//! Tests following a log while a stand-in server appends to it, compacts it and deletes snapshots.
 
 mod commands;
 mod feed;

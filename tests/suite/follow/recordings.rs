@@ -61,7 +61,7 @@ impl Playback {
         playback
     }
 
-    /// Plays so many entries, with a compaction after each snapshot. False at the end.
+    /// Plays up to `count` entries, with a compaction after each snapshot. Returns false if no entries were left.
     pub fn play(&mut self, count: usize, server: &mut StandInServer, trailing: u64) -> bool {
         let has_more = !self.entries.is_empty();
         for (index, entry) in std::iter::from_fn(|| self.entries.pop_first()).take(count) {

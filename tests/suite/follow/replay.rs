@@ -39,7 +39,7 @@ impl Subscriber for Heard {
     }
 }
 
-/// A follower that has heard the first ten entries.
+/// A follower that has replayed the first ten entries.
 struct Lab {
     server: StandInServer,
     log: Dispatches,

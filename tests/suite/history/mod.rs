@@ -1,4 +1,4 @@
-//! `history`: which acts it lists, and who sent them.
+//! Tests which acts `history` lists, and which senders it reports for them.
 
 pub mod command;
 mod facts;

@@ -1,4 +1,4 @@
-//! The SQLite ledger: writing it, merging copies into it, answering from it, migrating it and exporting it.
+//! Tests how raftscope writes the SQLite ledger, merges copies into it, answers from it, migrates it and exports it.
 
 mod command;
 mod damage;

@@ -253,7 +253,7 @@ fn duckdb_reads_two_clusters_of_parquet_as_one_table_and_names_the_first_negativ
                 WHERE kind = 'negative' GROUP BY cluster ORDER BY cluster";
     let answer = duckdb(dir.path(), sql);
     assert_eq!(answer, "prod-eu|1609|JobRegisterRequestType\nprod-us|15|JobRegisterRequestType\n");
-    // The same from the counters themselves, as the log's own entries are named.
+    // The counter changes, joined with the log's entries for their types, give the same answer as the findings.
     let sql = "SELECT cluster, min(idx), min_by(type, idx)
                  FROM 'fleet/count_change/*.parquet' JOIN 'fleet/entry/*.parquet' USING (cluster, server, idx)
                 WHERE least(pending, running, dead) < 0 AND (until_idx IS NULL OR until_idx > idx)

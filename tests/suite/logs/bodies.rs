@@ -127,7 +127,7 @@ fn names_ids_and_words_stay_when_secrets_are_hidden() {
     assert_eq!(body(11)["Tokens"][0]["AccessorID"], "84fd96a4-73cf-128c-1623-ac9afd1fac81");
     assert_eq!(body(14)["WrappedRootKeys"]["WrappedKeys"][0]["Provider"], "aead");
     assert_eq!(body(15)["AuthMethods"][0]["Config"]["OIDCDiscoveryURL"], "https://login.example.test");
-    // The same password in the plan's copy of the job.
+    // The password has the same marker in the job and in the plan's copy of the job.
     let password = |body: &Value| body["Job"]["TaskGroups"][0]["Tasks"][0]["Env"]["SMTP_PASSWORD"].clone();
     assert_eq!(password(&body(17)), password(&body(19)));
     assert!(password(&body(17)).as_str().unwrap().starts_with("[Env#"));

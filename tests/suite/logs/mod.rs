@@ -1,4 +1,4 @@
-//! `logs`: which entries it prints, and their bodies.
+//! Tests which entries `logs` prints, and how it shows their bodies.
 
 mod bodies;
 mod command;

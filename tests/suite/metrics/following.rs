@@ -24,7 +24,7 @@ fn server_with(entries: usize) -> (TempDir, StandInServer, Playback) {
     (dir, server, playback)
 }
 
-/// Adds the leader's barrier, so many seconds after an entry of the recording.
+/// Appends a leader's barrier at `index`, dated `seconds` later than the recording's entry `after`.
 fn barrier(server: &mut StandInServer, index: u64, after: u64, seconds: i64) {
     let filter = format!("index={after}");
     let entry = &run_to(0, &["logs", "--format", "ndjson", "--filter", &filter, &fixture(NIGHT)]).ndjson()[0];

@@ -1,4 +1,4 @@
-//! `doctor --format prometheus` and `--metrics-listen`. The live suite has Prometheus itself judge them.
+//! Tests `doctor --format prometheus` and `--metrics-listen`. The live suite checks the metrics with Prometheus itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 

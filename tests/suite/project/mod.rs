@@ -1,4 +1,4 @@
-//! The repository itself: the order of its modules, its manual, its deployment files and its log generator.
+//! Tests the repository itself: the order of its modules, its manual, its deployment files and its log generator.
 
 mod architecture;
 mod deploy;

@@ -1,4 +1,4 @@
-//! `why`, `diff`, `find`, `spec` and `timeline`, which answer one question about a log or a backup.
+//! Tests `why`, `diff`, `find`, `spec` and `timeline`, each of which answers one question about a log or a backup.
 
 mod backups;
 mod commands;

@@ -1,4 +1,4 @@
-//! The state machine and the replay loop, compared with the recorded answers of real Nomad servers.
+//! Tests the state machine and the replay loop, and compares them with the recorded answers of real Nomad servers.
 
 mod corners;
 mod costs;

@@ -1,4 +1,4 @@
-//! `report`, as an HTML page, in a browser and as Markdown.
+//! Tests the output of `report`: the HTML page, its behavior in a browser, and the Markdown form.
 
 #[cfg(unix)]
 mod browser;

@@ -1,4 +1,4 @@
-//! `restarts`, which reconstructs job restarts from the log.
+//! Tests `restarts`, which reconstructs job restarts from the log.
 
 mod command;
 mod runs;

@@ -1,4 +1,4 @@
-//! Every field has a class, and no output shows a secret unless the user asks for it.
+//! Tests that every field has a secrecy class, and that no output shows a secret unless the user asks for it.
 
 mod classified;
 #[cfg(unix)]

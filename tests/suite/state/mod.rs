@@ -1,4 +1,4 @@
-//! `state`: its options, and its rows compared with those of real servers.
+//! Tests the options of `state`, and compares its rows with those of real servers.
 
 mod command;
 mod rows;

@@ -120,7 +120,7 @@ impl Browser {
         self.visit(&format!("file://{}", file.display()));
     }
 
-    /// The same for a URL.
+    /// Opens a URL and waits until the page has loaded.
     pub fn visit(&mut self, url: &str) {
         self.load_by("Page.navigate", json!({"url": url}));
     }

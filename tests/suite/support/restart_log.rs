@@ -40,7 +40,7 @@ fn uuid(kind: u32, number: usize) -> String {
 }
 
 impl RestartLog {
-    /// A service with so many allocations, all running; on each node so many of them.
+    /// Starts a log with a service that has `count` running allocations, `on_each` of them on each node.
     pub fn new(job: &str, count: usize, on_each: usize) -> Self {
         let mut log = RestartLog {
             entries: Vec::new(),

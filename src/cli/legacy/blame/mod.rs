@@ -1,4 +1,6 @@
-//! `blame`: the entries that a parent's counters come from.
+//! The `blame` command lists the entries that a parent job's counters come from.
+//!
+//! `units.rs` traces each unit of a counter to the entry that added it, and this file prints the result.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

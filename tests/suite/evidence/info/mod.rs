@@ -1,4 +1,4 @@
-//! `info` on snapshots, and which states it says can be had.
+//! Tests what `info` says about snapshots, and which states it reports as available.
 
 use std::fs;
 

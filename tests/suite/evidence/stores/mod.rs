@@ -1,4 +1,5 @@
-//! The store that a server uses, and what its libraries and its changes of store leave in a raft directory.
+//! Tests that raftscope finds the store that a server uses. The tests also cover what the server's libraries, or a
+//! switch to another store, leave in a raft directory.
 
 mod both;
 #[cfg(unix)]

@@ -1,4 +1,5 @@
-//! A ledger that loses nothing: gaps, copies in any order, retention, and recording beside a growing log.
+//! Tests that a ledger loses nothing. The tests cover gaps, copies that arrive in any order, retention, and recording
+//! while the log grows.
 
 mod any_order;
 mod following;

@@ -1,4 +1,4 @@
-//! `report`: what stands on the page, whatever shows it.
+//! Tests the content of the HTML page that `report` writes, without a browser.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -272,7 +272,7 @@ fn a_hundred_thousand_changes_make_less_than_two_megabytes() {
     let last = Index(10 * CHANGES);
     let chart = |n| Chart {
         parent: Some(JobKey::new("default", format!("parent-{n}"))),
-        // One is as long as that; so many more of them would only cost time.
+        // Only the first chart has all the changes; more charts of that size would only slow the test down.
         changes: changes.iter().take(if n == 0 { changes.len() } else { 2_000 }).cloned().collect(),
         findings: if n == 0 { (0..20_000).map(|i| negative(10 * i + 1)).collect() } else { Vec::new() },
     };

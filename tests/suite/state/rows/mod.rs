@@ -1,7 +1,7 @@
-//! Rows of the state, held against whole states that real Nomad servers printed.
+//! Compares the rows of a replayed state with whole states that real Nomad servers printed.
 //!
-//! Every `oracle-V[.SERVER].INDEX.json` among the fixtures is compared one way: what Nomad printed must be in ours, row
-//! by row and field by field, once null, zero and empty values are dropped. Ours may have more.
+//! Every `oracle-V[.SERVER].INDEX.json` among the fixtures is compared in one direction, after null, zero and empty
+//! values are dropped. Each row and field that Nomad printed must be in our state, but our state may have more.
 
 mod fast_paths;
 

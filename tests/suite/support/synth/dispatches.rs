@@ -8,7 +8,7 @@ use super::history::{Entry, LogType};
 use super::msgpack::{Encode, with};
 use super::requests::{self, Eval, Job, Sort};
 
-/// The collector removes so many children at a time.
+/// The number of children that the garbage collector removes at a time.
 const COLLECTED: usize = 50;
 
 /// Types of a snapshot's records.
@@ -63,7 +63,7 @@ impl Dispatches {
         Dispatches { index: 0, term: 2, alive, children: VecDeque::new(), purged: 0 }
     }
 
-    /// So many dispatches, each after any entries of the collector that are due.
+    /// Generates the entries of `count` dispatches. Any garbage collection that is due comes before each dispatch.
     pub fn take(&mut self, count: usize) -> Vec<Entry> {
         let mut entries = Vec::new();
         for _ in 0..count {

@@ -1,8 +1,8 @@
-//! Makes raft logs: valid histories of any length, and wild ones of what a log can hold at worst, in the files that a
-//! server writes.
+//! Generates raft logs and writes them in a server's file formats. `history/` makes valid histories of any length, and
+//! `wild/` makes the worst that a log can hold.
 //!
-//! Used by tests, by `examples/synth.rs` and by the benches, which take it in by path. It shares no code with the
-//! readers that it tests.
+//! The tests, `examples/synth.rs` and the benches use this module; those outside the suite include it by path. It
+//! shares no code with the readers that it tests.
 
 // Whoever takes it in uses a part of it.
 #![allow(dead_code)]
@@ -26,7 +26,7 @@ use history::Entry;
 use msgpack::{Encode, Map, Nil, Raw, Unsigned};
 use wal::Wal;
 
-/// Entries of one transaction: a busy leader commits so many at once.
+/// The number of entries in one transaction. A busy leader commits this many at once.
 const BATCH: usize = 256;
 
 /// Writes the next `count` entries of a history as a new `raft.db`.

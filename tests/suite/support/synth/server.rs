@@ -70,7 +70,7 @@ impl StandInServer {
         self.held.end = end;
     }
 
-    /// Keeps so many of the last entries.
+    /// Deletes all but the last `trailing` entries.
     pub fn compact(&mut self, trailing: u64) {
         let first = self.held.end.saturating_sub(trailing).max(self.held.start);
         match &mut self.store {

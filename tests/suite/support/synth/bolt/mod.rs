@@ -1,9 +1,11 @@
-//! Writes real bolt files (storage.md 2), as a server does: page by page, transaction by transaction.
+//! Writes real bolt files (storage.md 2) as a server does, page by page and transaction by transaction.
 //!
-//! [`Db::write_pages`] puts a transaction's pages into space that the state before it does not use, and
-//! [`Pending::finish`] then writes the meta page that makes them count: between the two the file is what a reader
-//! of a running server meets. Any page size, either byte order, with or without a stored freelist. The program
-//! itself only reads bolt, with code of its own, so that an error here cannot hide one there.
+//! [`Db::write_pages`] puts a transaction's pages into space that the previous state does not use. [`Pending::finish`]
+//! then writes the meta page that commits them. Between the two calls, the file looks as it can to a reader of a
+//! running server.
+//!
+//! The writer supports any page size and either byte order, with or without a stored freelist. raftscope reads bolt
+//! files with separate code, so a bug in this writer cannot hide a bug in the reader.
 
 mod page;
 
@@ -360,7 +362,7 @@ impl Db {
         self.freed.extend(id..id + pages);
     }
 
-    /// The first free run of so many pages, or new ones at the end.
+    /// Allocates the first free run of `pages` pages, or new pages at the end of the file.
     fn allocate(&mut self, pages: u64) -> u64 {
         let mut run = 0;
         let mut before = None;

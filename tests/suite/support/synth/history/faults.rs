@@ -18,7 +18,8 @@ pub enum Mechanism {
     ParentRecreated,
     /// A child is registered again without its parent.
     LostParent,
-    /// A child is stopped before it has an evaluation, or after it ended and got another one that nobody heard of.
+    /// A child is stopped before it has an evaluation, or after it ended and got another evaluation for which Nomad
+    /// computed no job status.
     StatusWithoutCount,
     /// A finished child whose evaluations are collected is registered again.
     ChildReregistered,

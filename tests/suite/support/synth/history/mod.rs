@@ -1,8 +1,11 @@
-//! A made-up cluster's raft log, entry by entry, such that a real leader could have written it.
+//! Generates the raft log of a made-up cluster, entry by entry, such that a real leader could have written it.
 //!
-//! Parents launch children by clock and by dispatch, services are deployed again and again, clients report, the
-//! collector removes what has ended, now and then another server becomes leader. The same seed gives the same log.
-//! What is remembered is what is alive or waits for the collector, so a long history needs no more memory than a short one.
+//! Parents launch periodic and dispatched children, services are deployed repeatedly, and clients send reports. The
+//! garbage collector removes what has ended, and occasionally another server becomes leader. The same seed gives the
+//! same log.
+//!
+//! The generator remembers only objects that are alive or await collection, so a long history needs no more memory than
+//! a short one.
 
 mod children;
 mod chores;
@@ -53,7 +56,7 @@ pub struct Entry {
 /// How large and how faulty a history is to be.
 #[derive(Clone, Copy, Debug)]
 pub struct Plot {
-    /// The same seed gives the same history.
+    /// Histories with equal plots, including this seed, are identical.
     pub seed: u64,
     /// How many parents there are; half of them periodic, each with a namesake in another namespace.
     pub parents: usize,

@@ -137,7 +137,7 @@ pub fn body(job: &Job, out: &mut Vec<u8>) {
         ("Payload", &"optional"),
     ]));
     let dispatched = job.sort == Sort::Dispatched;
-    // 12 bytes of payload in snappy's block form: the length, a literal of so many bytes, the bytes.
+    // This is a 12-byte payload in snappy's block format: the length, the tag of a 12-byte literal, and the bytes.
     let payload = dispatched.then_some(Raw(b"\x0c\x2cpayload 0001"));
     let parallel = i64::from(job.sort == Sort::Service);
     let update = Map(&[

@@ -1,9 +1,12 @@
-//! Histories as wild as a log can hold: what a leader would write, in any order, and what none should have written.
+//! Generates the wildest histories that a log can hold. They mix entries that a leader would write, in any order, with
+//! entries that no leader should have written.
 //!
-//! Parents are purged and registered again while children live, children come with a status, evaluations, allocations
-//! and deployments name what is gone or never was, requests are refused, entries are unknown, empty or cut short. Bodies
-//! hold what the state machine looks at and nothing else. The same seed gives the same history, and the next seed another.
-//! `tests/model/compare.py` holds the program's replay of these against another model of the state machine.
+//! Parents are purged and registered again while their children live, and children are registered with a status.
+//! Evaluations, allocations and deployments refer to objects that are gone or never existed. Some requests are refused,
+//! and some entries are unknown, empty or truncated. Bodies hold only the fields that the state machine reads.
+//!
+//! The same seed gives the same history, and the next seed gives a different one. `tests/model/compare.py` compares
+//! raftscope's replay of these histories with another model of the state machine.
 
 mod cluster;
 mod jobs;
