@@ -30,6 +30,12 @@
 //!
 //! The library returns errors and never prints. It opens evidence read-only.
 
+// No input may cause a panic. `clippy.toml` exempts the tests.
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+// Only the command line prints.
+#![warn(clippy::print_stdout, clippy::print_stderr, clippy::dbg_macro)]
+
 pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;
 pub use raftscope_engine::{error, replay, rows, types};

@@ -8,6 +8,12 @@
 //! - [`fsm`] is the state machine of each Nomad version, and [`rows`] prints its rows as Nomad does.
 //! - [`replay`] is the entry point: it opens the evidence, runs the state machine and passes each entry to subscribers.
 
+// No input may cause a panic. `clippy.toml` exempts the tests.
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+// Only the command line prints.
+#![warn(clippy::print_stdout, clippy::print_stderr, clippy::dbg_macro)]
+
 pub mod entry;
 pub mod error;
 pub mod evidence;

@@ -8,6 +8,10 @@
 //! `lease`), so that another machine can take over. `api` and `consul` send the requests, and `say` prints the
 //! progress.
 
+// No input may cause a panic. `clippy.toml` exempts the tests.
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
