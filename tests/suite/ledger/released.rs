@@ -176,7 +176,7 @@ fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
     for (name, log) in WITH_IDS {
         let (_dir, db) = released(10, name);
         let expected = BTreeSet::from_iter(recorded.lines().filter_map(|line| line.strip_prefix(&format!("{name} "))));
-        assert_eq!(expected.is_empty(), name == "one-server");
+        assert!(!expected.is_empty(), "{name}");
         let assert_same_problems = || {
             let fields = r#".problems[] | "\(.id) \(.incident) \(.check) \(.object) \(.since.index)""#;
             let listed = run(&["doctor", "--all", "-r", "--jq", fields, &db]);
@@ -184,7 +184,7 @@ fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
             assert_eq!(BTreeSet::from_iter(listed.stdout.lines()), expected, "{name}");
         };
         let acts = || {
-            let fields = "map([.index, .kind, .by, .namespace, .job, .standing])";
+            let fields = ".[] | [.index, .kind, .by, .namespace, .job, .standing]";
             run_to(0, &["history", "--all", "--jq", fields, &db]).stdout
         };
         let bytes = fs::read(&db).unwrap();
@@ -195,7 +195,12 @@ fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
 
         audit(&db, &fixture(log));
         assert_same_problems();
-        assert_eq!(acts(), acts_before, "{name}");
+        // A later release can find more acts in the same entries. The stored ones must all stay, in their order.
+        let acts_after = acts();
+        let mut remaining = acts_after.lines();
+        for act in acts_before.lines() {
+            assert!(remaining.any(|other| other == act), "{name} has lost {act}");
+        }
     }
 }
 
