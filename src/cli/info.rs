@@ -300,7 +300,11 @@ fn writer(report: &EvidenceInfo<'_>) -> String {
         (None, Some(before)) => format!("before {before}"),
         (None, None) => "of any version".to_owned(),
     };
-    format!("Nomad {range} (by the keys of entry {})", writer.index)
+    // After an upgrade, the range holds only for the leader that wrote the entry.
+    let has_upgrade = report.chosen.is_some_and(|chosen| chosen.stretches.len() > 1);
+    let own = report.terms.iter().rfind(|term| term.span.first_index <= writer.index).filter(|_| has_upgrade);
+    let scope = own.map(|term| format!(", in term {}", term.span.term)).unwrap_or_default();
+    format!("Nomad {range}{scope} (by the keys of entry {})", writer.index)
 }
 
 fn snapshot_words(row: &SnapshotCheck) -> String {

@@ -94,9 +94,9 @@ pub struct LogTally {
     /// Largest first.
     largest: Vec<LargeEntry>,
     /// The last register that shows its writer.
-    register: Option<LogWriter>,
+    register: Option<(LogWriter, Term)>,
     /// The entry of the newest message type, and the release that brought the type.
-    newest_type: Option<(Index, Version)>,
+    newest_type: Option<(Index, Term, Version)>,
     /// How many bodies cannot be decoded, and the first of them.
     undecodable: u64,
     undecodable_first: Vec<Index>,
@@ -183,14 +183,14 @@ impl LogTally {
             return;
         }
         if let Some(since) = names.since(number)
-            && self.newest_type.is_none_or(|(_, known)| known < since)
+            && self.newest_type.is_none_or(|(.., known)| known < since)
         {
-            self.newest_type = Some((record.index, since));
+            self.newest_type = Some((record.index, record.term, since));
         }
         if number == REGISTER
             && let Some(release) = writer::of_register(body)
         {
-            self.register = Some(LogWriter { release, index: record.index });
+            self.register = Some((LogWriter { release, index: record.index }, record.term));
         }
     }
 
@@ -232,14 +232,16 @@ impl LogTally {
 
     /// The newer of two signs: the keys of the last register, and the newest type in the log.
     fn writer(&self) -> Option<LogWriter> {
-        let (index, since) = self.newest_type?;
+        let (index, type_term, since) = self.newest_type?;
         let at_least = Some(since);
+        let allows_type = |writer: &LogWriter| writer.release.before.is_none_or(|before| since < before);
         Some(match self.register {
-            Some(writer) if writer.release.at_least >= at_least => writer,
-            // A register that is older than the newest type says nothing about the writer after it.
-            Some(writer) if writer.index > index || writer.release.before > at_least => {
+            Some((writer, _)) if writer.release.at_least >= at_least => writer,
+            // The server can have been upgraded between a register and a type that first appears in a later term.
+            Some((writer, term)) if term >= type_term && allows_type(&writer) => {
                 LogWriter { release: WriterRelease { at_least, ..writer.release }, ..writer }
             }
+            Some((writer, _)) if writer.index > index => writer,
             _ => LogWriter { release: WriterRelease { at_least, before: None }, index },
         })
     }

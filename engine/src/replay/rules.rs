@@ -1,7 +1,7 @@
 //! The rules to replay by: those that somebody names, or those that the evidence shows (docs/reference.md).
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
@@ -13,6 +13,7 @@ use crate::evidence::{Evidence, EvidenceError};
 use crate::fsm::rules::{RESET_CHILD_STATUS, Rules};
 use crate::replay::base::Holdings;
 use crate::replay::infer;
+use crate::replay::infer::terms::TermFit;
 use crate::replay::notes::Notes;
 use crate::replay::snapshots::SnapshotCache;
 use crate::types::{Index, Version, suggest};
@@ -38,6 +39,9 @@ const LINES: &[Version] = &[
     Version::new(1, 11, 3),
     Version::NEWEST,
 ];
+
+/// A stretch with more ranges than this is described by one range that includes them all.
+const MAX_RANGES: usize = 4;
 
 /// The rules to replay by, as people name them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -112,15 +116,17 @@ impl RulesFrom {
     }
 }
 
-/// A part of the log that one version of Nomad wrote. It ends where the next begins.
+/// A part of the log that is replayed as one version of Nomad. It ends where the next begins.
 #[derive(Clone, Debug)]
 pub struct VersionStretch {
     /// 0 for the first stretch.
     pub first_index: Index,
     /// The version whose rules are used.
     pub version: Version,
-    /// Every release that the evidence allows, oldest first.
+    /// Every release that can have written the whole stretch, oldest first. More releases can fit a single term.
     pub fitting: Vec<Version>,
+    /// Empty if the version was not inferred.
+    pub(super) terms: Vec<TermFit>,
     pub(super) from: RulesFrom,
     pub(super) dissents: Vec<Dissent>,
     pub(super) too_old: Option<OldWriter>,
@@ -155,8 +161,25 @@ impl VersionStretch {
         [self.version].into_iter().chain(others).collect()
     }
 
-    /// What to say if other fitting versions would answer differently.
-    fn doubt(&self) -> Option<String> {
+    /// Returns the first term of each run of terms that the same releases fit.
+    fn parts(&self) -> Vec<&TermFit> {
+        let runs = self.terms.chunk_by(|a, b| a.fitting == b.fitting);
+        runs.filter_map(<[TermFit]>::first).filter(|_| self.too_old.is_none()).collect()
+    }
+
+    /// Returns every release that can have written any entry of the stretch, oldest first.
+    fn fitting_anywhere(&self) -> Vec<Version> {
+        let of_parts = self.parts().into_iter().flat_map(|part| &part.fitting);
+        of_parts.chain(&self.fitting).copied().collect::<BTreeSet<_>>().into_iter().collect()
+    }
+
+    /// True if the words for the stretch have several ranges, each with the entry at which it begins.
+    fn lists_parts(&self) -> bool {
+        (2..=MAX_RANGES).contains(&self.parts().len())
+    }
+
+    /// What to say if other fitting versions would answer differently. `scope` says which entries are meant.
+    fn doubt(&self, scope: &str) -> Option<String> {
         let mut camps: BTreeMap<(Index, DissentKind), Vec<Version>> = BTreeMap::new();
         for dissent in &self.dissents {
             let refusal = dissent.entries.iter().find(|(_, kind)| *kind != DissentKind::Counts);
@@ -171,28 +194,64 @@ impl VersionStretch {
             format!("{} would {verb} entry {index}", ranges(&versions))
         };
         let clauses = camps.into_iter().map(clause).collect::<Vec<_>>().join("; ");
-        (!clauses.is_empty()).then(|| format!("replaying as Nomad {self}; {clauses}, see --rules"))
+        (!clauses.is_empty()).then(|| format!("replaying {scope}as Nomad {self}; {clauses}, see --rules"))
     }
 }
 
-/// `1.7.7 (1.7.3 to 1.7.7 fit)`, or the version alone if no other fits.
+/// `1.7.7 (1.7.3 to 1.7.7 fit)`, or the version alone if no other fits. If its terms differ in what they show:
+/// `1.7.7 (1.7.3 to 1.7.7 fit before entry 80; 1.7.3 to 1.9.7 from entry 80)`.
 impl fmt::Display for VersionStretch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.too_old, self.fitting.len()) {
-            (Some(writer), _) => write!(f, "{} (the oldest known rules; {writer})", self.version),
-            (None, 0 | 1) => write!(f, "{}", self.version),
-            _ => write!(f, "{} ({} fit)", self.version, ranges(&self.fitting)),
+        if let Some(writer) = self.too_old {
+            return write!(f, "{} (the oldest known rules; {writer})", self.version);
+        }
+        write!(f, "{}", self.version)?;
+        match self.parts().as_slice() {
+            [first, later @ ..] if self.lists_parts() => {
+                let verb = if first.fitting.len() == 1 { "fits" } else { "fit" };
+                write!(f, " ({} {verb} ", ranges(&first.fitting))?;
+                match later.first().filter(|_| self.first_index == Index(0)) {
+                    Some(second) => write!(f, "before entry {}", second.first_index)?,
+                    None => write!(f, "from entry {}", self.first_index)?,
+                }
+                for part in later {
+                    write!(f, "; {} from entry {}", ranges(&part.fitting), part.first_index)?;
+                }
+                f.write_str(")")
+            }
+            _ => match self.fitting_anywhere().as_slice() {
+                [] | [_] => Ok(()),
+                fitting => write!(f, " ({} fit)", ranges(fitting)),
+            },
         }
     }
 }
 
+/// The range of releases for one part of a stretch, in JSON.
+#[derive(serde::Serialize)]
+struct PartRange<'s> {
+    first_index: Index,
+    oldest: Option<&'s Version>,
+    newest: Option<&'s Version>,
+}
+
 impl Serialize for VersionStretch {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut fields = serializer.serialize_struct("VersionStretch", 4)?;
+        let fitting = self.fitting_anywhere();
+        let parts = self.parts();
+        let mut fields = serializer.serialize_struct("VersionStretch", 4 + usize::from(parts.len() > 1))?;
         fields.serialize_field("first_index", &self.first_index)?;
         fields.serialize_field("rules", &self.version)?;
-        fields.serialize_field("oldest", &self.oldest())?;
-        fields.serialize_field("newest", &self.newest())?;
+        fields.serialize_field("oldest", fitting.first().unwrap_or(&self.version))?;
+        fields.serialize_field("newest", fitting.last().unwrap_or(&self.version))?;
+        if parts.len() > 1 {
+            let parts = parts.iter().enumerate().map(|(place, part)| PartRange {
+                first_index: if place == 0 { self.first_index } else { part.first_index },
+                oldest: part.fitting.first(),
+                newest: part.fitting.last(),
+            });
+            fields.serialize_field("parts", &parts.collect::<Vec<_>>())?;
+        }
         fields.end()
     }
 }
@@ -230,7 +289,8 @@ impl Chosen {
     pub fn new(rules: Rules, from: RulesFrom) -> Self {
         let version = rules.version;
         let (fitting, dissents) = (vec![version], Vec::new());
-        let all = VersionStretch { first_index: Index(0), version, fitting, from, dissents, too_old: None };
+        let terms = Vec::new();
+        let all = VersionStretch { first_index: Index(0), version, fitting, terms, from, dissents, too_old: None };
         Chosen { rules, from, also_possible: Vec::new(), stretches: vec![all], foreign_snapshots: Vec::new() }
     }
 
@@ -249,6 +309,7 @@ impl Chosen {
         }
         let words = self.stretches.iter().enumerate().map(|(place, stretch)| match place {
             0 => stretch.to_string(),
+            _ if stretch.lists_parts() => format!(", then {stretch}"),
             _ => format!(", then {stretch} from entry {}", stretch.first_index),
         });
         words.collect()
@@ -289,14 +350,29 @@ impl Chosen {
         if self.stretches.len() > 1 {
             notes.note(format!("the servers changed their version: Nomad {}", self.versions()));
         }
-        self.stretches.iter().filter_map(VersionStretch::doubt).for_each(|doubt| notes.note(doubt));
+        self.doubts().into_iter().for_each(|doubt| notes.note(doubt));
+    }
+
+    /// Returns a sentence for each stretch in which other fitting versions would answer differently.
+    fn doubts(&self) -> Vec<String> {
+        let ends = self.upgrades().map(|next| Some(next.prev())).chain([None]);
+        let doubt = |(stretch, last): (&VersionStretch, Option<Index>)| {
+            let scope = match (stretch.first_index, last) {
+                (Index(0), None) => String::new(),
+                (Index(0), Some(last)) => format!("up to entry {last} "),
+                (first, None) => format!("from entry {first} "),
+                (first, Some(last)) => format!("entries {first} to {last} "),
+            };
+            stretch.doubt(&scope)
+        };
+        self.stretches.iter().zip(ends).filter_map(doubt).collect()
     }
 }
 
 /// The rules in use, and which others would answer differently.
 impl fmt::Display for Chosen {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let doubts: Vec<String> = self.stretches.iter().filter_map(VersionStretch::doubt).collect();
+        let doubts = self.doubts();
         match doubts.as_slice() {
             [] => write!(f, "replaying as Nomad {}", self.versions()),
             _ => f.write_str(&doubts.join("; ")),

@@ -1,9 +1,11 @@
 //! The version of Nomad comes from the evidence.
 
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use raftscope::evidence::Record;
+use raftscope::follow::{FollowPlan, FollowStep, Follower};
 use raftscope::fsm::outcome::Outcome;
 use raftscope::replay::job_view::{JobView, changed_jobs};
 use raftscope::replay::rules::RulesName;
@@ -13,9 +15,10 @@ use raftscope::types::{Index, JobKey, Version};
 use serde_json::{Value, json};
 use tempfile::{TempDir, tempdir};
 
+use crate::follow::recordings::Playback;
 use crate::support::cases;
-use crate::support::commands::{fixture, run_to};
-use crate::support::synth::server::describe_state;
+use crate::support::commands::{check_schema, fixture, run_to};
+use crate::support::synth::server::{Backend, StandInServer, describe_state};
 
 const RECORDED: [&str; 9] = ["1.3.14", "1.4.9", "1.5.0", "1.5.6", "1.6.3", "1.7.7", "1.9.7", "1.11.2", "1.11.3"];
 
@@ -209,6 +212,92 @@ fn each_side_of_an_upgrade_has_its_own_rules() {
         assert_live_jobs(&replay, &case);
         let audit = run_to(0, &["audit", "--all", "--json", &fixture(&name)]).json();
         assert_eq!(audit["findings"], json!([]), "{case}");
+    }
+}
+
+/// Logs of one server that ran several releases, with the first entry of each release.
+const UPGRADED: [(&str, &[(u64, &str)]); 3] = [
+    ("reports/upgrade-three-times/raft.tar.gz", &[(1, "1.4.9"), (25, "1.6.3"), (36, "1.7.7"), (59, "1.9.7")]),
+    (
+        "versions/six-upgrades/raft.tar.xz",
+        &[(1, "1.3.14"), (17, "1.4.9"), (20, "1.5.6"), (33, "1.6.3"), (40, "1.7.7"), (42, "1.9.7"), (48, "1.11.3")],
+    ),
+    ("reports/panic-after-downgrade/raft.tar.gz", &[(1, "1.11.3"), (102, "1.9.7")]),
+];
+
+/// Checks that the ranges in `versions`, as JSON has them, include the true release of each entry.
+fn assert_true_ranges(versions: &Value, truth: &[(u64, &str)], entries: RangeInclusive<u64>) {
+    let version = |text: &str| text.parse::<Version>().unwrap();
+    let covering = |ranges: &Value, index: u64| {
+        ranges.as_array()?.iter().rfind(|range| range["first_index"].as_u64() <= Some(index)).cloned()
+    };
+    for index in entries {
+        let real = version(truth.iter().rfind(|(first, _)| *first <= index).unwrap().1);
+        let stretch = covering(versions, index).unwrap();
+        for range in covering(&stretch["parts"], index).iter().chain([&stretch]) {
+            let [oldest, newest] = ["oldest", "newest"].map(|key| version(range[key].as_str().unwrap()));
+            assert!((oldest..=newest).contains(&real), "{real} wrote entry {index}: {versions}");
+        }
+    }
+}
+
+#[test]
+fn three_upgrades_are_three() {
+    let (name, _) = UPGRADED[0];
+    let replay = inferred(name).0;
+    assert_eq!(versions(&replay), ["1.4.9", "1.6.3", "1.7.7", "1.9.7"]);
+    let firsts: Vec<u64> = replay.chosen.stretches.iter().map(|stretch| stretch.first_index.0).collect();
+    assert_eq!(firsts, [0, 25, 36, 59]);
+    let info = run_to(0, &["info", &fixture(name)]).stdout;
+    assert!(info.contains("before 1.8.0, in term 4 (by the keys of entry 48)"), "{info}");
+}
+
+#[test]
+fn every_range_of_versions_is_true_wherever_the_log_ends() {
+    for (name, truth) in UPGRADED {
+        for command in ["info", "audit"] {
+            check_schema(command, &run_to(0, &[command, "--json", &fixture(name)]).json());
+        }
+        for last in 2..=inferred(name).0.last().0 {
+            let mut cut = source(name);
+            cut.evidence.log = Box::new(Altered::up_to(cut.evidence.log, Index(last)));
+            assert_true_ranges(&json!(replayed(cut, RulesName::Auto).0.chosen.stretches), truth, 1..=last);
+        }
+    }
+}
+
+#[test]
+fn every_range_of_versions_is_true_wherever_the_log_begins() {
+    let dir = tempdir().unwrap();
+    let tail = dir.path().join("tail.ndjson");
+    for (name, truth) in UPGRADED {
+        let export = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(name)]).stdout;
+        let lines: Vec<&str> = export.lines().collect();
+        for skipped in 1..lines.len() {
+            fs::write(&tail, lines[skipped..].join("\n") + "\n").unwrap();
+            let replay = replayed(ReplaySource::open(&tail, ()).unwrap(), RulesName::Auto).0;
+            assert_true_ranges(&json!(replay.chosen.stretches), truth, skipped as u64 + 1..=lines.len() as u64);
+        }
+    }
+}
+
+#[test]
+fn every_range_of_versions_stays_true_while_following() {
+    for (name, truth) in UPGRADED {
+        let dir = tempdir().unwrap();
+        let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[name]));
+        playback.play(2, &mut server, u64::MAX);
+        let mut follower = Follower::new(dir.path(), FollowPlan::default());
+        let mut replay = follower.start(()).unwrap().unwrap();
+        loop {
+            match follower.advance(&mut replay, &mut [], ()).unwrap() {
+                FollowStep::StartOver => replay = follower.start(()).unwrap().unwrap(),
+                FollowStep::Grew => assert_true_ranges(&json!(replay.chosen.stretches), truth, 1..=replay.last().0),
+                FollowStep::Idle if playback.play(1, &mut server, u64::MAX) => {}
+                FollowStep::Idle => break,
+            }
+        }
+        assert_eq!(versions(&replay), versions(&inferred(name).0));
     }
 }
 

@@ -11,6 +11,11 @@ pub(super) enum Part {
     Group,
     Task,
     Node,
+    NodeResources,
+    Processors,
+    Topology,
+    Alloc,
+    NetworkStatus,
     Deployment,
     DeploymentUpdate,
     SchedulerConfig,
@@ -31,10 +36,20 @@ impl Part {
             (Part::Request(_), b"Token" | b"Tokens") => Part::Token,
             (Part::Request(_), b"Var") => Part::Variable,
             (Part::Request(SCHEDULER_CONFIG), b"Config") => Part::SchedulerConfig,
+            (Part::Request(CLIENT_UPDATE), b"Alloc") => Part::Alloc,
+            (Part::Alloc, b"NetworkStatus") => Part::NetworkStatus,
+            (Part::Node, b"NodeResources") => Part::NodeResources,
+            (Part::NodeResources, b"Processors") => Part::Processors,
+            (Part::Processors, b"Topology") => Part::Topology,
             (Part::Job, b"TaskGroups") => Part::Group,
             (Part::Group, b"Tasks") => Part::Task,
             _ => return None,
         })
+    }
+
+    /// True for a struct that has to be read for its children, even if none of its own keys changed.
+    pub fn is_read_for_children(self) -> bool {
+        matches!(self, Part::Request(_) | Part::Alloc | Part::Processors)
     }
 
     /// The struct in a snapshot record (docs/nomad/fsm.md 5).
@@ -112,6 +127,9 @@ pub(super) const OTHER_KEYS: &[KeyChange] = &[
     added(Part::Namespace, "VaultConfiguration", (1, 6, 4)).at_the_latest(1, 7, 7),
     added(Part::Variable, "Lock", (1, 6, 4)).at_the_latest(1, 7, 7),
     added(Part::Task, "Actions", (1, 7, 0)),
+    added(Part::NodeResources, "Processors", (1, 7, 0)),
+    added(Part::Topology, "Nodes", (1, 7, 8)).at_the_latest(1, 9, 7),
+    added(Part::NetworkStatus, "AddressIPv6", (1, 7, 8)).at_the_latest(1, 9, 7),
     added(Part::Deployment, "ModifyTime", (1, 9, 2)),
     added(Part::DeploymentUpdate, "UpdatedAt", (1, 9, 2)),
     added(Part::Node, "NodeMaxAllocs", (1, 10, 0)).at_the_latest(1, 10, 5),

@@ -182,7 +182,7 @@ impl WriterSigns {
 
     fn read_part(&mut self, part: Part, r: &mut Reader<'_>, wanted: KeySet) -> Result<()> {
         let own: Vec<_> = changes(wanted).filter(|(_, change)| change.part == part).collect();
-        let has_nothing = own.is_empty() && !matches!(part, Part::Request(_));
+        let has_nothing = own.is_empty() && !part.is_read_for_children();
         if has_nothing || !matches!(r.clone().token()?, Token::Map(1..)) {
             return r.skip();
         }

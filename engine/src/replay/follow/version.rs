@@ -8,10 +8,11 @@ use std::time::Instant;
 use crate::entry::message_type::MessageTypes;
 use crate::entry::split;
 use crate::entry::writer::{WriterRelease, WriterSigns};
-use crate::evidence::{EvidenceError, LogType};
+use crate::evidence::{EvidenceError, Log, LogType};
 use crate::fsm::outcome::Outcome;
+use crate::replay::infer::terms::narrow_by_order;
 use crate::replay::infer::witness::{Testimony, witnesses};
-use crate::replay::rules::choose;
+use crate::replay::rules::{VersionStretch, choose};
 use crate::replay::{Replay, Replayed, Subscriber};
 use crate::types::{Index, Term, Version};
 
@@ -37,7 +38,8 @@ pub(super) struct VersionWatch {
 impl VersionWatch {
     pub fn of(replay: &Replay, types: &MessageTypes) -> Result<Self, EvidenceError> {
         let mut watch = VersionWatch { types: types.clone(), ..VersionWatch::default() };
-        watch.read(replay, Index(replay.last().0.saturating_sub(SAMPLE))..=replay.last())?;
+        let recent = Index(replay.last().0.saturating_sub(SAMPLE))..=replay.last();
+        watch.read(&*replay.evidence.log, recent, None)?;
         Ok(watch)
     }
 
@@ -45,10 +47,12 @@ impl VersionWatch {
         self.is_contradicted && self.rests_until.is_none_or(|end| end <= Instant::now())
     }
 
-    /// Whether the replay's version also fits the `new` entries, which are not replayed yet.
-    pub fn holds(&mut self, replay: &Replay, new: RangeInclusive<Index>) -> Result<bool, EvidenceError> {
+    /// Whether the replay's version also fits the `new` entries, which are not replayed yet. Also extends the replay's
+    /// ranges of versions to these entries.
+    pub fn holds(&mut self, replay: &mut Replay, new: RangeInclusive<Index>) -> Result<bool, EvidenceError> {
         let (version, before) = (replay.chosen.rules.version, self.hints());
-        self.read(replay, new)?;
+        self.read(&*replay.evidence.log, new, replay.chosen.stretches.last_mut())?;
+        narrow_by_order(&mut replay.chosen.stretches);
         let (writer, client) = self.hints();
         let fits =
             writer.contains(version) && client.is_none_or(|client| client == version || !writer.contains(client));
@@ -67,10 +71,20 @@ impl VersionWatch {
         (self.signs.known(), self.signs.newest_client)
     }
 
-    fn read(&mut self, replay: &Replay, range: RangeInclusive<Index>) -> Result<(), EvidenceError> {
-        replay.evidence.log.entries(range, &mut |record| {
+    /// Adds the terms of these entries to `stretch`.
+    fn read(
+        &mut self,
+        log: &dyn Log,
+        range: RangeInclusive<Index>,
+        mut stretch: Option<&mut VersionStretch>,
+    ) -> Result<(), EvidenceError> {
+        log.entries(range, &mut |record| {
             if std::mem::replace(&mut self.term, record.term) != record.term {
-                self.signs = WriterSigns::default();
+                let ended = std::mem::take(&mut self.signs);
+                if let Some(stretch) = &mut stretch {
+                    stretch.narrow_last_term(&ended);
+                    stretch.begin_term(record.index);
+                }
             }
             if record.kind == LogType::Command
                 && let Some(command) = split(record.data)
@@ -79,7 +93,11 @@ impl VersionWatch {
                 self.signs.read_keys(command, since);
                 self.signs.read_values(command);
             }
-        })
+        })?;
+        if let Some(stretch) = stretch {
+            stretch.narrow_last_term(&self.signs);
+        }
+        Ok(())
     }
 }
 

@@ -2,10 +2,12 @@
 //!
 //! [`survey`] finds the releases that write the keys in the evidence. [`probe`] replays the log, and keeps the releases
 //! whose state fits the later entries and snapshots. `witness` extracts what an entry shows about the state it was
-//! written from. Inference finishes before any subscriber receives an entry.
+//! written from. [`terms`] works out how much of the result holds for each term. Inference finishes before any
+//! subscriber receives an entry.
 
 mod probe;
 mod survey;
+pub(super) mod terms;
 pub(super) mod witness;
 
 use std::ops::ControlFlow;
@@ -21,7 +23,8 @@ use crate::evidence::{DamageKind, Evidence, EvidenceError, Scanned};
 use crate::fsm::rules::Rules;
 use crate::types::{Index, Version};
 use probe::Probe;
-use survey::{Era, Survey};
+use survey::{Era, Survey, TermSigns};
+use terms::Exclusion;
 
 /// A longer log is probed only as far as something in it can rule out a version. Default servers keep fewer entries.
 const LONG_LOG: u64 = 32_768;
@@ -40,6 +43,7 @@ pub(super) fn infer(
     for (era, last) in survey.eras.iter().zip(ends) {
         stretches.extend(inference.stretches(era, last)?);
     }
+    terms::narrow_by_order(&mut stretches);
     Ok(Chosen::inferred(stretches, survey.foreign_snapshots))
 }
 
@@ -110,9 +114,10 @@ impl Inference<'_> {
         let rules = self.rules(likeliest(&versions, &era.signs));
         let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
         let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);
-        if let Some(base) = base {
-            self.keep_readers(&mut versions, base.index(), last, &rules)?;
-        }
+        let mut exclusions = match base {
+            Some(base) => self.keep_readers(&mut versions, base.index(), last, &rules)?,
+            None => Vec::new(),
+        };
         let mut probe = Probe::new(versions.iter().map(|version| self.rules(*version)).collect(), first);
         if let Some(base) = base {
             let is_long = last.0 - base.index().0 > LONG_LOG;
@@ -120,7 +125,7 @@ impl Inference<'_> {
         }
         let fitting = probe.fitting();
         let version = likeliest(&fitting, &era.signs);
-        let from = if probe.narrowed_by_snapshot || !era.has_entries {
+        let from = if probe.narrowed_by_snapshot || !era.has_entries() {
             RulesFrom::Snapshot
         } else if era.signs.include_keys() {
             RulesFrom::Writer
@@ -131,10 +136,13 @@ impl Inference<'_> {
         let client = era.signs.newest_client.filter(|client| *client < Version::OLDEST);
         let too_old = era.signs.predate_known_rules().then_some(OldWriter { client });
         let dissents = probe.dissents(version);
+        exclusions.append(&mut probe.exclusions);
+        let own: Vec<&TermSigns> = era.terms.iter().filter(|term| (first..=last).contains(&term.first)).collect();
+        let terms = terms::fit_each(&own, &fitting, &exclusions);
         Ok(Fit {
-            stretch: VersionStretch { first_index: first, version, fitting, from, dissents, too_old },
+            stretch: VersionStretch { first_index: first, version, fitting, terms, from, dissents, too_old },
             conflict: probe.conflict,
-            election: era.elections.iter().copied().rfind(is_between),
+            election: era.terms.iter().map(|term| term.first).rfind(is_between),
         })
     }
 
@@ -142,27 +150,29 @@ impl Inference<'_> {
         Rules { restart_type: self.restart_type, ..Rules::for_version(version) }
     }
 
-    /// Keeps the versions that can read the snapshots from `first` to `last`.
+    /// Keeps the versions that can read the snapshots from `first` to `last`, and returns the others.
     fn keep_readers(
         &mut self,
         versions: &mut Vec<Version>,
         first: Index,
         last: Index,
         rules: &Rules,
-    ) -> Result<(), EvidenceError> {
+    ) -> Result<Vec<Exclusion>, EvidenceError> {
         let is_own = |index: &&Index| (first..=last).contains(index) && !self.survey.foreign_snapshots.contains(index);
         let own: Vec<Index> = self.holdings.snapshots.iter().filter(is_own).copied().collect();
         if own.len() > 1 {
             self.snapshots.preload(self.evidence, &own, rules);
         }
+        let mut exclusions = Vec::new();
         for index in &own {
             let snapshot = self.snapshots.get(self.evidence, *index, rules)?;
             let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
             if versions.iter().any(can_read) {
-                versions.retain(can_read);
+                let unable = versions.extract_if(.., |version| !can_read(version)).collect();
+                exclusions.push(Exclusion { at: *index, versions: unable });
             }
         }
-        Ok(())
+        Ok(exclusions)
     }
 
     /// Takes the probe from snapshot to snapshot, and on to `last`. `rules` only serve to decode.

@@ -1,6 +1,7 @@
 //! One replay for all candidate versions. It branches where a switch decides something, and drops the branches that
 //! later entries or snapshots contradict.
 
+use super::terms::Exclusion;
 use super::witness::{Testimony, Witness, witnesses};
 use crate::entry::message::Message;
 use crate::evidence::Record;
@@ -35,6 +36,7 @@ pub(super) struct Probe {
     /// The last index that ruled out a version before the `conflict`.
     pub narrowed_at: Option<Index>,
     pub narrowed_by_snapshot: bool,
+    pub exclusions: Vec<Exclusion>,
     /// The first index that contradicts all versions that earlier evidence left.
     pub conflict: Option<Index>,
 }
@@ -109,7 +111,10 @@ impl Probe {
     fn rule_out(&mut self, index: Index, verdicts: &[Testimony]) {
         if verdicts.contains(&Testimony::Confirms) {
             let mut verdict = verdicts.iter();
-            self.branches.retain(|_| matches!(verdict.next(), Some(Testimony::Confirms | Testimony::Silent)));
+            let is_refuted = |_: &mut Branch| !matches!(verdict.next(), Some(Testimony::Confirms | Testimony::Silent));
+            for refuted in self.branches.extract_if(.., is_refuted) {
+                self.exclusions.push(Exclusion { at: index, versions: refuted.fsm.versions().collect() });
+            }
             if self.branches.len() < verdicts.len() && self.conflict.is_none() {
                 self.narrowed_at = Some(index);
             }

@@ -14,14 +14,27 @@ use crate::types::{Index, Term};
 /// How many entries of each type and term have their keys read. One would do, but parts of a request can be nil.
 const SAMPLES: u64 = 16;
 
+/// What the entries and snapshots of one term show of their writer.
+pub(super) struct TermSigns {
+    term: Term,
+    pub first: Index,
+    pub signs: WriterSigns,
+    has_entries: bool,
+}
+
 /// Consecutive terms that one release can have written.
 #[derive(Default)]
 pub(super) struct Era {
     pub first: Index,
-    /// The first index of each term but the first.
-    pub elections: Vec<Index>,
+    pub terms: Vec<TermSigns>,
+    /// The signs of all its terms together.
     pub signs: WriterSigns,
-    pub has_entries: bool,
+}
+
+impl Era {
+    pub fn has_entries(&self) -> bool {
+        self.terms.iter().any(|term| term.has_entries)
+    }
 }
 
 pub(super) struct Survey {
@@ -42,51 +55,51 @@ impl Survey {
         for snapshot in evidence.snapshots.iter().filter(is_own) {
             let (info, signs) = (snapshot.info(), signs_of(snapshot)?);
             survey.last_witness = survey.last_witness.max(info.index);
-            match terms.iter_mut().find(|(term, _)| *term == info.term) {
-                Some((_, era)) if era.has_entries && era.signs.contradict(&signs) => {
+            match terms.iter_mut().find(|known| known.term == info.term) {
+                Some(term) if term.has_entries && term.signs.contradict(&signs) => {
                     survey.foreign_snapshots.push(info.index);
                 }
-                Some((_, era)) => {
-                    era.first = era.first.min(info.index);
-                    era.signs.add(&signs);
+                Some(term) => {
+                    term.first = term.first.min(info.index);
+                    term.signs.add(&signs);
                 }
-                None => terms.push((info.term, Era { first: info.index, signs, ..Era::default() })),
+                None => terms.push(TermSigns { term: info.term, first: info.index, signs, has_entries: false }),
             }
         }
-        terms.sort_by_key(|(_, era)| era.first);
-        for (_, term) in terms {
+        terms.sort_by_key(|term| term.first);
+        for term in terms {
             match survey.eras.last_mut() {
                 Some(era) if !era.signs.contradict(&term.signs) => {
-                    era.elections.push(term.first);
                     era.signs.add(&term.signs);
-                    era.has_entries |= term.has_entries;
+                    era.terms.push(term);
                 }
-                _ => survey.eras.push(term),
+                _ => survey.eras.push(Era { first: term.first, signs: term.signs, terms: vec![term] }),
             }
         }
         Ok(survey)
     }
 
-    fn read_log(&mut self, evidence: &Evidence, types: &MessageTypes) -> Result<Vec<(Term, Era)>, EvidenceError> {
-        let mut terms: Vec<(Term, Era)> = Vec::new();
+    fn read_log(&mut self, evidence: &Evidence, types: &MessageTypes) -> Result<Vec<TermSigns>, EvidenceError> {
+        let mut terms: Vec<TermSigns> = Vec::new();
         let Some((first, last)) = evidence.log.bounds() else { return Ok(terms) };
         let mut counts = [0; MAX_NUMBER as usize + 1];
         evidence.log.entries(first..=last, &mut |record| {
-            if terms.last().is_none_or(|(term, _)| *term != record.term) {
-                terms.push((record.term, Era { first: record.index, has_entries: true, ..Era::default() }));
+            if terms.last().is_none_or(|last| last.term != record.term) {
+                let signs = WriterSigns::default();
+                terms.push(TermSigns { term: record.term, first: record.index, signs, has_entries: true });
                 counts.fill(0);
             }
             if record.kind == LogType::Command
                 && let Some(command) = split(record.data)
                 && let Some(since) = types.since(command.kind)
-                && let Some((_, era)) = terms.last_mut()
+                && let Some(term) = terms.last_mut()
                 && let Some(count) = counts.get_mut(usize::from(command.kind))
             {
                 *count += 1;
                 if *count <= SAMPLES {
-                    era.signs.read_keys(command, since);
+                    term.signs.read_keys(command, since);
                 }
-                era.signs.read_values(command);
+                term.signs.read_values(command);
                 if super::witness::can_testify(command) {
                     self.last_witness = record.index;
                 }
