@@ -7,6 +7,7 @@ use clap::Args;
 use raftscope::audit::restore;
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
+use raftscope::filter::attribution::Attribution;
 use raftscope::filter::{EntryType, Facts, carried};
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
@@ -96,6 +97,7 @@ impl FindCommand {
             bodies: &bodies,
             senders: Senders::out_of(&bodies),
             rows: &self.query.rows,
+            attribution: self.query.rows.filter.needs_jobs().then(|| Attribution::new(evidence.clone())),
             from: replay.range.0,
             with_base: replay.since().is_none(),
             last: replay.last(),
@@ -129,6 +131,8 @@ struct Search<'s> {
     bodies: &'s LogBodies<'s>,
     senders: Senders<'s>,
     rows: &'s Selection,
+    /// `None` unless the filter selects by parent, job or namespace.
+    attribution: Option<Attribution>,
     from: Index,
     with_base: bool,
     last: Index,
@@ -191,7 +195,11 @@ impl Subscriber for Search<'_> {
         }
         self.senders.entry(&entry);
         let record = entry.record;
-        let wanted = record.index >= self.from && self.wants(|| carried::facts(record).0);
+        let attributed = self.attribution.as_mut().map(|attribution| {
+            attribution.remember_deleted(&entry);
+            attribution.attribute(record, Some(&entry)).facts
+        });
+        let wanted = record.index >= self.from && self.wants(|| attributed.unwrap_or_else(|| carried::facts(record).0));
         let outputs = self.finder.entry(&entry, wanted || self.changes);
         if !outputs.as_ref().is_ok_and(Vec::is_empty) {
             let by = why::events(entry, self.bodies, &mut self.senders).into_iter().next().map(|event| event.by);

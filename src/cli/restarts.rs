@@ -8,7 +8,7 @@ use clap::Args;
 use jiff::Timestamp;
 use raftscope::audit::words::job_name;
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, Facts, JobFact};
+use raftscope::filter::{EntryType, Facts, JobFact, launcher};
 use raftscope::render::{Cell, Field, Format, Tone};
 use raftscope::replay::{Purpose, Replay};
 use raftscope::restarts::json::SCHEMA_VERSION;
@@ -240,7 +240,8 @@ impl RestartsCommand {
         let term = restart.batches.first().and_then(|b| b.members.first()).map_or(Term(0), |m| m.asked.term);
         let mut facts = Facts::of(restart.first, term, number.map_or(EntryType::Snapshot, EntryType::Command));
         facts.sender = listed.sender_for(&self.query.rows.filter).map(Into::into);
-        let parent = replay.state().job(&restart.job).map(|job| job.parent_id.to_string()).unwrap_or_default();
+        let stored = replay.state().job(&restart.job).map(|job| &*job.parent_id);
+        let parent = stored.or_else(|| launcher(&restart.job.id)).unwrap_or_default();
         facts.add_job(JobFact {
             parent: Some(parent.into()),
             status: Some(restart.status.to_string().into()),

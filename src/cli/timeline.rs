@@ -18,7 +18,6 @@ use raftscope::types::{Index, JobKey, Term};
 use super::exit::Exit;
 use super::flags::{Output, PathArg, Query, Selection};
 use super::legacy::db::LedgerFlag;
-use super::logs::resolve::parent;
 use super::terminal::Reporter;
 
 static FIELDS: &[Field<TimelineRow>] = &[
@@ -169,6 +168,12 @@ impl Subscriber for FoundRows<'_> {
     fn is_done(&self) -> bool {
         self.wanted.limit.is_some_and(|limit| self.rows.len() >= limit)
     }
+}
+
+/// Returns the ParentID of a job, also if the entry deleted the job.
+fn parent(key: &JobKey, entry: &Replayed<'_>) -> Option<String> {
+    let deleted = || entry.net.jobs.iter().find(|row| row.key == key).and_then(|row| row.before);
+    entry.state.job(key).or_else(deleted).map(|job| job.parent_id.to_string())
 }
 
 /// `web: running 2, complete 1; db: -`: the numbers that are not zero.

@@ -1,6 +1,6 @@
 //! What a name before PATH, `--namespace` and `--by` add to a filter, and which acts pass one.
 
-use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value};
+use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, launcher};
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Subject, TargetKind};
 use crate::error::Error;
@@ -144,11 +144,6 @@ fn job_fact<'a>(namespace: &'a str, id: &'a str) -> JobFact<'a> {
     let job = Some(id).filter(|id| !id.is_empty());
     let parent = job.map(|id| launcher(id).unwrap_or_default().into());
     JobFact { namespace: Some(namespace.into()), job: job.map(Into::into), parent, status: None }
-}
-
-/// The parent that the ID of a periodic or dispatched child names.
-fn launcher(id: &str) -> Option<&str> {
-    id.get(..["/periodic-", "/dispatch-"].iter().filter_map(|mark| id.rfind(mark)).max()?)
 }
 
 pub(super) fn is_about(facts: &Facts<'_>, subject: &Subject) -> bool {

@@ -170,6 +170,9 @@ fn facts_of(state: &State) -> Facts<'_> {
     let mut facts = Facts::of(Index(0), Term(0), EntryType::Snapshot);
     facts.jobs =
         state.jobs().map(|job| JobFact { parent: Some((&*job.parent_id).into()), ..JobFact::of(&job.key) }).collect();
+    // Evaluations and allocations can outlive their job.
+    let owners = state.evals().map(|row| &row.job).chain(state.allocs().map(|row| &row.job_key));
+    facts.jobs.extend(owners.filter(|job| state.job(job).is_none()).map(JobFact::of));
     facts.jobs.extend(
         state
             .rows(TableName::Namespaces)

@@ -2,6 +2,7 @@
 //!
 //! `parse.rs` reads the conditions, and `asked.rs` adds those that come from a name, `--namespace` or `--by`.
 //! `known.rs` checks that the named objects exist, so that a typo does not look like a clean result.
+//! `attribution/` finds the jobs of an entry that does not name them.
 //!
 //! A filter sees only the [`Facts`] of a row, and an entry can carry several facts of one kind. This module does not
 //! know how rows are made or printed. The rules are:
@@ -26,6 +27,8 @@ use crate::acts::Subject;
 use crate::types::{Index, Term};
 
 mod asked;
+#[doc(hidden)]
+pub mod attribution;
 mod known;
 mod parse;
 #[cfg(test)]
@@ -69,7 +72,7 @@ impl Key {
     /// The value of a job for the keys that describe jobs.
     fn of_job<'f>(self, job: &'f JobFact<'_>) -> Option<&'f str> {
         match self {
-            Key::Parent => job.parent.as_deref(),
+            Key::Parent => job.parent.as_deref().or_else(|| launcher(job.job.as_deref()?)),
             Key::Job => job.job.as_deref(),
             Key::Namespace => job.namespace.as_deref().map(|n| if n.is_empty() { "default" } else { n }),
             Key::Status => job.status.as_deref(),
@@ -92,8 +95,12 @@ impl Key {
         matches!(self, Key::Eval | Key::Alloc | Key::Node | Key::Deployment)
     }
 
+    fn identifies_job(self) -> bool {
+        matches!(self, Key::Parent | Key::Job | Key::Namespace)
+    }
+
     fn describes_job(self) -> bool {
-        matches!(self, Key::Parent | Key::Job | Key::Namespace | Key::Status)
+        self.identifies_job() || self == Key::Status
     }
 
     /// True where the entry's index, term and type do not decide.
@@ -175,6 +182,10 @@ impl Condition {
         Condition { key, negated, values, learned: RefCell::default(), must_exist: !negated }
     }
 
+    fn selects_job(&self) -> bool {
+        self.key.describes_job() && !self.negated
+    }
+
     fn holds_for(&self, job: &JobFact<'_>) -> bool {
         self.values.iter().any(|value| self.key.fits_job(value, job))
     }
@@ -212,6 +223,12 @@ impl Filter {
         self.subject().is_some() || self.conditions.iter().any(|condition| condition.key.needs_body())
     }
 
+    /// True if the filter selects by parent, job or namespace. An entry then needs to be attributed to its jobs.
+    #[doc(hidden)]
+    pub fn needs_jobs(&self) -> bool {
+        self.conditions.iter().any(|condition| condition.key.identifies_job())
+    }
+
     pub fn needs_type(&self) -> bool {
         self.conditions.iter().any(|condition| condition.key == Key::Type)
     }
@@ -245,14 +262,42 @@ impl Filter {
 
     /// True when a row with these facts is to be printed.
     pub fn matches(&self, facts: &Facts<'_>, last: Index) -> bool {
-        if !self.may_match(facts.index, facts.term, facts.kind, last) {
-            return false;
-        }
-        let of_job = |c: &&Condition| c.key.describes_job() && !c.negated;
-        let of_row = self.conditions.iter().filter(|c| c.key.needs_body() && !of_job(c));
-        let fits = |job: &JobFact<'_>| self.conditions.iter().filter(of_job).all(|c| c.holds_for(job));
-        of_row.into_iter().all(|c| c.is_in(facts) != c.negated)
-            && self.subject().is_none_or(|subject| asked::is_about(facts, subject))
-            && (!self.conditions.iter().any(|c| of_job(&c)) || facts.jobs.iter().any(fits))
+        self.matches_apart_from_job(facts, last) && self.has_wanted_job(facts)
     }
+
+    /// True if the answer of [`Filter::matches`] could change if the row had one more job, without a status.
+    #[doc(hidden)]
+    pub fn depends_on_other_jobs(&self, facts: &Facts<'_>, last: Index) -> bool {
+        if !self.matches_apart_from_job(facts, last) {
+            false
+        } else if self.has_wanted_job(facts) {
+            self.conditions.iter().any(|condition| condition.negated && condition.key.identifies_job())
+        } else {
+            self.job_conditions().all(|condition| condition.key.identifies_job())
+        }
+    }
+
+    /// The conditions that must all hold for the same job.
+    fn job_conditions(&self) -> impl Iterator<Item = &Condition> {
+        self.conditions.iter().filter(|condition| condition.selects_job())
+    }
+
+    fn has_wanted_job(&self, facts: &Facts<'_>) -> bool {
+        let fits = |job: &JobFact<'_>| self.job_conditions().all(|condition| condition.holds_for(job));
+        self.job_conditions().next().is_none() || facts.jobs.iter().any(fits)
+    }
+
+    /// Checks everything but the [`Filter::job_conditions`].
+    fn matches_apart_from_job(&self, facts: &Facts<'_>, last: Index) -> bool {
+        let mut others = self.conditions.iter().filter(|c| c.key.needs_body() && !c.selects_job());
+        self.may_match(facts.index, facts.term, facts.kind, last)
+            && others.all(|condition| condition.is_in(facts) != condition.negated)
+            && self.subject().is_none_or(|subject| asked::is_about(facts, subject))
+    }
+}
+
+/// Returns the parent that the ID of a periodic or dispatched child names.
+#[doc(hidden)]
+pub fn launcher(id: &str) -> Option<&str> {
+    id.get(..["/periodic-", "/dispatch-"].iter().filter_map(|mark| id.rfind(mark)).max()?)
 }

@@ -226,6 +226,12 @@ impl Rules {
         if self.reset_child_status { RESET_CHILD_STATUS.to_owned() } else { self.version.to_string() }
     }
 
+    /// True if a node that goes down loses its service registrations with the same entry.
+    #[doc(hidden)]
+    pub fn drops_services_of_down_nodes(&self) -> bool {
+        self.services_end_with_allocs && !self.services_outlast_node()
+    }
+
     /// From 1.9.6 to 1.11.2 and in their backports, Nomad takes evaluations of "web-2" for those of "web" as well.
     pub(super) fn finds_evals_by_prefix(&self) -> bool {
         self.stop_is_dead && !self.exact_job_evals

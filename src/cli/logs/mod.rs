@@ -1,17 +1,18 @@
 //! The `logs` command prints the decoded entries of the log.
 //!
-//! This file selects the entries, and `row.rs` turns each one into a row. `follow.rs`, `resolve.rs` and `salvage.rs`
-//! implement the options of the same names.
+//! This file selects the entries, and `row.rs` turns each one into a row. `replayed.rs` lists entries along a
+//! replay, which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
 
 use clap::Args;
 use raftscope::error::Error;
 use raftscope::evidence::{self, Damage, Evidence, Log, Record, Scanned};
-use raftscope::filter::carried;
+use raftscope::filter::attribution::{AttributedEntry, Attribution};
+use raftscope::filter::{Facts, carried};
 use raftscope::render::{Format, RowWriter};
 use raftscope::replay::rules::RulesName;
-use raftscope::replay::{self, Purpose, Replay, Replayed, Subscriber};
+use raftscope::replay::{self, Replayed};
 use raftscope::types::Index;
 
 use super::exit::Exit;
@@ -19,11 +20,14 @@ use super::flags::{Output, PathArg, RangeFlags, ReplayFlags, Selection};
 use super::terminal::Reporter;
 
 mod follow;
-pub mod resolve;
+mod replayed;
 mod row;
 pub mod salvage;
+mod unattributed;
 
+use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
+use unattributed::Unattributed;
 
 /// The entries of the log, decoded.
 #[derive(Args, Debug)]
@@ -37,7 +41,8 @@ use row::{LogRow, RowDecoder, SalvageMark};
 pub struct LogsCommand {
     #[command(flatten)]
     path: PathArg,
-    /// Replay the log to find the jobs of entries that name only an allocation, evaluation or deployment.
+    /// Show the jobs of entries that name only an allocation, evaluation or deployment. A filter by parent, job or
+    /// namespace finds these entries without this option.
     #[arg(long)]
     resolve: bool,
     /// The Nomad version for --resolve, such as 1.0.4.
@@ -71,17 +76,6 @@ impl LogsCommand {
             return salvage::print(&self, &path, reporter);
         }
         let mut out = self.output.rows(row::FIELDS);
-        if self.resolve {
-            // The listing goes on where the replay cannot; a warning says so.
-            let replay = ReplayFlags { rules: self.rules.clone(), allow_incomplete: true, ..self.replay_flags() };
-            return match replay.open(&path, self.range.get(), Purpose::History, &self.rows.types, reporter)? {
-                Some(replay) => {
-                    self.rows.filter.check(&replay.evidence)?;
-                    resolved(Pass::new(&self, replay.last(), out, reporter), replay)
-                }
-                None => out.finish().map(|()| Exit::Success),
-            };
-        }
         let evidence = replay::open(&path)?;
         self.rows.filter.check(&evidence)?;
         evidence.window.notes.iter().for_each(|n| reporter.note(n.as_str()));
@@ -97,13 +91,23 @@ impl LogsCommand {
         };
         let (from, to) = self.rows.filter.index_bounds(from, to);
         let mut pass = Pass::new(&self, last, out, reporter);
-        pass.scan(&evidence, from, to)?;
-        pass.look_behind(log, to)?;
+        let mut listed = ListedLog::new(&self, evidence, reporter)?;
+        listed.list(&mut pass, from, to)?;
+        pass.look_behind(&*listed.evidence.log, to)?;
         pass.end()
     }
 
     fn replay_flags(&self) -> ReplayFlags {
-        ReplayFlags { committed_only: self.committed_only, ..ReplayFlags::default() }
+        ReplayFlags { rules: self.rules.clone(), committed_only: self.committed_only, ..ReplayFlags::default() }
+    }
+
+    fn needs_replay(&self) -> bool {
+        self.resolve || self.rows.filter.needs_jobs()
+    }
+
+    /// Messages about the replay are printed only if the user asked for a replay.
+    fn replay_reporter(&self, reporter: &Reporter) -> Reporter {
+        if self.resolve { reporter.clone() } else { reporter.muted() }
     }
 }
 
@@ -120,58 +124,6 @@ fn restore_at(evidence: &Evidence, gap: &Damage) -> Option<Index> {
     evidence.is_restore(&Damage { last: Some(next.prev()), ..gap.clone() }).then(|| next.prev())
 }
 
-/// Lists along a replay, and without it before its base and after a hole.
-fn resolved(mut pass: Pass<'_>, mut replay: Replay) -> Result<Exit, Error> {
-    let reporter = pass.reporter;
-    let evidence = replay.evidence.clone();
-    let log = &*evidence.log;
-    let (mut from, to) = replay.range;
-    if let Some((first, _)) = log.bounds().filter(|_| replay.since().is_none()) {
-        from = first;
-    }
-    let base = replay.base.index();
-    if from <= base {
-        reporter.note(format!("up to index {base} nothing is resolved: the replay starts behind it"));
-    }
-    let mut listing = Listing { pass: &mut pass, evidence: &evidence, next: from };
-    reporter.run(&mut replay, &mut [&mut listing])?;
-    let next = listing.next;
-    if replay.reached.stopped_by.is_some() {
-        let index = replay.reached.index;
-        reporter.warn(format!("behind index {index} nothing is resolved: the replay ends at a hole in the log"));
-    }
-    let to = log.bounds().map_or(Index(0), |(_, last)| last.min(to));
-    pass.scan(&evidence, next, to)?;
-    pass.look_behind(log, to)?;
-    pass.end()
-}
-
-struct Listing<'l, 'p> {
-    pass: &'l mut Pass<'p>,
-    evidence: &'l Evidence,
-    /// The first index that is not listed yet.
-    next: Index,
-}
-
-impl Subscriber for Listing<'_, '_> {
-    fn entry(&mut self, entry: Replayed<'_>) {
-        let index = entry.record.index;
-        if index < self.next {
-            return;
-        }
-        // The replay passes over entries before its base, and between a hole and the next snapshot.
-        if let Err(error) = self.pass.scan(self.evidence, self.next, index.prev()) {
-            self.pass.failed = Some(error);
-        }
-        self.pass.entry(entry.record, Some(&entry), None);
-        self.next = index.next();
-    }
-
-    fn is_done(&self) -> bool {
-        self.pass.is_done()
-    }
-}
-
 struct Pass<'p> {
     command: &'p LogsCommand,
     reporter: &'p Reporter,
@@ -182,6 +134,9 @@ struct Pass<'p> {
     printed: usize,
     /// Entries that were left out but might have matched, had they been readable to the end.
     unsure: Vec<Index>,
+    /// `None` if the jobs that an entry names are enough.
+    attribution: Option<Attribution>,
+    unattributed: Unattributed,
     damaged: bool,
     has_enterprise: bool,
     failed: Option<Error>,
@@ -190,8 +145,20 @@ struct Pass<'p> {
 impl<'p> Pass<'p> {
     fn new(command: &'p LogsCommand, last: Index, out: RowWriter<'p, LogRow>, reporter: &'p Reporter) -> Self {
         let decoder = RowDecoder::new(command.output.redactor(), command.output.style.format == Format::Table);
-        let (unsure, damaged, failed) = (Vec::new(), false, None);
-        Pass { command, reporter, last, decoder, out, printed: 0, unsure, damaged, has_enterprise: false, failed }
+        Pass {
+            command,
+            reporter,
+            last,
+            decoder,
+            out,
+            printed: 0,
+            unsure: Vec::new(),
+            attribution: None,
+            unattributed: Unattributed::default(),
+            damaged: false,
+            has_enterprise: false,
+            failed: None,
+        }
     }
 
     fn is_done(&self) -> bool {
@@ -221,26 +188,19 @@ impl<'p> Pass<'p> {
         Ok(())
     }
 
-    /// Prints an entry, if the filter lets it through; `replayed` knows what it names, `salvaged` where a
-    /// carved one comes from.
+    /// Prints an entry if the filter lets it through. `replayed` is `None` for an entry without a state, and `salvaged`
+    /// is the origin of a carved entry.
     fn entry(&mut self, record: &Record<'_>, replayed: Option<&Replayed<'_>>, salvaged: Option<SalvageMark>) {
         let Selection { filter, types, .. } = &self.command.rows;
         if self.is_done() || !filter.may_match(record.index, record.term, carried::entry_type(record), self.last) {
             return;
         }
         let mut facts = None;
-        if filter.needs_body() || replayed.is_some() {
-            let (mut found, error) = carried::facts(record);
-            if let Some(replayed) = replayed {
-                resolve::resolve(&mut found, replayed);
-            }
-            if !filter.matches(&found, self.last) {
-                if error.is_some() {
-                    self.unsure.push(record.index);
-                }
+        if filter.needs_body() || self.attribution.is_some() {
+            facts = self.matching_facts(record, replayed);
+            if facts.is_none() {
                 return;
             }
-            facts = Some(found);
         }
         let row = self.decoder.row(record, types, facts, salvaged);
         self.damaged |= row.error.is_some();
@@ -250,6 +210,26 @@ impl<'p> Pass<'p> {
         }
         self.printed += 1;
         self.failed = self.out.row(&row).err();
+    }
+
+    /// Returns the facts to show for an entry, or `None` if the filter rejects it.
+    fn matching_facts<'a>(&mut self, record: &Record<'a>, replayed: Option<&Replayed<'_>>) -> Option<Facts<'a>> {
+        let filter = &self.command.rows.filter;
+        let AttributedEntry { mut facts, named_jobs, is_complete, error } = match &mut self.attribution {
+            Some(attribution) => attribution.attribute(record, replayed),
+            None => AttributedEntry::of_carried(record),
+        };
+        let is_match = filter.matches(&facts, self.last);
+        if error.is_some() && !is_match {
+            self.unsure.push(record.index);
+        } else if !is_complete && filter.depends_on_other_jobs(&facts, self.last) {
+            self.unattributed.add(record.index, is_match);
+        }
+        // A job that an entry changes without naming it is shown only if nothing else explains the match.
+        if named_jobs > 0 || !filter.needs_jobs() {
+            facts.jobs.truncate(named_jobs);
+        }
+        is_match.then_some(facts)
     }
 
     /// Warns of entries that are lost after the last one, where the listing was to come to it.
@@ -272,6 +252,7 @@ impl<'p> Pass<'p> {
             return Err(error);
         }
         self.out.finish()?;
+        self.unattributed.report(self.reporter);
         if let Some(first) = self.unsure.first() {
             self.reporter.warn(format!(
                 "{} entries that cannot be decoded are left out, though they might match the filter: index {first}{}; \

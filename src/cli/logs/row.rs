@@ -196,11 +196,12 @@ fn named(jobs: &[JobFact<'_>]) -> String {
             (Some(namespace), None) => format!("{namespace}/"),
             (None, None) => continue,
         };
-        if !names.contains(&name) {
-            names.push(name);
-        }
+        names.push(name);
     }
-    let more = names.len().saturating_sub(1);
+    let mut others: Vec<&String> = names.iter().filter(|name| Some(*name) != names.first()).collect();
+    others.sort();
+    others.dedup();
+    let more = others.len();
     match names.into_iter().next() {
         Some(first) if more > 0 => format!("{first} +{more}"),
         Some(first) => first,

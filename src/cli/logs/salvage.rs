@@ -9,6 +9,7 @@ use raftscope::evidence::salvage::{self, Carver};
 use raftscope::evidence::{self, Evidence, Log};
 use raftscope::types::{Index, IndexSpan};
 
+use super::replayed::ListedLog;
 use super::row::{self, SalvageMark};
 use super::{LogsCommand, Pass};
 use crate::cli::exit::Exit;
@@ -17,20 +18,23 @@ use crate::cli::terminal::Reporter;
 pub(super) fn print(command: &LogsCommand, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
     let (evidence, carver) = salvage::open(path, number_of)?;
     evidence.window.notes.iter().for_each(|n| reporter.note(n.as_str()));
-    let log = &*evidence.log;
     let (live, carved) = ranges(command, &evidence, reporter)?;
+    let mut listed = ListedLog::new(command, evidence, reporter)?;
+    let evidence = listed.evidence.clone();
+    let log = &*evidence.log;
     let last = log.bounds().map_or(Index(u64::MAX), |(_, last)| last);
     let mut pass = Pass::new(command, last, command.output.rows(row::SALVAGE_FIELDS), reporter);
     let filter = &command.rows.filter;
     if let Some((from, to)) = live {
         let (from, to) = filter.index_bounds(from, to);
-        pass.scan(&evidence, from, to)?;
+        listed.list(&mut pass, from, to)?;
         pass.look_behind(log, to)?;
     }
     match (&carver, carved) {
         (Some(carver), Some((from, to))) => {
             // A log that cannot be read is damage, whatever is carved of it.
             pass.damaged |= log.bounds().is_none();
+            listed.prepare_for_carved(&mut pass)?;
             carve(&mut pass, carver, log, filter.index_bounds(from, to))?;
         }
         (None, _) => reporter.note(NOTHING_TO_CARVE),

@@ -233,9 +233,11 @@ fn entries_that_name_only_ids_are_resolved_through_the_state() {
     };
     let (plain, resolved) = (list(&[]), list(&["--resolve"]));
     let client_updates = |rows: &[(u64, String)]| rows.iter().filter(|r| r.1 == "AllocClientUpdateRequestType").count();
-    assert_eq!(client_updates(&plain), 0);
-    assert!(client_updates(&resolved) > 0, "{resolved:?}");
-    assert!(plain.iter().all(|row| resolved.contains(row)));
+    assert_eq!(client_updates(&plain), 2);
+    assert_eq!(plain, resolved);
+    // Without a filter by job, only --resolve shows the job of a client update.
+    let update = |more: &[&str]| run_to(0, &[&["logs", "--filter", "index=1614"], more, &[&hey]].concat()).stdout;
+    assert!(update(&["--resolve"]).contains("periodic-1610940918") && !update(&[]).contains("periodic-"));
     let children = [
         "logs",
         "--resolve",

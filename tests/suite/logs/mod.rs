@@ -2,3 +2,4 @@
 
 mod bodies;
 mod command;
+mod job_filters;

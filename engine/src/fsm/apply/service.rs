@@ -42,8 +42,8 @@ impl Txn<'_> {
 
     /// When a node goes down. Older leaders write an entry for this, and newer servers wait for the scheduler.
     pub(super) fn drop_services_on(&mut self, node: &Id) {
-        let drops = |rules: &Rules| rules.services_end_with_allocs && !rules.services_outlast_node();
-        if self.switch_and(drops, || self.state.rows(TABLE).any(|(_, row)| is_on(node, row))) {
+        let has_services = || self.state.rows(TABLE).any(|(_, row)| is_on(node, row));
+        if self.switch_and(Rules::drops_services_of_down_nodes, has_services) {
             self.delete_rows(TABLE, |_, row| is_on(node, row));
             self.bump("service_registrations");
         }

@@ -1,0 +1,126 @@
+//! Lists entries along a replay, which shows the jobs that each entry belongs to.
+
+use std::sync::Arc;
+
+use raftscope::error::Error;
+use raftscope::evidence::Evidence;
+use raftscope::filter::attribution::Attribution;
+use raftscope::replay::range::Range;
+use raftscope::replay::{Purpose, Replay, ReplaySource, Replayed, Subscriber};
+use raftscope::types::Index;
+
+use super::{LogsCommand, Pass};
+use crate::cli::terminal::Reporter;
+
+/// The log to list, with a replay at its base if the command needs one.
+pub(super) struct ListedLog {
+    pub evidence: Arc<Evidence>,
+    replay: Option<Replay>,
+}
+
+impl ListedLog {
+    pub fn new(command: &LogsCommand, evidence: Evidence, reporter: &Reporter) -> Result<Self, Error> {
+        if !command.needs_replay() || evidence.log.bounds().is_none() {
+            return Ok(ListedLog { evidence: Arc::new(evidence), replay: None });
+        }
+        let path = evidence.window.path.clone();
+        let plan = command.replay_flags().plan(Range::default(), Purpose::History, &command.rows.types)?;
+        let source = ReplaySource { evidence, proven: Index(0), altered: Vec::new() };
+        match source.replay_whole_log(&plan, &command.replay_reporter(reporter))? {
+            Some(replay) => Ok(ListedLog { evidence: replay.evidence.clone(), replay: Some(replay) }),
+            None => Err(Error::OutOfEvidence(format!("{path}: the log has no entry to replay"))),
+        }
+    }
+
+    /// Prints the entries from `from` to `to`, also those that the replay cannot reach.
+    pub fn list(&mut self, pass: &mut Pass<'_>, from: Index, to: Index) -> Result<(), Error> {
+        let Some(replay) = &mut self.replay else { return pass.scan(&self.evidence, from, to) };
+        let reporter = pass.reporter;
+        let base = replay.base.index();
+        let replay_reporter = pass.command.replay_reporter(reporter);
+        let mut listing = Listing::new(pass, replay, from)?;
+        listing.catch_up(to.min(base))?;
+        if listing.next <= to && !listing.is_done() {
+            let mut progress = reporter.progress("replaying", base.next(), to);
+            replay.run_to(to, &mut [&mut progress, &mut listing])?;
+            drop(progress);
+            replay.warn_of_mismatches(&replay_reporter);
+        }
+        listing.finish(replay, to)
+    }
+
+    /// Prepares `pass` for entries that are not part of the log.
+    pub fn prepare_for_carved(&self, pass: &mut Pass<'_>) -> Result<(), Error> {
+        if !pass.command.needs_replay() {
+            return Ok(());
+        }
+        let attribution = pass.attribution.get_or_insert_with(|| Attribution::new(self.evidence.clone()));
+        if let Some(replay) = &self.replay {
+            attribution.continue_without_state(replay)?;
+        }
+        Ok(())
+    }
+}
+
+/// Hands each replayed entry to a [`Pass`], after the entries before it that have no state.
+pub(super) struct Listing<'l, 'p> {
+    pub pass: &'l mut Pass<'p>,
+    evidence: Arc<Evidence>,
+    /// The first index that is not listed yet.
+    pub next: Index,
+}
+
+impl<'l, 'p> Listing<'l, 'p> {
+    /// The replay must be at its base.
+    pub fn new(pass: &'l mut Pass<'p>, replay: &Replay, next: Index) -> Result<Self, Error> {
+        pass.attribution = Some(Attribution::of_whole_log(replay)?);
+        Ok(Listing { pass, evidence: replay.evidence.clone(), next })
+    }
+
+    /// Lists the entries up to `to` that the replay did not reach.
+    pub fn finish(&mut self, replay: &Replay, to: Index) -> Result<(), Error> {
+        if self.next <= to
+            && !self.pass.is_done()
+            && let Some(attribution) = &mut self.pass.attribution
+        {
+            attribution.continue_without_state(replay)?;
+        }
+        self.catch_up(to)
+    }
+
+    /// Lists the entries up to `to` without a state.
+    fn catch_up(&mut self, to: Index) -> Result<(), Error> {
+        let from = self.next;
+        self.next = from.max(to.next());
+        self.pass.scan(&self.evidence, from, to)
+    }
+}
+
+impl Subscriber for Listing<'_, '_> {
+    fn entry(&mut self, entry: Replayed<'_>) {
+        let index = entry.record.index;
+        // The replay skips the entries before its base, and those between a hole and the next snapshot.
+        if let Err(error) = self.catch_up(index.prev()) {
+            self.pass.failed = Some(error);
+        }
+        if let Some(attribution) = &mut self.pass.attribution {
+            attribution.remember_deleted(&entry);
+        }
+        if index == self.next {
+            self.pass.entry(entry.record, Some(&entry), None);
+            self.next = index.next();
+        }
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.evidence = evidence.clone();
+        self.pass.last = evidence.log.bounds().map_or(self.pass.last, |(_, last)| last);
+        if let Some(attribution) = &mut self.pass.attribution {
+            attribution.refresh(evidence);
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.pass.is_done()
+    }
+}

@@ -1,0 +1,185 @@
+//! Remembers which job an allocation, evaluation or deployment belongs to, where no state can be asked.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use crate::acts::{carried_evals, decode};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
+use crate::entry::message::Message;
+use crate::evidence::Record;
+use crate::filter::{Facts, JobFact, launcher};
+use crate::fsm::id::Id;
+use crate::fsm::state::State;
+use crate::replay::Replayed;
+use crate::types::JobKey;
+
+/// A row that belongs to one job for all its life.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum OwnedRow {
+    Alloc(Id),
+    Eval(Id),
+    Deployment(Id),
+}
+
+impl OwnedRow {
+    pub fn all_in(facts: &Facts<'_>) -> Vec<Self> {
+        let allocs = facts.allocs.iter().map(|id| OwnedRow::Alloc(Id::new(id)));
+        let evals = facts.evals.iter().map(|id| OwnedRow::Eval(Id::new(id)));
+        let deployments = facts.deployments.iter().map(|id| OwnedRow::Deployment(Id::new(id)));
+        allocs.chain(evals).chain(deployments).collect()
+    }
+
+    pub fn owner_in<'s>(&self, state: &'s State) -> Option<&'s JobKey> {
+        match self {
+            OwnedRow::Alloc(id) => state.alloc(id).map(|row| &row.job_key),
+            OwnedRow::Eval(id) => state.eval(id).map(|row| &row.job),
+            OwnedRow::Deployment(id) => state.deployment(id).map(|row| &row.job),
+        }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Owners {
+    jobs: HashMap<OwnedRow, JobKey>,
+    /// Has only the jobs whose ID does not show their parent.
+    parents: HashMap<JobKey, Arc<str>>,
+}
+
+impl Owners {
+    pub fn len(&self) -> usize {
+        self.jobs.len() + self.parents.len()
+    }
+
+    pub fn owner(&self, row: &OwnedRow) -> Option<&JobKey> {
+        self.jobs.get(row)
+    }
+
+    pub fn parent(&self, job: &JobKey) -> Option<&str> {
+        self.parents.get(job).map(|parent| &**parent)
+    }
+
+    /// Adds the rows of a state, and the rows of the same job that they refer to.
+    pub fn add_state(&mut self, state: &State) {
+        for job in state.jobs() {
+            self.add_parent(&job.key, &job.parent_id);
+        }
+        for alloc in state.allocs() {
+            self.add(OwnedRow::Alloc(alloc.id.clone()), &alloc.job_key);
+            self.add(OwnedRow::Alloc(alloc.previous.clone()), &alloc.job_key);
+            self.add(OwnedRow::Eval(alloc.eval_id.clone()), &alloc.job_key);
+            self.add(OwnedRow::Deployment(alloc.deployment_id.clone()), &alloc.job_key);
+        }
+        for eval in state.evals() {
+            self.add(OwnedRow::Eval(eval.id.clone()), &eval.job);
+            self.add(OwnedRow::Deployment(eval.deployment_id.clone()), &eval.job);
+        }
+        for deployment in state.deployments() {
+            self.add(OwnedRow::Deployment(deployment.id.clone()), &deployment.job);
+        }
+    }
+
+    /// Adds the rows that a replayed entry deleted.
+    pub fn add_deleted(&mut self, entry: &Replayed<'_>) {
+        for job in entry.net.jobs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before) {
+            self.add_parent(&job.key, &job.parent_id);
+        }
+        for alloc in entry.net.allocs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before) {
+            self.add(OwnedRow::Alloc(alloc.id.clone()), &alloc.job_key);
+        }
+        for eval in entry.net.evals.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before) {
+            self.add(OwnedRow::Eval(eval.id.clone()), &eval.job);
+        }
+        for deployment in entry.net.deployments.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before) {
+            self.add(OwnedRow::Deployment(deployment.id.clone()), &deployment.job);
+        }
+    }
+
+    /// Adds the rows that an entry names together with their job. `facts` are those that the entry carries.
+    pub fn add_entry(&mut self, record: &Record<'_>, facts: &Facts<'_>) {
+        for job in &facts.jobs {
+            if let Some((key, parent)) = key_of(job).zip(job.parent.as_deref()) {
+                self.add_parent(&key, parent);
+            }
+        }
+        for eval in carried_evals(record).iter() {
+            let job = key_in(&eval.namespace, &eval.job_id);
+            self.add(OwnedRow::Eval(Id::new(&eval.id)), &job);
+            self.add(OwnedRow::Deployment(Id::new(&eval.deployment_id)), &job);
+        }
+        match decode(record) {
+            Some(Message::AllocUpdate(request) | Message::AllocClientUpdate(request)) => {
+                request.allocs.iter().for_each(|alloc| self.add_alloc(alloc));
+            }
+            Some(Message::ApplyPlanResults(plan)) => self.add_plan(&plan),
+            Some(
+                Message::DeploymentStatusUpdate(_)
+                | Message::DeploymentPromote(_)
+                | Message::DeploymentAllocHealth(_)
+                | Message::ServiceUpsert(_),
+            ) => {
+                let mut jobs = facts.jobs.iter().filter_map(key_of);
+                if let Some(job) = jobs.next().filter(|first| jobs.all(|other| other == *first)) {
+                    OwnedRow::all_in(facts).into_iter().for_each(|row| self.add(row, &job));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn add_plan(&mut self, plan: &ApplyPlanResults<'_>) {
+        for alloc in [&plan.allocs, &plan.updated, &plan.node_preemptions].into_iter().flatten() {
+            self.add_alloc(alloc);
+        }
+        if let Some(deployment) = &plan.deployment {
+            self.add(OwnedRow::Deployment(Id::new(&deployment.id)), &key_in(&deployment.namespace, &deployment.job_id));
+        }
+        let eval = OwnedRow::Eval(Id::new(&plan.eval_id));
+        let carried = plan.job.as_ref().map(|job| key_in(&job.namespace, &job.id));
+        let Some(job) = carried.or_else(|| self.owner(&eval).cloned()) else { return };
+        // A plan stops only allocations of its own job. Those that it preempts belong to other jobs.
+        let stopped = plan.stopped.iter().map(|alloc| OwnedRow::Alloc(Id::new(&alloc.id)));
+        let updated = plan.deployment_updates.iter().map(|update| OwnedRow::Deployment(Id::new(&update.deployment_id)));
+        for row in stopped.chain(updated).chain([eval]) {
+            self.jobs.entry(row).or_insert_with(|| job.clone());
+        }
+    }
+
+    fn add_alloc(&mut self, alloc: &AllocBody<'_>) {
+        let job = key_in(&alloc.namespace, &alloc.job_id);
+        self.add(OwnedRow::Alloc(Id::new(&alloc.id)), &job);
+        self.add(OwnedRow::Alloc(Id::new(&alloc.previous_allocation)), &job);
+        self.add(OwnedRow::Eval(Id::new(&alloc.eval_id)), &job);
+        self.add(OwnedRow::Deployment(Id::new(&alloc.deployment_id)), &job);
+    }
+
+    fn add(&mut self, row: OwnedRow, job: &JobKey) {
+        let (OwnedRow::Alloc(id) | OwnedRow::Eval(id) | OwnedRow::Deployment(id)) = &row;
+        if !id.is_empty() && !job.id.is_empty() {
+            self.jobs.insert(row, job.clone());
+        }
+    }
+
+    fn add_parent(&mut self, job: &JobKey, parent: &str) {
+        if launcher(&job.id).unwrap_or_default() == parent {
+            self.parents.remove(job);
+        } else {
+            self.parents.insert(job.clone(), parent.into());
+        }
+    }
+}
+
+/// Returns the key of a job, in which an empty namespace is the default one.
+pub(super) fn key_in(namespace: &str, id: &str) -> JobKey {
+    JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
+}
+
+/// Returns `None` for a fact that has only a namespace.
+pub(super) fn key_of(job: &JobFact<'_>) -> Option<JobKey> {
+    Some(key_in(job.namespace.as_deref().unwrap_or_default(), job.job.as_deref()?))
+}
+
+/// Returns the allocation of a service registration. Clients put its UUID into the ID of the registration.
+pub(super) fn service_alloc(registration: &str) -> Option<Id> {
+    const UUID_LENGTH: usize = 36;
+    registration.strip_prefix("_nomad-task-")?.get(..UUID_LENGTH).map(Id::new)
+}
