@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use raftscope::compare::{
-    self, CommitProof, Comparison, ComparisonVerdict, Configuration, DifferenceKind, Holders, ServerSummary, Standing,
-    Why,
+    self, CommitProof, Comparison, ComparisonVerdict, Configuration, Difference, DifferenceKind, Holders,
+    ServerSummary, Standing, Why,
 };
 use raftscope::error::Error;
 use raftscope::render::Format;
@@ -106,8 +106,14 @@ impl CompareCommand {
 
 fn text(comparison: &Comparison) -> String {
     let mut lines = Vec::new();
+    let is_separation = |difference: &Difference| {
+        comparison.verdict == ComparisonVerdict::Differ && difference.kind == DifferenceKind::DifferentClusters
+    };
     lines.push(match comparison.verdict {
         ComparisonVerdict::Same => "The logs are the same where they overlap.".to_owned(),
+        ComparisonVerdict::Differ if comparison.differences.iter().any(is_separation) => {
+            "The servers do not have the same history.".to_owned()
+        }
         ComparisonVerdict::Differ if comparison.logs_agree() => {
             "The logs are the same where they overlap, but the servers would load different states.".to_owned()
         }
@@ -121,7 +127,7 @@ fn text(comparison: &Comparison) -> String {
         if difference.last_index > difference.first_index && difference.kind == DifferenceKind::Divergence {
             lines.push(format!("  apart from {} to {}", difference.first_index, difference.last_index));
         }
-        if difference.kind != DifferenceKind::State {
+        if difference.kind != DifferenceKind::State && !is_separation(difference) {
             lines.extend(difference.groups.iter().map(group));
         }
     }
@@ -154,7 +160,7 @@ fn text(comparison: &Comparison) -> String {
 fn word(kind: DifferenceKind) -> &'static str {
     match kind {
         DifferenceKind::Divergence => "Divergence",
-        DifferenceKind::Corruption | DifferenceKind::LogMatching => "Corruption",
+        DifferenceKind::Corruption | DifferenceKind::LogMatching => "Conflict",
         DifferenceKind::Bootstrap => "Note",
         DifferenceKind::State => "State",
         DifferenceKind::DifferentClusters => "Different clusters",

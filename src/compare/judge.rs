@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::num::NonZero;
 
+use super::separation;
 use super::server::ComparedServer;
 use super::tally::{ComparisonTally, HeldEntry};
 use super::{
@@ -16,11 +17,23 @@ use crate::types::{Index, Term};
 pub fn judge(mut tally: ComparisonTally<'_>) -> Comparison {
     let parts = clusters(&tally);
     // Servers of two clusters hold telling entries at the same index: all of them differ.
-    let foreign = tally.pairs.iter().any(|p| parts.get(p.servers.0) != parts.get(p.servers.1) && p.telling > 0);
+    let mut across = tally.pairs.iter().filter(|pair| parts.get(pair.servers.0) != parts.get(pair.servers.1));
+    let foreign = across.any(|pair| pair.telling > 0 || pair.separation.is_some());
+    let separated = tally.pairs.iter().filter_map(|pair| Some((pair.servers, pair.separation.as_ref()?)));
+    let separation = separation::difference(&tally.servers, &separated.collect::<Vec<_>>());
     let (committed, proof) = if foreign { Default::default() } else { committed(&tally) };
     if foreign {
-        tally.differences = vec![strangers(&tally, &parts)];
+        let strangers = strangers(&tally, &parts);
+        let has_same_groups = |proven: &Difference| {
+            proven.groups.iter().map(|group| &group.members).eq(strangers.groups.iter().map(|group| &group.members))
+        };
+        let detail =
+            separation.filter(has_same_groups).map_or_else(|| strangers.detail.clone(), |proven| proven.detail);
+        tally.differences = vec![Difference { detail, ..strangers }];
         tally.left_out = 0;
+    } else if let Some(separation) = separation {
+        let place = tally.differences.partition_point(|other| other.first_index < separation.first_index);
+        tally.differences.insert(place, separation);
     }
     for difference in &mut tally.differences {
         settle(difference, &tally.servers, proof.as_ref());
@@ -97,9 +110,12 @@ fn clusters(tally: &ComparisonTally<'_>) -> Vec<usize> {
         // Any two clusters of a version may begin with the same few commands, so where the servers are known
         // and others, the logs must be the same for the most part.
         let enough = if x.is_empty() || y.is_empty() { 1 } else { pair.telling.div_ceil(2).max(1) };
-        if (pair.equal >= enough || !x.is_disjoint(&y))
-            && let (Some(&x), Some(&y)) = (parts.get(a), parts.get(b))
-        {
+        let is_one_cluster = match &pair.separation {
+            Some(separation) if separation.lasts() => false,
+            Some(separation) if separation.has_ended() => true,
+            _ => pair.equal >= enough || !x.is_disjoint(&y),
+        };
+        if is_one_cluster && let (Some(&x), Some(&y)) = (parts.get(a), parts.get(b)) {
             parts.iter_mut().filter(|part| **part == x.max(y)).for_each(|part| *part = x.min(y));
         }
     }
@@ -118,8 +134,7 @@ fn strangers(tally: &ComparisonTally<'_>, parts: &[usize]) -> Difference {
         first_index: tally.shared.map_or(Index(0), |shared| shared.first_index),
         last_index: tally.shared.map_or(Index(0), |shared| shared.last_index),
         groups: groups.collect(),
-        detail: "no command is the same and no server is named by both sides: these are logs of different clusters"
-            .into(),
+        detail: "most of their commands differ, and no entry shows that they were ever one cluster".into(),
     }
 }
 

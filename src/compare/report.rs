@@ -170,7 +170,7 @@ pub enum DifferenceKind {
     Bootstrap,
     /// The logs are the same here, but the servers would load different forms of a job at their next start.
     State,
-    /// Indexes are shared, and no entry.
+    /// The servers are of different clusters or, with the verdict [`ComparisonVerdict::Differ`], were so for a time.
     DifferentClusters,
 }
 

@@ -53,11 +53,17 @@ pub fn compare_states(
     if matches!(comparison.verdict, ComparisonVerdict::DifferentClusters | ComparisonVerdict::NotComparable) {
         return Ok(());
     }
-    let apart = comparison.differences.iter().filter(|d| d.kind.counts()).map(|d| d.first_index.prev()).min();
+    // Servers that were joined go on with different states, so those are compared at the end of their logs.
+    let (separations, differences): (Vec<&Difference>, Vec<&Difference>) =
+        comparison.differences.iter().partition(|difference| difference.kind == DifferenceKind::DifferentClusters);
+    let clusters: Vec<Holders> = separations.iter().flat_map(|separation| separation.groups.clone()).collect();
+    let apart = differences.iter().filter(|d| d.kind.counts()).map(|d| d.first_index.prev()).min();
     let (at, starters) = starters(given, apart, &mut notes)?;
     let Some((first, others)) = starters.split_first() else { return Ok(()) };
     // Servers that replay identical entries from the beginning reach the same state, so they need no comparison.
-    let others: Vec<_> = others.iter().filter(|other| other.base != Base::Empty).collect();
+    let cluster = |server: &Starter<'_>| clusters.iter().position(|cluster| cluster.members.contains(&server.number));
+    let was_separate = |other: &Starter<'_>| cluster(other) != cluster(first);
+    let others: Vec<_> = others.iter().filter(|other| other.base != Base::Empty || was_separate(other)).collect();
     if others.is_empty() {
         return Ok(());
     }
@@ -99,10 +105,18 @@ pub fn compare_states(
         }
     }
     let Some((rules, found)) = closest else { return Ok(()) };
-    for (other, jobs) in others.into_iter().zip(found).filter(|(_, jobs)| !jobs.is_empty()) {
-        let why = Upgrade::between(first, other, &rules, jobs.keys())?;
+    let unshared = if clusters.is_empty() { UnsharedJobs::default() } else { UnsharedJobs::of(&starters, at, &rules)? };
+    comparison.differences.extend(unshared.differences(&starters, given.len(), at));
+    for (other, mut jobs) in others.into_iter().zip(found).filter(|(_, jobs)| !jobs.is_empty()) {
+        jobs.retain(|job, _| !unshared.0.contains_key(job));
+        let why = match was_separate(other) {
+            true => StateCause::Separation,
+            false => {
+                Upgrade::between(first, other, &rules, jobs.keys())?.map_or(StateCause::Unknown, StateCause::Upgrade)
+            }
+        };
         for (job, fields) in jobs {
-            comparison.differences.push(difference([first, other], at, &job, &fields, &rules, why.as_ref()));
+            comparison.differences.push(difference([first, other], at, &job, &fields, &rules, &why));
         }
         comparison.verdict = ComparisonVerdict::Differ;
     }
@@ -146,6 +160,11 @@ fn starters<'g>(
 }
 
 impl Starter<'_> {
+    fn holders(&self) -> Holders {
+        let term = self.log.position().map(|(term, _)| term).unwrap_or_default();
+        Holders { servers: vec![self.log.name.clone()], members: vec![self.number], term, ..Holders::default() }
+    }
+
     fn load(&self, at: Index, rules: &Rules, subscribers: &mut [&mut dyn Subscriber]) -> Result<State, Error> {
         let evidence = &self.log.evidence;
         let mut fsm = Fsm::from_state(rules.clone(), self.snapshots.borrow_mut().state(evidence, self.base, rules)?);
@@ -212,6 +231,54 @@ fn tells(line: &ChangeLine) -> bool {
     let is_nothing = |json: &[u8]| matches!(json, b"null" | b"[]" | b"{}" | b"\"\"" | b"0" | b"false");
     let is_unknown = line.field.ends_with("/Queued") && sides.contains(&&b"null"[..]);
     !line.is_index_only() && !is_unknown && (line.field.is_empty() || !sides.into_iter().all(is_nothing))
+}
+
+/// The jobs that some servers lack, each with the numbers of the servers that have it.
+#[derive(Default)]
+struct UnsharedJobs(BTreeMap<JobKey, BTreeSet<usize>>);
+
+impl UnsharedJobs {
+    fn of(servers: &[Starter<'_>], at: Index, rules: &Rules) -> Result<Self, Error> {
+        let whole: Vec<&Starter<'_>> = servers.iter().filter(|server| server.damage().is_none()).collect();
+        let mut jobs: BTreeMap<JobKey, BTreeSet<usize>> = BTreeMap::new();
+        for server in &whole {
+            for job in server.load(at, rules, &mut [])?.jobs() {
+                jobs.entry(job.key.clone()).or_default().insert(server.number);
+            }
+        }
+        jobs.retain(|_, owners| owners.len() < whole.len());
+        Ok(UnsharedJobs(jobs))
+    }
+
+    /// Makes one difference for each set of servers that has jobs of its own. `given` also counts the servers whose
+    /// state cannot be loaded.
+    fn differences(&self, servers: &[Starter<'_>], given: usize, at: Index) -> Vec<Difference> {
+        let loaded = servers.iter().filter(|server| server.damage().is_none()).count();
+        let among = if loaded < given { "of the servers whose state is known, " } else { "" };
+        let mut by_owners: BTreeMap<&BTreeSet<usize>, Vec<String>> = BTreeMap::new();
+        for (job, owners) in &self.0 {
+            by_owners.entry(owners).or_default().push(job.to_string());
+        }
+        let difference = |(owners, jobs): (&BTreeSet<usize>, Vec<String>)| {
+            let owners = owners.iter().filter_map(|number| servers.iter().find(|server| server.number == *number));
+            let groups: Vec<Holders> = owners.map(Starter::holders).collect();
+            let names: Vec<&str> = groups.iter().flat_map(|group| &group.servers).map(|name| &**name).collect();
+            let has = if names.len() == 1 { "has" } else { "have" };
+            let noun = if jobs.len() == 1 { "job" } else { "jobs" };
+            let detail =
+                format!("at entry {at}, {among}only {} {has} the {noun} {}", names.join(" and "), jobs.join(", "));
+            Difference { kind: DifferenceKind::State, first_index: at, last_index: at, groups, detail }
+        };
+        by_owners.into_iter().map(difference).collect()
+    }
+}
+
+/// Why two servers would load different forms of a job.
+enum StateCause {
+    Upgrade(Upgrade),
+    /// The servers ran as separate clusters, which a difference of its own reports.
+    Separation,
+    Unknown,
 }
 
 /// An upgrade that explains why a snapshot differs from a replay.
@@ -299,7 +366,7 @@ fn difference(
     job: &JobKey,
     fields: &JobFields,
     rules: &Rules,
-    why: Option<&Upgrade>,
+    why: &StateCause,
 ) -> Difference {
     let [a, b] = servers.map(|server| &server.log.name);
     let told =
@@ -308,32 +375,36 @@ fn difference(
     if let Some(more @ 1..) = fields.len().checked_sub(TOLD) {
         detail.push_str(&format!(", and {more} more"));
     }
-    let entry = why.and_then(|why| Some((why, why.entries.get(job)?)));
-    match entry {
-        Some((why, entry)) => detail.push_str(&format!(
-            ". An upgrade came in between: {a} will replay entry {} ({}) as Nomad {}, and the snapshot of {b} at entry {} \
-             holds what Nomad {} made of it",
-            entry.index,
-            short(&entry.entry),
-            rules.version,
-            why.snapshot,
-            why.from
-        )),
-        None => detail.push_str(&why.map_or(". The logs do not explain it".into(), |why| {
-format!(". An upgrade came in between: the snapshot of {b} holds what Nomad {} made of the log", why.from)
-})),
+    let mut first_index = at;
+    match why {
+        StateCause::Upgrade(why) => match why.entries.get(job) {
+            Some(entry) => {
+                first_index = entry.index;
+                detail += &format!(
+                    ". An upgrade came in between: {a} will replay entry {} ({}) as Nomad {}, and the snapshot of {b} at \
+                     entry {} holds what Nomad {} made of it",
+                    entry.index,
+                    short(&entry.entry),
+                    rules.version,
+                    why.snapshot,
+                    why.from
+                );
+            }
+            None => {
+                detail += &format!(
+                    ". An upgrade came in between: the snapshot of {b} holds what Nomad {} made of the log",
+                    why.from
+                );
+            }
+        },
+        StateCause::Separation => {}
+        StateCause::Unknown => detail += ". The logs do not explain it",
     }
-    let holders = |server: &Starter<'_>| Holders {
-        servers: vec![server.log.name.clone()],
-        members: vec![server.number],
-        term: server.log.position().map(|(term, _)| term).unwrap_or_default(),
-        ..Holders::default()
-    };
     Difference {
         kind: DifferenceKind::State,
-        first_index: entry.map_or(at, |(_, entry)| entry.index),
+        first_index,
         last_index: at,
-        groups: servers.map(holders).into(),
+        groups: servers.map(Starter::holders).into(),
         detail,
     }
 }

@@ -1,7 +1,8 @@
 //! Gathers what each index shows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::separation::Separation;
 use super::server::{ComparedServer, Content, Print};
 use super::{Configuration, Difference, DifferenceKind, Holders, Shared};
 use crate::evidence::LogType;
@@ -17,8 +18,17 @@ pub struct Pair {
     pub telling: u64,
     /// How many of the entries counted in `telling` are equal on both servers.
     pub equal: u64,
+    /// Set if the servers were not always of one cluster.
+    pub separation: Option<Separation>,
     /// Since when they are apart, and the place of that divergence in the list.
     parted: Option<(Index, usize)>,
+}
+
+impl Pair {
+    /// True if the servers were separate clusters at this index, so that raft does not require their entries to match.
+    fn is_separate_at(&self, index: Index) -> bool {
+        self.separation.as_ref().is_some_and(|separation| separation.explains(index))
+    }
 }
 
 /// An entry that some servers hold, by their numbers.
@@ -46,12 +56,17 @@ pub struct ComparisonTally<'g> {
 }
 
 impl<'g> ComparisonTally<'g> {
-    pub fn new(servers: Vec<ComparedServer<'g>>) -> Self {
+    pub fn new(servers: Vec<ComparedServer<'g>>, prints: &[BTreeMap<Index, Print>]) -> Self {
         let pairs = (0..servers.len()).flat_map(|a| (a + 1..servers.len()).map(move |b| (a, b)));
+        let side = |n: usize| servers.get(n).zip(prints.get(n));
+        let pair = |(a, b): (usize, usize)| {
+            let separation = side(a).zip(side(b)).and_then(|(a, b)| Separation::between(a, b));
+            Pair { servers: (a, b), telling: 0, equal: 0, separation, parted: None }
+        };
         let leader = servers.iter().max_by_key(|server| server.position);
         let configuration = leader.and_then(|server| server.configuration.clone());
         ComparisonTally {
-            pairs: pairs.map(|servers| Pair { servers, telling: 0, equal: 0, parted: None }).collect(),
+            pairs: pairs.map(pair).collect(),
             voters: Configuration::voting(configuration.clone(), servers.iter().filter(|server| server.votes).count()),
             configuration,
             servers,
@@ -121,6 +136,7 @@ impl<'g> ComparisonTally<'g> {
                 pair.equal += u64::from(left.term == right.term && x.is_same(y));
             }
             match pair.parted {
+                _ if pair.is_separate_at(index) => {}
                 None if left.term != right.term => {
                     pair.parted = Some((index, self.differences.len()));
                     is_parting = true;
@@ -151,8 +167,8 @@ impl<'g> ComparisonTally<'g> {
             let together: Vec<Same<'_>> =
                 groups.iter().filter(|g| g.members.iter().any(|m| meeting.contains(m))).cloned().collect();
             let detail = format!(
-                "index {index} has the same term again after the logs had parted, which raft rules out: an earlier \
-                 entry was altered"
+                "index {index} has the same term again after the logs had parted, which raft rules out within one \
+                 cluster: either an earlier entry was altered, or the servers ran as separate clusters"
             );
             self.add(DifferenceKind::LogMatching, index, &together, detail);
         }
@@ -162,6 +178,9 @@ impl<'g> ComparisonTally<'g> {
     fn find_corruption(&mut self, index: Index, groups: &[Same<'_>]) {
         for term in groups.iter().map(|group| group.term).collect::<BTreeSet<_>>() {
             let same_term: Vec<Same<'_>> = groups.iter().filter(|group| group.term == term).cloned().collect();
+            let conflicts = |a: &Same<'_>, b: &Same<'_>| a.members != b.members && !self.are_separate(a, b, index);
+            let has_conflict = |group: &&Same<'_>| same_term.iter().any(|other| conflicts(group, other));
+            let same_term: Vec<Same<'_>> = same_term.iter().filter(has_conflict).cloned().collect();
             if same_term.len() < 2 {
                 continue;
             }
@@ -173,13 +192,28 @@ impl<'g> ComparisonTally<'g> {
                 self.add(DifferenceKind::Bootstrap, index, &same_term, detail.into());
             } else {
                 let who: Vec<String> = same_term.iter().map(|g| self.list(g)).collect();
-                let detail = format!(
-                    "entry {index} of term {term} is not the same on {}, which raft rules out: one of them is corrupted",
-                    who.join(" as on ")
-                );
+                let contents: Vec<&Content> = same_term.iter().filter_map(|same| same.content).collect();
+                let reason = match contents.split_first() {
+                    Some((first, others)) if others.iter().all(|other| first.was_appended_with(other)) => {
+                        "although one leader wrote it: one of the copies is corrupted"
+                    }
+                    _ => {
+                        "which raft rules out within one cluster: either a copy is damaged, or the servers ran as \
+                         separate clusters"
+                    }
+                };
+                let detail =
+                    format!("entry {index} of term {term} is not the same on {}, {reason}", who.join(" as on "));
                 self.add(DifferenceKind::Corruption, index, &same_term, detail);
             }
         }
+    }
+
+    /// True if some holders of the two entries were in separate clusters at this index.
+    fn are_separate(&self, x: &Same<'_>, y: &Same<'_>, index: Index) -> bool {
+        let spans = |a: &usize, b: &usize| x.members.contains(a) && y.members.contains(b);
+        let mut separate = self.pairs.iter().filter(|pair| pair.is_separate_at(index)).map(|pair| &pair.servers);
+        separate.any(|(a, b)| spans(a, b) || spans(b, a))
     }
 
     fn list(&self, same: &Same<'_>) -> String {

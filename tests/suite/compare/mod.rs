@@ -1,3 +1,4 @@
 //! Tests `compare`, which checks the logs and states of several servers against each other.
 
+pub mod separations;
 mod servers;

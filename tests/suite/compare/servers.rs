@@ -26,7 +26,7 @@ fn servers(case: &str) -> (Vec<String>, Vec<Option<TempDir>>) {
 }
 
 /// A `raft.db` of these entries, on a server that has seen `current_term`.
-fn write(dir: &Path, name: &str, entries: &[Entry], current_term: u64) -> String {
+pub(super) fn write(dir: &Path, name: &str, entries: &[Entry], current_term: u64) -> String {
     let path: PathBuf = dir.join(name);
     write_entries(&path, Layout::default(), entries, current_term).unwrap();
     path.to_str().unwrap().to_owned()
@@ -37,7 +37,7 @@ fn history(count: usize) -> Vec<Entry> {
 }
 
 /// The document that a comparison prints, which fits the schema, and whose rows are those of NDJSON.
-fn compare(code: i32, paths: &[&str]) -> Value {
+pub(super) fn compare(code: i32, paths: &[&str]) -> Value {
     let document = run_to(code, &[&["compare", "--json"], paths].concat()).json();
     check_schema("compare", &document);
     let rows = run_to(code, &[&["compare", "--format", "ndjson"], paths].concat()).ndjson();
@@ -46,7 +46,7 @@ fn compare(code: i32, paths: &[&str]) -> Value {
 }
 
 /// Kind, first and last index of each difference.
-fn told(document: &Value) -> Vec<(String, u64, u64)> {
+pub(super) fn told(document: &Value) -> Vec<(String, u64, u64)> {
     let number = |d: &Value, key: &str| d[key].as_u64().unwrap();
     let differences = document["differences"].as_array().unwrap().iter();
     differences

@@ -1,0 +1,134 @@
+//! `compare` recognises servers that ran as separate clusters, and calls an entry corrupted only on evidence.
+
+use std::path::Path;
+
+use raftscope::types::Index;
+use serde_json::{Value, json};
+use tempfile::tempdir;
+
+use super::servers::{compare, told, write};
+use crate::support::commands::{fixture, run_to};
+use crate::support::synth::history::{Entry, LogType};
+
+fn server(name: &str) -> String {
+    fixture(&format!("reports/servers-merged/{name}.tar.gz"))
+}
+
+/// Reads the entries of a real log, so that a test can write an altered copy.
+pub fn entries_of(path: &str) -> Vec<Entry> {
+    let evidence = raftscope::replay::open(Path::new(path)).unwrap();
+    let mut entries = Vec::new();
+    let read = evidence.log.entries(Index(1)..=Index(u64::MAX), &mut |record| {
+        let appended_at = record.appended_at.map(|time| i64::try_from(time.as_nanosecond()).unwrap());
+        let (index, term) = (record.index.0, record.term.0);
+        let kinds = [LogType::Command, LogType::Noop, LogType::Barrier, LogType::Configuration];
+        let kind = kinds.into_iter().find(|kind| format!("Log{kind:?}") == record.kind.name()).unwrap();
+        entries.push(Entry { index, term, kind, data: record.data.to_vec(), appended_at });
+    });
+    read.unwrap();
+    entries
+}
+
+/// Compares altered copies of two real logs.
+fn compare_altered(names: [&str; 2], alter: impl Fn(&mut Vec<Entry>, bool)) -> Value {
+    let dir = tempdir().unwrap();
+    let [a, b] = [false, true].map(|is_second| {
+        let mut entries = entries_of(&server(names[usize::from(is_second)]));
+        alter(&mut entries, is_second);
+        write(dir.path(), &format!("{is_second}.db"), &entries, 4)
+    });
+    compare(1, &[&a, &b])
+}
+
+fn detail(document: &Value, number: usize) -> &str {
+    document["differences"][number]["detail"].as_str().unwrap()
+}
+
+fn remove_times(entries: &mut [Entry]) {
+    entries.iter_mut().for_each(|entry| entry.appended_at = None);
+}
+
+#[test]
+fn joined_servers_are_reported_once_with_their_own_jobs() {
+    let (alder, birch) = (server("alder"), server("birch"));
+    let document = compare(1, &[&alder, &birch]);
+    assert_eq!(document["verdict"], "differ");
+    let expected = [("different_clusters".into(), 6, 11), ("state".into(), 33, 33), ("state".into(), 33, 33)];
+    assert_eq!(told(&document), expected);
+    for words in ["began as two clusters", "cluster ID 083f19fc-", "cluster ID 79ddfa40-", "got entry 12 from"] {
+        assert!(detail(&document, 0).contains(words), "{document}");
+    }
+    assert_eq!(detail(&document, 1), format!("at entry 33, only {alder} has the job default/billing"));
+    assert_eq!(detail(&document, 2), format!("at entry 33, only {birch} has the job default/trial"));
+    assert!(!run_to(1, &["compare", &alder, &birch]).stdout.to_lowercase().contains("corrupt"));
+}
+
+#[test]
+fn snapshots_show_the_separation_of_three_servers_whose_logs_are_equal() {
+    let [oak, elm, ash] = ["compacted-oak", "compacted-elm", "compacted-ash"].map(server);
+    let document = compare(1, &[&oak, &elm, &ash]);
+    assert_eq!(document["shared"]["equal"], document["shared"]["entries"]);
+    let groups = &document["differences"][0]["groups"];
+    assert_eq!((&groups[0]["servers"], &groups[1]["servers"]), (&json!([oak, ash]), &json!([elm])));
+    assert!(detail(&document, 0).contains("from the snapshot at entry 43"), "{document}");
+    assert_eq!(detail(&document, 1), format!("at entry 48, only {oak} and {ash} have the job default/orders"));
+    assert_eq!(detail(&document, 2), format!("at entry 48, only {elm} has the job default/draft"));
+    assert!(detail(&document, 3).starts_with("job default/both: TaskGroups.0.Count is 1 on"), "{document}");
+    assert_eq!(compare(0, &[&oak, &ash])["verdict"], "same");
+}
+
+#[test]
+fn new_clusters_are_not_taken_for_one_because_their_default_settings_are_equal() {
+    for has_times in [true, false] {
+        let document = compare_altered(["idle-oak", "idle-elm"], |entries, _| {
+            if !has_times {
+                remove_times(entries);
+            }
+        });
+        assert_eq!((&document["verdict"], told(&document).len()), (&json!("different_clusters"), 1));
+        assert!(!detail(&document, 0).contains("joined"), "{document}");
+    }
+}
+
+#[test]
+fn without_cluster_ids_and_times_the_first_entries_show_the_separation() {
+    let document = compare_altered(["alder", "birch"], |entries, _| {
+        remove_times(entries);
+        entries[5].data = entries[4].data.clone();
+    });
+    assert_eq!(told(&document)[0], ("different_clusters".into(), 7, 11));
+    assert!(detail(&document, 0).contains("was bootstrapped with 127.0.0.1:"), "{document}");
+}
+
+#[test]
+fn without_the_beginning_of_the_logs_only_times_show_the_separation() {
+    let document = compare_altered(["alder", "birch"], |entries, _| drop(entries.drain(..7)));
+    assert_eq!(told(&document), [("different_clusters".into(), 8, 11)]);
+    assert!(detail(&document, 0).starts_with("the servers ran as two clusters"), "{document}");
+
+    let document = compare_altered(["alder", "birch"], |entries, _| {
+        entries.drain(..7);
+        remove_times(entries);
+    });
+    assert!(detail(&document, 0).ends_with("either a copy is damaged, or the servers ran as separate clusters"));
+}
+
+#[test]
+fn damage_after_the_servers_were_joined_is_still_found() {
+    let document = compare_altered(["alder", "birch"], |entries, is_second| {
+        *entries[29].data.last_mut().unwrap() ^= u8::from(is_second);
+    });
+    assert_eq!(told(&document)[..2], [("different_clusters".into(), 6, 11), ("corruption".into(), 30, 30)]);
+    assert!(detail(&document, 1).ends_with("one of the copies is corrupted"), "{document}");
+}
+
+#[test]
+fn a_damaged_cluster_id_is_not_a_second_cluster() {
+    let document = compare_altered(["alder", "alder"], |entries, is_second| {
+        let id = entries[5].data.windows(8).position(|bytes| bytes == b"083f19fc").unwrap();
+        if is_second {
+            entries[5].data[id..id + 8].fill(b'a');
+        }
+    });
+    assert_eq!(told(&document), [("corruption".into(), 6, 6)]);
+}
