@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::children::{Purge, is_child_of, slot};
 use super::finding::{Cause, Rule};
+use super::mechanism::Mechanism;
 use super::remedy::REPAIRED;
 use super::restore;
 use crate::acts::senders::TokenOwner;
@@ -71,9 +72,9 @@ pub(super) fn collected(at: &EntryRef, counter: &str, allocs: &[&Arc<Alloc>]) ->
     Some(of(Rule::CollectedWhileCounted, at, Some(&first.job_key), detail))
 }
 
-fn of(rule: Rule, at: &EntryRef, job: Option<&JobKey>, detail: String) -> Cause {
+pub(super) fn of(mechanism: impl Into<Mechanism>, at: &EntryRef, job: Option<&JobKey>, detail: String) -> Cause {
     let (namespace, job) = (job.map(|job| job.namespace.clone()), job.map(|job| job.id.clone()));
-    Cause { rule, at: at.clone(), namespace, job, detail, ..Cause::default() }
+    Cause { at: at.clone(), namespace, job, detail, ..Cause::default() }.with_mechanism(mechanism.into())
 }
 
 /// An entry that moved a parent's offsets.

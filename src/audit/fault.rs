@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::finding::{Cause, Counter, Finding, FindingKind, Rule, Until};
+use super::mechanism::Mechanism;
 use super::remedy::Remedy;
 use super::restore;
 use crate::fsm::state::State;
@@ -25,7 +26,7 @@ pub struct Fault {
     pub counters: BTreeMap<&'static str, WrongCount>,
     /// The counters that were wrong in each task group.
     pub groups: BTreeMap<Arc<str>, BTreeMap<&'static str, WrongCount>>,
-    /// One for each rule, the oldest first. Empty for wrong group counts that no known bug explains.
+    /// One for each mechanism, the oldest first. Empty for wrong group counts that no known bug explains.
     pub causes: Vec<FaultCause>,
     /// The last one before it.
     pub leader_change: Option<DatedEntry>,
@@ -198,7 +199,7 @@ impl Fault {
 
     /// Adds what is known of a cause from elsewhere.
     pub fn add_cause(&mut self, cause: FaultCause) {
-        match self.causes.iter_mut().find(|known| known.first.rule == cause.first.rule) {
+        match self.causes.iter_mut().find(|known| known.first.mechanism() == cause.first.mechanism()) {
             Some(known) => {
                 known.entries.extend(cause.entries);
                 known.times = known.entries.len();
@@ -237,7 +238,7 @@ fn stored(key: &JobKey, finding: &Finding, state: &State) -> i64 {
 }
 
 pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
-    let mut by_rule: BTreeMap<Rule, (&Cause, BTreeSet<Index>)> = BTreeMap::new();
+    let mut by_mechanism: BTreeMap<Mechanism, (&Cause, BTreeSet<Index>)> = BTreeMap::new();
     let since = findings.first().map(|finding| finding.at.index);
     // A snapshot in the middle of the stretch found wrong what had been wrong before.
     let is_news =
@@ -246,14 +247,14 @@ pub(super) fn causes(findings: &[Finding]) -> Vec<FaultCause> {
         let first = finding.cause.iter().map(|cause| (cause, vec![cause.at.index]));
         let later = finding.worsened.iter().map(|(cause, indexes)| (cause, indexes.clone()));
         for (cause, indexes) in first.chain(later).filter(|(cause, _)| is_news(cause)) {
-            let known = by_rule.entry(cause.rule).or_insert_with(|| (cause, BTreeSet::new()));
+            let known = by_mechanism.entry(cause.mechanism()).or_insert_with(|| (cause, BTreeSet::new()));
             if cause.at.index < known.0.at.index {
                 known.0 = cause;
             }
             known.1.extend(indexes);
         }
     }
-    let mut causes: Vec<(&Cause, BTreeSet<Index>)> = by_rule.into_values().collect();
+    let mut causes: Vec<(&Cause, BTreeSet<Index>)> = by_mechanism.into_values().collect();
     causes.sort_by_key(|(cause, _)| cause.at.index);
     let shown = |(cause, entries): (&Cause, BTreeSet<Index>)| {
         let mut first = cause.clone();

@@ -143,26 +143,20 @@ impl Rule {
 }
 
 /// The entry that made a wrong count inevitable.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cause {
+    /// [`Rule::Unexplained`] also stands for the mechanisms that are newer than [`Rule`]; see [`Cause::mechanism`].
     pub rule: Rule,
-    #[serde(flatten)]
     pub at: EntryRef,
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub namespace: Option<Arc<str>>,
-    /// The child, or the purged parent.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The child, the purged parent, or the job whose allocations were counted wrong.
     pub job: Option<Arc<str>>,
-    /// The status that the entry gave the child.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The status that the entry gave the child. With [`Rule::Unexplained`], it is reserved for [`Cause::mechanism`].
     pub status: Option<Arc<str>>,
     /// The sender: an ACL token's name, or its accessor ID if it has none.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub by: Option<Arc<str>>,
     /// What happened, for people. The first sentence is about this entry, the others are about its kind.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub proof: Option<CauseProof>,
 }
 
@@ -303,7 +297,7 @@ impl Finding {
 
     /// Notes a later entry that moved the count further away.
     pub(super) fn worsen(&mut self, cause: &Cause, index: Index) {
-        match self.worsened.iter_mut().find(|(known, _)| known.rule == cause.rule) {
+        match self.worsened.iter_mut().find(|(known, _)| known.mechanism() == cause.mechanism()) {
             Some((_, indexes)) => indexes.push(index),
             None => self.worsened.push((cause.clone(), vec![index])),
         }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use foldhash::fast::RandomState;
 
 use super::finding::{Cause, Finding, FindingKind};
+use super::survivors::{self, Survivors};
 use super::{Detector, FindingList, Lasting, cause};
 use crate::entry::message::Message;
 use crate::fsm::row::{Alloc, GroupSummary};
@@ -24,6 +25,7 @@ pub(super) struct GroupDetector {
     /// with the same CreateIndex counts them.
     recounts: HashMap<(JobKey, Arc<str>, Index), [i64; 3], RandomState>,
     lasting: Lasting<(JobKey, Arc<str>, &'static str)>,
+    survivors: Survivors,
 }
 
 /// The position in [`COUNTERS`] of the one that counts this allocation.
@@ -49,10 +51,15 @@ impl GroupCounter<'_> {
         COUNTERS.into_iter().zip(stored(group)).any(|counter| counter == (self.name, recount))
     }
 
-    fn counts(&self, alloc: &Alloc, state: &State) -> bool {
+    /// True if the allocation has this counter's job ID, task group and client status. It can belong to a purged job.
+    pub(super) fn fits(&self, alloc: &Alloc) -> bool {
         alloc.job_key == *self.job
             && *alloc.task_group == *self.group
             && slot(alloc).is_some_and(|slot| COUNTERS[slot] == self.name)
+    }
+
+    fn counts(&self, alloc: &Alloc, state: &State) -> bool {
+        self.fits(alloc)
             && alloc.job.as_ref().map(|job| job.create_index) == state.summary(self.job).map(|row| row.indexes.create)
     }
 
@@ -76,7 +83,8 @@ impl GroupDetector {
         }
     }
 
-    /// `unknown` is false for Nomad versions without this status.
+    /// `unknown` is false for Nomad versions without this status. `explain` is asked why a counter's error, which is
+    /// the stored minus the true count, changed by some amount.
     fn judge(
         &mut self,
         key: &JobKey,
@@ -84,7 +92,7 @@ impl GroupDetector {
         unknown: bool,
         at: &EntryRef,
         findings: &mut FindingList,
-        explain: impl Fn(GroupCounter<'_>) -> Option<Cause>,
+        explain: impl Fn(&GroupCounter<'_>, i64) -> Option<Cause>,
     ) {
         let summary = state.summary(key);
         let groups = summary.map(|s| s.groups.as_slice()).unwrap_or_default();
@@ -93,16 +101,23 @@ impl GroupDetector {
             let recounts = self.recounts.get(&(key.clone(), name.clone(), create)).copied().unwrap_or_default();
             let counters = COUNTERS.into_iter().zip(stored(group).into_iter().zip(recounts));
             for (counter, (stored, recount)) in counters.take(if unknown { 3 } else { 2 }) {
-                let cause = || explain(GroupCounter { job: key, group: name, name: counter });
+                let error = stored - recount;
+                let cause = |change| explain(&GroupCounter { job: key, group: name, name: counter }, change);
                 let finding = || Finding {
-                    cause: cause(),
+                    cause: cause(error),
                     group: Some(name.clone()),
                     ..Finding::of_count(FindingKind::GroupDrift, at, counter, stored, recount).about_job(key)
                 };
-                let (lasting, drifts) = (|| (key.clone(), name.clone(), counter), stored != recount);
+                let (lasting, drifts) = (|| (key.clone(), name.clone(), counter), error != 0);
                 if let Some(finding) = self.lasting.update(lasting, drifts, at, findings, finding) {
+                    let change = error - finding.final_value.unwrap_or_default();
                     finding.recounted(stored, recount, drifts);
-                    cause().iter().filter(|_| stored > recount).for_each(|cause| finding.worsen(cause, at.index));
+                    if drifts
+                        && change.signum() == error.signum()
+                        && let Some(cause) = cause(change)
+                    {
+                        finding.worsen(&cause, cause.at.index);
+                    }
                 }
             }
         }
@@ -114,9 +129,13 @@ impl GroupDetector {
 impl Detector for GroupDetector {
     fn base(&mut self, state: &State, at: &EntryRef, findings: &mut FindingList) {
         state.allocs().for_each(|alloc| self.count(alloc, 1));
-        let cause = cause::base(at, findings.has_mismatch(at));
+        let was_right = findings.has_mismatch(at);
+        let cause = cause::base(at, was_right);
+        let explain = |counter: &GroupCounter<'_>, error: i64| {
+            survivors::suspect(counter, -error, state, &cause).filter(|_| !was_right).or_else(|| Some(cause.clone()))
+        };
         // Snapshots from before 1.3 have no Unknown and no such allocation either.
-        state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings, |_| Some(cause.clone())));
+        state.summaries().for_each(|(key, _)| self.judge(key, state, true, at, findings, explain));
     }
 
     fn entry(&mut self, entry: &Replayed<'_>, at: &EntryRef, findings: &mut FindingList) {
@@ -139,10 +158,13 @@ impl Detector for GroupDetector {
             (before, after) => before.is_some() != after.is_some(),
         });
         jobs.extend(summaries.map(|row| row.key));
+        let mut survivors = std::mem::take(&mut self.survivors);
         for key in jobs {
-            self.judge(key, entry.state, entry.rules.unknown_client_status, at, findings, |counter| {
-                counter.collected(entry, at)
+            self.judge(key, entry.state, entry.rules.unknown_client_status, at, findings, |counter, change| {
+                counter.collected(entry, at).or_else(|| survivors.explain(counter, -change, entry, at))
             });
         }
+        survivors.entry(entry, at, &findings.senders);
+        self.survivors = survivors;
     }
 }

@@ -3,13 +3,14 @@
 //! An [`Audit`] subscribes to a replay. Its detectors inspect the changes of each entry and record findings. Each
 //! detector has its own file; to add one, list it in `detectors`.
 //!
-//! [`cause`](self) identifies the mechanism that made a count wrong, and [`prove`] tests that cause by replaying an
+//! [`cause`](self) identifies the [`mechanism`] that made a count wrong, and [`prove`] tests that cause by replaying an
 //! altered log. [`fault`] joins the findings about one job into a fault, and [`remedy`] tests whether reconciling the
 //! summaries would repair it. [`report`] assembles the results and the verdict, and [`words`] turns them into
 //! sentences. This module prints nothing and reads no files.
 
 pub mod fault;
 pub mod finding;
+pub mod mechanism;
 pub mod prove;
 pub mod remedy;
 pub mod report;
@@ -23,6 +24,7 @@ mod entries;
 mod groups;
 mod jobs;
 mod lasting;
+mod survivors;
 
 use std::collections::BTreeSet;
 

@@ -10,6 +10,7 @@ use super::children::slot;
 use super::fault::causes;
 use super::finding::{Cause, CauseProof, Counter, Finding, FindingKind, Rule};
 use super::groups::GroupCounter;
+use super::mechanism::Mechanism;
 use crate::error::Error;
 use crate::evidence::Log;
 use crate::fsm::Fsm;
@@ -31,7 +32,16 @@ impl Alteration {
     /// `None` for a cause without an entry.
     fn of(finding: &Finding, cause: &Cause) -> Option<Self> {
         let index = cause.at.index;
-        Some(match cause.rule {
+        let rule = match cause.mechanism() {
+            Mechanism::Rule(rule) => rule,
+            // Later entries refer to the purge and to the new job, so neither can be left out. The plan can do without
+            // the allocations that are older than it.
+            Mechanism::SurvivedPurge => {
+                let updates = "del(.AllocsUpdated[]?, .Alloc[]? | select(.CreateIndex > 0))";
+                return Some(Alteration::Patch(finding.at.index, updates.into()));
+            }
+        };
+        Some(match rule {
             Rule::RegisterWithStatus => Alteration::Patch(index, ".Job.Status = \"\"".into()),
             Rule::DoublePending => Alteration::Patch(index, ".Eval = null".into()),
             Rule::LostParent => {
@@ -114,7 +124,7 @@ pub fn prove<'f>(
 
 /// All causes, in few rounds. Each comes with the snapshot to start from if a replay from the base would lead elsewhere.
 fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<(Option<Index>, Round)> {
-    let mut by_rule: BTreeMap<(Rule, Option<Index>), Vec<Round>> = BTreeMap::new();
+    let mut by_mechanism: BTreeMap<(Mechanism, Option<Index>), Vec<Round>> = BTreeMap::new();
     for (position, finding) in findings.iter().enumerate() {
         let Some(parent) = subject(finding).map(|(parent, _)| parent).or_else(|| job_of_group(finding)) else {
             continue;
@@ -122,7 +132,7 @@ fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<(Option<Index>, R
         let Some(cause) = &finding.cause else { continue };
         let Some(alteration) = Alteration::of(finding, cause) else { continue };
         let from = rebased.iter().rfind(|index| **index < cause.at.index).copied();
-        let rounds = by_rule.entry((cause.rule, from)).or_default();
+        let rounds = by_mechanism.entry((cause.mechanism(), from)).or_default();
         let fits = |round: &Round| round.parents.get(&parent).is_none_or(|known| *known == alteration);
         let at = rounds.iter().position(fits).unwrap_or(rounds.len());
         if at == rounds.len() {
@@ -132,7 +142,10 @@ fn rounds(findings: &[&mut Finding], rebased: &[Index]) -> Vec<(Option<Index>, R
         round.parents.insert(parent, alteration);
         round.findings.entry(finding.at.index).or_default().push(position);
     }
-    by_rule.into_iter().flat_map(|((_, from), rounds)| rounds.into_iter().map(move |round| (from, round))).collect()
+    by_mechanism
+        .into_iter()
+        .flat_map(|((_, from), rounds)| rounds.into_iter().map(move |round| (from, round)))
+        .collect()
 }
 
 /// `None` if it is not about the counter of a parent.
@@ -158,7 +171,7 @@ fn conclude(finding: &mut Finding, is_right: bool) {
     } else {
         let detail = format!(
             "No known bug explains it. {} at entry {} was tested: with \"{altered}\" the count stays wrong.",
-            cause.rule.name(),
+            cause.mechanism().name(),
             cause.at.index
         );
         Cause { detail, ..unexplained(&finding.at) }

@@ -348,7 +348,7 @@ impl AuditPlan<'_> {
                 namespace: text(&cause.namespace),
                 job: text(&cause.job),
                 parent: text(&finding.parent),
-                status: text(&cause.status),
+                status: cause.child_status().map(|status| Cow::Borrowed(&**status)),
             });
         }
         self.filter.matches(&facts, replay.last())

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use super::cause::sender_lead_in;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Finding, FindingKind, Rule};
+use super::mechanism::Mechanism;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::report::{AuditReport, NothingChecked};
 use super::restore;
@@ -52,12 +53,14 @@ impl FaultWords {
 pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault, FaultWords)> {
     let (mut told, mut said) = (Vec::<&Fault>::new(), HashSet::new());
     let words = |fault: &'f Fault| {
-        let rules = |fault: &Fault| fault.causes.iter().map(|cause| cause.first.rule).collect::<Vec<_>>();
+        let mechanisms = |fault: &Fault| fault.causes.iter().map(|cause| cause.first.mechanism()).collect::<Vec<_>>();
         let is_like = |known: &&&Fault| {
-            rules(known) == rules(fault) && known.remedy == fault.remedy && is_restored(known) == is_restored(fault)
+            mechanisms(known) == mechanisms(fault)
+                && known.remedy == fault.remedy
+                && is_restored(known) == is_restored(fault)
         };
-        let like = told.iter().find(is_like).map(|known| job_name(&known.key()));
-        if like.is_none() && !fault.causes.is_empty() && !rules(fault).contains(&Rule::Unexplained) {
+        let like = told.iter().find(is_like).filter(|_| can_share(fault)).map(|known| job_name(&known.key()));
+        if like.is_none() && can_share(fault) {
             told.push(fault);
         }
         let mut words = FaultWords::of(fault, like.as_deref());
@@ -67,6 +70,16 @@ pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault
         (fault, words)
     };
     faults.into_iter().map(words).collect()
+}
+
+/// True if the fault's explanation can stand for those of other jobs. A snapshot's clue is about one job only.
+fn can_share(fault: &Fault) -> bool {
+    let is_general = |cause: &FaultCause| match cause.first.mechanism() {
+        Mechanism::Rule(Rule::Unexplained) => false,
+        Mechanism::Rule(Rule::Base) => cause.first.job.is_none(),
+        _ => true,
+    };
+    !fault.causes.is_empty() && fault.causes.iter().all(is_general)
 }
 
 /// Whether a restore brought the fault back.

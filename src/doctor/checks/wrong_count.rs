@@ -1,13 +1,12 @@
 //! A job's summary counts wrong. The audit finds that; here its faults become problems.
 
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
-use crate::audit::finding::Rule;
 use crate::audit::words::FaultWords;
 use crate::doctor::links::ProblemLinks;
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 
 pub fn problem(fault: &Fault) -> Problem {
-    let known = fault.causes.first().filter(|cause| ![Rule::Unexplained, Rule::Base].contains(&cause.first.rule));
+    let known = fault.causes.first().filter(|cause| cause.first.mechanism().is_known());
     let cause = known.map(|cause| {
         let sentence = cause.explanation.split(". ").next().unwrap_or_default().trim_end_matches('.');
         let by = cause.first.by.as_deref().map(str::to_owned);

@@ -110,7 +110,7 @@ fn wrong_counts(fault: &Fault) -> Vec<(String, WrongCount)> {
 
 /// The cause in a few words.
 fn reason(fault: &Fault) -> &'static str {
-    match fault.causes.first().map_or("", |cause| cause.first.rule.description()) {
+    match fault.causes.first().map_or("", |cause| cause.first.mechanism().description()) {
         _ if words::is_restored(fault) => "A snapshot restore brought back the wrong count",
         "" => "No known bug explains it",
         reason => reason.trim_end_matches('.'),

@@ -8,3 +8,4 @@ mod investigation;
 mod mutations;
 mod production;
 mod prove;
+mod survivors;

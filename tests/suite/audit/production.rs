@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use crate::support::commands::{check_schema, fixture, run_to};
 
 /// The output, with wrapped lines joined.
-fn text(code: i32, args: &[&str]) -> String {
+pub(super) fn text(code: i32, args: &[&str]) -> String {
     run_to(code, args).stdout.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn report(code: i32, args: &[&str]) -> Value {
+pub(super) fn report(code: i32, args: &[&str]) -> Value {
     let report = run_to(code, &[&["audit", "--json"], args].concat()).json();
     check_schema("audit", &report);
     report

@@ -1,0 +1,99 @@
+//! The audit explains a count that is too low because allocations survived a purge.
+
+use std::fs::File;
+
+use raftscope::audit::finding::{Cause, Rule};
+use raftscope::audit::mechanism::Mechanism;
+use serde_json::{Value, json};
+
+use super::production::{report, text};
+use crate::compare::separations::entries_of;
+use crate::support::commands::{fixture, run_to};
+use crate::support::synth::bolt::Layout;
+use crate::support::synth::write_entries;
+
+fn case(name: &str) -> String {
+    fixture(&format!("reports/purge-keeps-allocation/{name}"))
+}
+
+/// The one cause of the one fault.
+fn only_cause(report: &Value) -> &Value {
+    let [fault] = &report["faults"].as_array().unwrap()[..] else { panic!("{report}") };
+    let [cause] = &fault["causes"].as_array().unwrap()[..] else { panic!("{fault}") };
+    cause
+}
+
+#[test]
+fn the_purge_and_its_sender_are_the_proven_cause() {
+    let report = report(1, &["--prove", &case("raft.tar.gz")]);
+    let cause = only_cause(&report);
+    assert_eq!(
+        json!([cause["rule"], cause["index"], cause["by"], cause["status"], cause["proof"]["symptom"]]),
+        json!(["survived_purge", 20, "deploy-bot", null, "gone"])
+    );
+    assert_eq!(report["faults"][0]["remedy"]["checked"], "repairs");
+    let read: Cause = serde_json::from_value(cause.clone()).unwrap();
+    assert_eq!((read.rule, read.mechanism()), (Rule::Unexplained, Mechanism::SurvivedPurge));
+}
+
+#[test]
+fn every_output_has_the_explanation() {
+    let (log, dir) = (case("raft.tar.gz"), tempfile::tempdir().unwrap());
+    let words = "allocation 2fcbedf0 survived the purge of the job at entry";
+    for format in ["table", "ndjson", "csv", "sarif", "junit"] {
+        assert!(text(1, &["audit", "--format", format, &log]).contains(words), "{format}");
+    }
+    let page = text(0, &["report", "-o", "-", &log]);
+    assert!(page.contains("allocation 2fcbedf0 survived") && page.contains("An allocation survived a purge"));
+
+    let ledger = dir.path().join("ledger.db");
+    run_to(1, &["audit", "--db", ledger.to_str().unwrap(), &log]);
+    let sql = "SELECT cause_rule, cause_idx FROM fault";
+    let row = rusqlite::Connection::open(&ledger).unwrap().query_row(sql, [], |row| Ok((row.get(0)?, row.get(1)?)));
+    assert_eq!(row.unwrap(), ("survived_purge".to_owned(), 20_i64));
+    // The backup cannot show the purge, but the ledger remembers it.
+    let recalled = report(1, &["--db", ledger.to_str().unwrap(), &case("backup.snap")]);
+    assert_eq!(only_cause(&recalled)["rule"], "survived_purge");
+}
+
+#[test]
+fn the_cause_stays_when_one_of_several_survivors_is_replaced() {
+    let report = report(1, &["--prove", &case("service.tar.gz")]);
+    assert_eq!(report["faults"][0]["groups"], json!({"g": {"Running": {"now": 1, "should_be": 3, "worst": 0}}}));
+    let cause = only_cause(&report);
+    assert_eq!(json!([cause["entries"], cause["namespace"], cause["proof"]["symptom"]]), json!([[29], "shop", "gone"]));
+    assert!(
+        cause["explanation"].as_str().unwrap().starts_with("The allocations 54647cdb, 58a91b68, e639ace4 survived")
+    );
+}
+
+#[test]
+fn the_plan_is_named_if_the_purge_is_older_than_the_log() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), case("service.tar.gz"));
+    tar::Archive::new(flate2::read::GzDecoder::new(File::open(&log).unwrap())).unpack(&dir).unwrap();
+    // The server has a snapshot at entry 30, which registered the job again.
+    let store = dir.path().join("raft/raft.db");
+    std::fs::remove_file(&store).unwrap();
+    write_entries(&store, Layout::default(), &entries_of(&log)[30..], 2).unwrap();
+    let report = report(1, &["--prove", dir.path().to_str().unwrap()]);
+    let cause = only_cause(&report);
+    assert_eq!(
+        json!([cause["rule"], cause["index"], cause["proof"]["symptom"]]),
+        json!(["survived_purge", 32, "gone"])
+    );
+}
+
+#[test]
+fn a_backup_only_suggests_the_purge() {
+    let report = report(1, &[&case("backup.snap")]);
+    let cause = only_cause(&report);
+    assert_eq!(cause["rule"], "base");
+    assert!(cause["explanation"].as_str().unwrap().contains("A likely reason is that allocation 2fcbedf0 survived"));
+}
+
+#[test]
+fn an_allocation_that_a_plan_creates_as_running_is_not_blamed_on_the_purge() {
+    let patch = r#"23: .AllocsUpdated[0].ID = "00000000-0000-0000-0000-000000000001""#;
+    let report = report(1, &["--patch", patch, &case("raft.tar.gz")]);
+    assert_eq!(report["faults"][0]["causes"], json!([]));
+}
