@@ -1,7 +1,7 @@
 //! The `logs` command prints the decoded entries of the log.
 //!
-//! This file selects the entries, and `row.rs` turns each one into a row. `replayed.rs` lists entries along a
-//! replay, which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
+//! This file selects the entries, and `row.rs` turns each one into a row. `replayed.rs` lists entries along a replay,
+//! which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
 

@@ -8,7 +8,8 @@
 //! 3. The jobs whose rows it writes, such as a parent whose summary counts a child. A replay shows these writes.
 //!
 //! Entries before the oldest snapshot, or after a gap, have no state. For them, a `Survey` of the snapshots and the
-//! other entries supplies the second group and estimates the third. Where that fails, the result is marked as incomplete.
+//! other entries supplies the second group and estimates the third. Where that fails, the result is marked as
+//! incomplete.
 
 mod owners;
 mod survey;

@@ -1,12 +1,13 @@
 //! Works out which releases fit each term of a stretch.
 //!
-//! A stretch joins the terms that one release *can* have written. That does not show that one release did write them:
-//! a server can be upgraded at any election, and a short term shows few keys. So each term starts with the releases that
+//! A stretch joins the terms that one release *can* have written. That does not show that one release did write them: a
+//! server can be upgraded at any election, and a short term shows few keys. So each term starts with the releases that
 //! its own evidence allows. Unless the log shows a downgrade, a term is then taken to be no older than those before it,
 //! and no newer than those after it.
 //!
-//! The end of a log is an exception. A server that was rolled back often crashes after a few entries, which show nothing
-//! of its version. So terms after the last job keep their older releases, unless a later term rules those out too.
+//! The end of a log is an exception. A server that was rolled back often crashes after a few entries, which show
+//! nothing of its version. So terms after the last job keep their older releases, unless a later term rules those out
+//! too.
 
 use super::survey::TermSigns;
 use crate::entry::writer::WriterSigns;
