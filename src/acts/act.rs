@@ -153,7 +153,7 @@ pub(crate) enum ClusterAction {
     EvalsDeleted,
 }
 
-/// A job or object that a restore changed.
+/// A job, node or object that a restore changed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Undone {
     pub what: UndoneItem,
@@ -165,6 +165,7 @@ pub(crate) struct Undone {
 pub(crate) enum UndoneItem {
     Job(JobKey),
     Object(ClusterObject),
+    Node(NodeTarget),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -173,6 +174,14 @@ pub(crate) enum Rollback {
     BroughtBack,
     Removed,
     RolledBack,
+}
+
+/// What a restore did to a node, allocation, evaluation or deployment.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StatusRollback {
+    pub how: Rollback,
+    /// The status in the backup; for an allocation, its client status. `None` if the restore removed the object.
+    pub status: Option<Word>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -342,9 +351,10 @@ pub(crate) enum AllocAction {
     },
     Collected,
     Purged,
+    Restored(StatusRollback),
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct EvalAction {
     /// Set for a new evaluation.
     pub trigger: Option<Word>,
@@ -352,6 +362,9 @@ pub(crate) struct EvalAction {
     pub unplaced: Vec<UnplacedGroup>,
     /// Why it failed, in the scheduler's words.
     pub error: Option<String>,
+    /// Set if a restore changed the evaluation. The other fields are then empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored: Option<StatusRollback>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -366,6 +379,7 @@ pub(crate) enum DeploymentAction {
     AutoPromoted,
     Health { healthy: usize, unhealthy: usize },
     Reverted { to: u64 },
+    Restored(StatusRollback),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -395,6 +409,7 @@ pub(crate) enum NodeAction {
     PlansRejected,
     Purged,
     Collected,
+    Restored(StatusRollback),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -506,8 +521,9 @@ impl Act {
             | Action::Job(_, J::Collected | J::Restored { .. } | J::LostAllocs { .. } | J::BackOnNode { .. })
             | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut)
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
+            | Action::Node(_, N::Restored(_))
             | Action::Object(_, O::Restored(_)) => Scope::Job,
-            Action::Deployment(_, D::Started { .. })
+            Action::Deployment(_, D::Started { .. } | D::Restored(_))
             | Action::Object(_, O::Serving { .. } | O::Superseded { .. })
             | Action::Object(_, O::Claimed { .. } | O::Releasing { .. }) => Scope::Object,
             Action::Object(object, action) if self.is_housekeeping(object.kind, action) => Scope::Object,

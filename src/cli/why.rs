@@ -16,7 +16,7 @@ use raftscope::history::chain::ChainTracer;
 use raftscope::history::panic::PanicClue;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::why::{EntryProbe, Explanation};
-use raftscope::history::{ActHistory, Wanted};
+use raftscope::history::{ActHistory, Event, Scope, Wanted};
 use raftscope::ledger::LedgerFile;
 use raftscope::render::Format;
 use raftscope::replay::Replay;
@@ -82,7 +82,9 @@ impl WhyCommand {
         }
         match Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter)? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {
-                let wanted = Wanted { only: Some(Box::new(move |event| event.index == at)), ..Wanted::default() };
+                // A restore can change thousands of allocations and evaluations. Their own histories show that.
+                let is_listed = move |event: &Event| event.index == at && event.scope < Scope::Object;
+                let wanted = Wanted { only: Some(Box::new(is_listed)), ..Wanted::default() };
                 self.print(wanted, &mut replay, reporter)?;
             }
             Question::Entry(_) if !self.filter.is_empty() => {

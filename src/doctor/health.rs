@@ -7,7 +7,7 @@ use super::supply::Supply;
 use super::view::{ClusterView, Occasion};
 use super::{Doctor, DoctorReport, Mark, ProblemObject};
 use crate::acts::object::ObjectKind;
-use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction, Subject, job_name};
+use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction, Rollback, Subject, job_name};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
 use crate::types::JobKey;
@@ -156,7 +156,10 @@ impl Health {
                     Some(JobAction::Registered(_) | JobAction::RegisteredOrUpdated(_) | JobAction::Changed(..))
                 )
             }
-            _ => matches!(act.action, Action::Node(_, NodeAction::Joined | NodeAction::Back)),
+            _ => match &act.action {
+                Action::Node(_, NodeAction::Restored(change)) => change.how == Rollback::BroughtBack,
+                action => matches!(action, Action::Node(_, NodeAction::Joined | NodeAction::Back)),
+            },
         };
         // A node that was drained first can be down or gone without a problem.
         let mut statuses = acts.iter().filter_map(|act| match &act.action {
@@ -165,6 +168,9 @@ impl Health {
                 Some(true)
             }
             Action::Node(_, NodeAction::Purged | NodeAction::Collected) => Some(false),
+            Action::Node(_, NodeAction::Restored(change)) => {
+                Some(change.status.as_ref().is_some_and(|status| status == &"ready"))
+            }
             _ => None,
         });
         if kind == ProblemObject::Node && statuses.next_back() != Some(true) {

@@ -237,6 +237,8 @@ impl Subscriber for Doctor<'_> {
     fn restore(&mut self, restored: Rebased<'_>) {
         self.reader.restore(restored);
         self.examine_all(restored.state, restored.index, Occasion::Restore);
+        let brought_back = restored.state.nodes().filter(|node| restored.before.node(&node.id).is_none());
+        self.tracker.restored_nodes = brought_back.map(|node| node.id.clone()).collect();
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {

@@ -156,7 +156,7 @@ mod tests {
     fn evaluations_that_fail_to_place_a_job_alike_are_repeats() {
         let unplaced = |second: u64, obstacle| {
             let unplaced = vec![UnplacedGroup { name: "app".to_owned(), obstacles: vec![obstacle] }];
-            let eval = EvalAction { trigger: None, status: Word::new("complete"), unplaced, error: None };
+            let eval = EvalAction { status: Word::new("complete"), unplaced, ..EvalAction::default() };
             at(second, Action::Eval(JobPart::of(&Id::new(&second.to_string()), &job_key("default", "a")), eval))
         };
         let acts = [1, 2, 3].map(|second| unplaced(second, Obstacle::NoNodes));

@@ -1,5 +1,6 @@
 //! Renders an [`Act`] as an [`Event`].
 
+use super::restores::{rollback, rollbacks, status_rollback};
 use super::storage::{claim, plugin_health};
 use super::summaries::summary;
 use super::tasks::{failed_task, task_event, task_trouble};
@@ -10,7 +11,7 @@ use crate::acts::storage::ClaimState;
 use crate::acts::{
     Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
     GroupCount, JobAction, JobEdit, JobPart, JobTarget, NodeAction, NodeLoss, NodeTarget, ObjectAction, RefusedRequest,
-    Rollback, RunEnding, ScalingReport, Stamp, Target, Undone, UndoneItem, VersionSource, job_name, short,
+    RunEnding, ScalingReport, Stamp, Target, VersionSource, short,
 };
 use crate::fsm::id::Id;
 
@@ -83,7 +84,7 @@ impl Event {
 }
 
 impl ClusterObject {
-    fn title(&self) -> String {
+    pub(super) fn title(&self) -> String {
         match self.kind {
             _ if self.name.is_empty() => self.kind.noun().to_owned(),
             ObjectKind::RootKey => format!("{} {}", self.kind.noun(), short(&self.name)),
@@ -123,31 +124,6 @@ fn cluster(action: &ClusterAction, at: Stamp) -> Event {
         ClusterAction::Reconciled => line("reconciled", "job summaries reconciled"),
         ClusterAction::EvalsDeleted => line("deleted", "evaluations deleted"),
     }
-}
-
-fn rollbacks(undone: &[Undone]) -> String {
-    let name = |item: &Undone| match &item.what {
-        UndoneItem::Job(key) => format!("job {}", job_name(key)),
-        UndoneItem::Object(object) => object.title(),
-    };
-    let clause = |how: Rollback| {
-        let names: Vec<String> = undone.iter().filter(|item| item.how == how).map(name).collect();
-        (!names.is_empty()).then(|| format!("; {} {}", rollback_verb(how), first_few(&names)))
-    };
-    [Rollback::BroughtBack, Rollback::Removed, Rollback::RolledBack].into_iter().filter_map(clause).collect()
-}
-
-fn rollback_verb(how: Rollback) -> &'static str {
-    match how {
-        Rollback::BroughtBack => "brought back",
-        Rollback::Removed => "removed",
-        Rollback::RolledBack => "rolled back",
-    }
-}
-
-fn rollback(how: Rollback, detail: &str) -> Event {
-    let kind = if how == Rollback::Removed { kind::UNDONE } else { kind::RESTORED };
-    line(kind, format!("{} by a snapshot restore{detail}", rollback_verb(how)))
 }
 
 fn job(action: &JobAction) -> Event {
@@ -284,10 +260,14 @@ fn alloc(action: &AllocAction) -> Event {
         AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {}", task_event(event))),
         AllocAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
         AllocAction::Purged => line("deleted", "deleted by the purge of its job"),
+        AllocAction::Restored(change) => status_rollback(change),
     }
 }
 
-fn eval(EvalAction { trigger, status, unplaced, error }: &EvalAction) -> Event {
+fn eval(EvalAction { trigger, status, unplaced, error, restored }: &EvalAction) -> Event {
+    if let Some(change) = restored {
+        return status_rollback(change);
+    }
     let made = trigger.as_ref().map(|trigger| format!("made because of {}: ", cause(trigger.as_str())));
     let mut text = made.unwrap_or_default() + status.as_str() + &colon(error.as_deref());
     for group in unplaced {
@@ -323,6 +303,7 @@ fn deployment(id: &str, action: &DeploymentAction) -> Event {
             let reason = prefixes.iter().find_map(|prefix| description.strip_prefix(prefix));
             said("deployment", &format!("{}{}", status.as_str(), colon(reason)))
         }
+        DeploymentAction::Restored(change) => status_rollback(change).after(&format!("deployment {id}")),
         DeploymentAction::Paused => said("deployment", "paused"),
         DeploymentAction::Resumed => said("deployment", "resumed"),
         DeploymentAction::MarkedFailed => said("deployment", "marked as failed"),
@@ -356,6 +337,7 @@ fn node(action: &NodeAction) -> Event {
         NodeAction::DrainFinished => line("drained", "finished draining"),
         NodeAction::Eligibility(eligibility) => line("eligibility", format!("made {}", eligibility.as_str())),
         NodeAction::PlansRejected => line("eligibility", "made ineligible: too many plans for it were rejected"),
+        NodeAction::Restored(change) => status_rollback(change),
         NodeAction::Purged => line(kind::PURGED, "purged"),
         NodeAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
     }

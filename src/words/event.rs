@@ -18,7 +18,7 @@ pub(crate) mod kind {
     pub const PURGED: &str = "purged";
     pub const COLLECTED: &str = "collected";
     pub const RESTORED: &str = "restored";
-    /// A restore removed the job or object.
+    /// A restore removed the job, node or object.
     pub const UNDONE: &str = "undone";
 }
 

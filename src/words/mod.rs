@@ -9,6 +9,7 @@ mod acts;
 mod changes;
 mod event;
 mod placement;
+mod restores;
 mod storage;
 mod summaries;
 mod tasks;

@@ -105,6 +105,7 @@ impl ActReader<'_> {
                 status: Word::new(&eval.status),
                 unplaced,
                 error: eval_error(eval, request),
+                restored: None,
             };
             let part = JobPart::of(&Id::new(&eval.id), &job_key(&eval.namespace, &eval.job_id));
             self.add(Sender::Server, Action::Eval(part, action));
@@ -118,6 +119,7 @@ impl ActReader<'_> {
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
             unplaced: placement::of_stored(eval.origin, self.bodies),
+            restored: None,
         };
         Action::Eval(JobPart::of(&eval.id, &eval.job), action)
     }

@@ -22,6 +22,7 @@ mod object_acts;
 mod outcomes;
 mod recall;
 mod requests;
+mod restore;
 mod storage;
 
 use std::collections::{HashMap, HashSet};
@@ -44,11 +45,11 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::{self, Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
-use cluster::RestoreStates;
 use links::Links;
 use losses::NodeLosses;
 use recall::Recall;
 use requests::Request;
+use restore::RestoreStates;
 
 pub(crate) struct ActReader<'b> {
     /// In order of index, until somebody takes them.

@@ -23,8 +23,28 @@ pub fn silence(node: CheckedNode<'_>, by: Index) -> Option<ProblemCause> {
         (missed, Some(down)) if missed.is_none_or(|missed| missed.index < down.at.index && is_back(missed)) => {
             Some(ProblemCause::event(down.at, format!("node {name} was marked as down")))
         }
-        (missed, _) => Some(ProblemCause::event(missed?, format!("node {name} stopped sending heartbeats"))),
+        (missed, _) => {
+            let text = match restore_before_silence(node, missed?) {
+                Some(index) => {
+                    format!(
+                        "node {name}, which the snapshot restore at index {index} brought back, missed its heartbeat"
+                    )
+                }
+                None => format!("node {name} stopped sending heartbeats"),
+            };
+            Some(ProblemCause::event(missed?, text))
+        }
     }
+}
+
+/// The index of the restore that brought the node back, if the node did not reconnect between then and `missed`. Such a
+/// node may never have sent a heartbeat to this cluster.
+fn restore_before_silence(node: CheckedNode<'_>, missed: Mark) -> Option<Index> {
+    let tracker = node.cluster.tracker;
+    let restored = tracker.restored.filter(|_| tracker.restored_nodes.contains(&node.row.id))?.index;
+    let mut returns = node.tracked.turns.iter().filter(|turn| turn.kind == Returned);
+    let has_returned = returns.any(|turn| (restored..missed.index).contains(&turn.at.index));
+    (restored < missed.index && !has_returned).then_some(restored)
 }
 
 /// What became of the node of an allocation that was lost by that entry.

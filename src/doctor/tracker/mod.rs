@@ -74,6 +74,8 @@ pub(super) struct Tracker {
     pub replayed_from: Mark,
     /// The last restore of a backup.
     pub restored: Option<Mark>,
+    /// The nodes that the cluster did not have before that restore.
+    pub restored_nodes: HashSet<Id>,
     /// What the current entry affects, apart from the owners of its rows.
     pub touched: Vec<CheckTarget>,
     now: Mark,

@@ -3,4 +3,5 @@
 pub mod command;
 mod facts;
 mod production;
+mod restores;
 mod storage;
