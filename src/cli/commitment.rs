@@ -45,9 +45,18 @@ pub fn most_up_to_date(paths: &[PathBuf], reporter: &Reporter) -> Result<ReplayS
     } else if let Some(why) = &comparison.committed.detail {
         reporter.note(format!("{name}: the other logs do not prove that any entry was committed, since {why}"));
     }
-    let broken = |kind| matches!(kind, DifferenceKind::Corruption | DifferenceKind::LogMatching);
-    for difference in comparison.differences.iter().filter(|difference| broken(difference.kind)) {
-        reporter.warn(difference.detail.as_str());
+    let is_serious = |kind| {
+        matches!(kind, DifferenceKind::Corruption | DifferenceKind::LogMatching | DifferenceKind::DifferentClusters)
+    };
+    for difference in comparison.differences.iter().filter(|difference| is_serious(difference.kind)) {
+        let advice = match difference.kind {
+            DifferenceKind::DifferentClusters => format!(
+                ". Their states can differ, and this audit covers only {name}; `raftscope compare` lists the jobs \
+                 that differ"
+            ),
+            _ => String::new(),
+        };
+        reporter.warn(format!("{}{advice}", difference.detail));
     }
     let proven = by_snapshots(&evidence).max(proven);
     Ok(ReplaySource { evidence, proven, altered: Vec::new() })

@@ -132,3 +132,11 @@ fn a_damaged_cluster_id_is_not_a_second_cluster() {
     });
     assert_eq!(told(&document), [("corruption".into(), 6, 6)]);
 }
+
+#[test]
+fn an_audit_of_joined_servers_warns_once_that_it_covers_only_one() {
+    let notes = run_to(0, &["audit", &server("alder"), &server("birch")]).stderr;
+    let warnings: Vec<&str> = notes.lines().filter(|line| line.starts_with("warning: ")).collect();
+    let [warning] = warnings[..] else { panic!("{notes}") };
+    assert!(warning.contains("began as two clusters") && warning.contains("this audit covers only"), "{warning}");
+}
