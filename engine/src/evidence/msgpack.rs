@@ -141,6 +141,7 @@ impl<'a> Reader<'a> {
     }
 
     /// The next head, moved past; what a container holds comes next.
+    #[inline]
     pub fn token(&mut self) -> Result<Token<'a>> {
         let at = self.pos;
         let [head] = self.be::<1>()?;
@@ -209,6 +210,15 @@ impl<'a> Reader<'a> {
             match *self.buf.get(pos).ok_or(early)? {
                 head @ 0xa0..=0xbf => pos += 1 + usize::from(head & 0x1f),
                 0x00..=0x7f | 0xc0 | 0xc2 | 0xc3 | 0xe0..=0xff => pos += 1,
+                // Small containers and numbers are common enough to avoid a call for them.
+                head @ 0x80..=0x9f => {
+                    let items = u64::from(head & 0x0f) << u8::from(head < 0x90);
+                    (pos, left, containers) = (pos + 1, left + items, containers + 1);
+                    if items > (self.buf.len() - pos) as u64 {
+                        return Err(early);
+                    }
+                }
+                head @ 0xcc..=0xd3 => pos += 1 + (1 << (head & 3)),
                 // What is longer than 31 bytes: every UUID.
                 0xda => {
                     let len = self.buf.get(pos + 1..).and_then(|rest| rest.first_chunk()).ok_or(early)?;

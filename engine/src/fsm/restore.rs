@@ -15,6 +15,7 @@ use super::table::{Detail, RowKey, ScalingEvent, Submission, TableName, TableRow
 use super::{Txn, by_name};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::cluster::{AccessorBody, ClusterMetadata, RootKeyBody, SubmissionBody};
+use crate::entry::body::eval::EvalBody;
 use crate::entry::body::misc::ConfigBody;
 use crate::entry::body::node::NodeBody;
 use crate::entry::body::snapshot::{
@@ -115,14 +116,16 @@ impl Txn<'_> {
                 self.state.put_table_index(body.key.into_owned().into(), Some(Index(body.value)));
             }
             3 => {
-                let row = Eval { indexes: indexes()?, ..self.eval_row(&read(value)?) };
+                let body: EvalBody<'_> = read(value)?;
+                let row =
+                    Eval { indexes: stored_indexes(body.create_index, body.modify_index), ..self.eval_row(&body) };
                 self.state.put_eval(&row.id.clone(), Some(Arc::new(row)));
             }
             4 => {
                 let body: AllocBody<'_> = read(value)?;
                 let row = self.alloc_row(&body, None);
                 let row = Alloc {
-                    indexes: indexes()?,
+                    indexes: stored_indexes(body.create_index, body.modify_index),
                     alloc_modify_index: Index(body.alloc_modify_index),
                     task_states: body.task_states.0.map(|_| row.origin),
                     job_defaults: Some(self.job_defaults()),
@@ -279,8 +282,12 @@ impl Txn<'_> {
 }
 
 fn indexes_of(head: &RecordBody<'_>) -> Indexes {
+    stored_indexes(head.create_index, head.modify_index)
+}
+
+fn stored_indexes(create: u64, modify: u64) -> Indexes {
     // Accessors have no ModifyIndex.
-    Indexes { create: Index(head.create_index), modify: Index(head.modify_index.max(head.create_index)) }
+    Indexes { create: Index(create), modify: Index(modify.max(create)) }
 }
 
 type Shares<'a> = Pairs<WireText<'a>, JobDescriptionBody<'a>>;

@@ -8,6 +8,8 @@ use std::ops::{ControlFlow, RangeInclusive};
 
 use serde::Serialize;
 
+use rayon::prelude::*;
+
 use crate::entry::message::Message;
 use crate::evidence::msgpack::Result as Decoded;
 use crate::evidence::{Evidence, EvidenceError, LogType, Record, Scanned};
@@ -42,7 +44,8 @@ impl Committed {
 
 /// The last entry that snapshots beside a log prove to be committed: a server had applied all that they hold.
 pub fn by_snapshots(evidence: &Evidence) -> Index {
-    let usable = evidence.snapshots.iter().filter(|snapshot| snapshot.is_usable());
+    // This is the first look at their checksums, which reads every byte.
+    let usable = evidence.snapshots.par_iter().filter(|snapshot| snapshot.is_usable());
     usable.map(|snapshot| snapshot.info().index).max().unwrap_or_default()
 }
 

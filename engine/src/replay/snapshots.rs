@@ -112,9 +112,16 @@ impl SnapshotCache {
 
     /// Decodes these snapshots side by side. One that fails is left for [`SnapshotCache::get`] to report.
     pub(super) fn preload(&mut self, evidence: &Evidence, indexes: &[Index], rules: &Rules) {
-        let missing = indexes.par_iter().filter(|index| !self.kept.contains_key(index));
-        let read = |&index: &Index| Some((index, DecodedSnapshot::read(evidence, index, rules).ok()?));
-        for (index, decoded) in missing.filter_map(read).collect::<Vec<_>>() {
+        let missing = Vec::from_iter(indexes.iter().filter(|index| !self.kept.contains_key(index)));
+        let Some((newest, older)) = missing.split_last() else { return };
+        let read = |&&index: &&Index| Some((index, DecodedSnapshot::read(evidence, index, rules).ok()?));
+        // The newest one is usually the largest, and glibc extends the heap of the main thread in larger steps.
+        let mut read_older = Vec::new();
+        let read_newest = rayon::in_place_scope(|scope| {
+            scope.spawn(|_| read_older = older.par_iter().filter_map(read).collect());
+            read(newest)
+        });
+        for (index, decoded) in read_older.into_iter().chain(read_newest) {
             self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
             self.kept.insert(index, decoded);
         }

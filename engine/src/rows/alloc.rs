@@ -1,6 +1,6 @@
 //! Rows of Allocs (docs/nomad/state-rows.md 4.2 to 4.7).
 
-use super::bodies::{Bodies, RowError, field, list, object};
+use super::bodies::{Bodies, RowError, field, list, object_without};
 use super::canonical;
 use super::row::{Row, json};
 use super::set_indexes;
@@ -8,7 +8,7 @@ use super::shape::zeros;
 use crate::fsm::row::Alloc;
 
 pub fn alloc(row: &Alloc, bodies: &dyn Bodies) -> Result<Row, RowError> {
-    let mut alloc = object(bodies, "Allocation", Some(row.origin))?;
+    let mut alloc = object_without(bodies, "Allocation", "Job", row.origin)?;
     // As the plan carried it; a restored one has defaults (docs/nomad/state-rows.md 7).
     let job = row.job.as_ref().map(|job| canonical::job_of(job.origin, row.job_defaults, bodies)).transpose()?;
     alloc.set("Job", job.unwrap_or_default());
@@ -21,9 +21,14 @@ pub fn alloc(row: &Alloc, bodies: &dyn Bodies) -> Result<Row, RowError> {
     alloc.set("DesiredTransition", json!(row.transition));
     alloc.set("ClientStatus", row.client_status.as_str());
     alloc.set("ClientDescription", &*row.client_description);
-    alloc.set("TaskStates", field(bodies, "Allocation", "TaskStates", row.task_states)?);
+    // The task states are most of an allocation, so they are decoded again only if a later entry replaced them.
+    if row.task_states != Some(row.origin) {
+        alloc.set("TaskStates", field(bodies, "Allocation", "TaskStates", row.task_states)?);
+    }
     alloc.set("AllocStates", list(bodies, "AllocState", row.states)?);
-    alloc.set("NetworkStatus", field(bodies, "Allocation", "NetworkStatus", Some(row.network_status))?);
+    if row.network_status != row.origin {
+        alloc.set("NetworkStatus", field(bodies, "Allocation", "NetworkStatus", Some(row.network_status))?);
+    }
     alloc.set("PreviousAllocation", row.previous.to_string());
     alloc.set("NextAllocation", row.next.to_string());
     alloc.set("DeploymentID", row.deployment_id.to_string());

@@ -56,6 +56,21 @@ pub struct LogBodies<'a> {
     log: &'a dyn Log,
     snapshots: &'a [Snapshot],
     recent: RefCell<VecDeque<(Index, Arc<[u8]>)>>,
+    last_value: RefCell<Option<SnapshotValue>>,
+}
+
+/// The value that was last read from a snapshot. A row often asks for it again, or for a value inside it.
+struct SnapshotValue {
+    snapshot: Index,
+    offset: u64,
+    bytes: Arc<[u8]>,
+}
+
+impl SnapshotValue {
+    fn body_at(&self, snapshot: Index, offset: u64) -> Option<Body> {
+        let offset = usize::try_from(offset.checked_sub(self.offset)?).ok()?;
+        (snapshot == self.snapshot && offset < self.bytes.len()).then(|| Body { bytes: self.bytes.clone(), offset })
+    }
 }
 
 impl<'a> LogBodies<'a> {
@@ -64,7 +79,7 @@ impl<'a> LogBodies<'a> {
     }
 
     pub fn new(log: &'a dyn Log) -> Self {
-        LogBodies { log, snapshots: &[], recent: RefCell::default() }
+        LogBodies { log, snapshots: &[], recent: RefCell::default(), last_value: RefCell::default() }
     }
 
     pub fn with_snapshots(self, snapshots: &'a [Snapshot]) -> Self {
@@ -72,12 +87,20 @@ impl<'a> LogBodies<'a> {
     }
 
     fn in_snapshot(&self, index: Index, offset: u64) -> Result<Body, RowError> {
+        let mut last = self.last_value.borrow_mut();
+        if let Some(body) = last.as_ref().and_then(|last| last.body_at(index, offset)) {
+            return Ok(body);
+        }
         let there = self.snapshots.iter().filter(|snapshot| snapshot.info().index == index);
         let usable = there.clone().find(|snapshot| snapshot.is_usable());
         // One that is damaged still answers for what of it is whole.
         let snapshot = usable.or_else(|| there.clone().next());
         let snapshot = snapshot.ok_or_else(|| RowError::Missing(place(Source::Snapshot(index))))?;
-        Ok(Body { bytes: snapshot.value_at(offset)?.into(), offset: 0 })
+        // Rows of one table have similar sizes.
+        let likely_size = last.as_ref().map(|last| last.bytes.len() + last.bytes.len() / 2);
+        let bytes: Arc<[u8]> = snapshot.value_of_likely_size(offset, likely_size)?.into();
+        *last = Some(SnapshotValue { snapshot: index, offset, bytes: bytes.clone() });
+        Ok(Body { bytes, offset: 0 })
     }
 
     fn payload(&self, index: Index) -> Result<Arc<[u8]>, RowError> {
@@ -124,6 +147,10 @@ fn read<T>(
 #[doc(hidden)]
 pub fn object(bodies: &dyn Bodies, name: &str, origin: Option<Origin>) -> Result<Row, RowError> {
     read(bodies, origin, |r| shape::object(name, r))
+}
+
+pub(super) fn object_without(bodies: &dyn Bodies, name: &str, skipped: &str, origin: Origin) -> Result<Row, RowError> {
+    read(bodies, Some(origin), |r| shape::object_without(name, skipped, r))
 }
 
 pub(super) fn field(bodies: &dyn Bodies, name: &str, field: &str, origin: Option<Origin>) -> Result<Row, RowError> {

@@ -5,6 +5,7 @@
 //! does not carry gets its zero value; a field that the table does not know is printed after the known ones, so that
 //! nothing of a newer Nomad is lost.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{LazyLock, OnceLock};
 
@@ -59,9 +60,42 @@ impl Field {
 #[derive(Debug)]
 struct Struct {
     fields: Vec<Field>,
-    positions: HashMap<&'static [u8], usize, FixedState>,
+    positions: HashMap<FieldKey, usize, FixedState>,
+    /// True if any field is left out when it is zero.
+    omits_fields: bool,
     /// Fields that are on the wire but that Nomad never prints (docs/nomad/state-rows.md 1.6).
     dropped: Vec<&'static str>,
+}
+
+impl Struct {
+    fn position(&self, name: &[u8]) -> Option<usize> {
+        let position = *self.positions.get(&FieldKey::of(name))?;
+        let is_same = name.len() <= FieldKey::EXACT_LENGTH || self.fields.get(position)?.name.as_bytes() == name;
+        is_same.then_some(position)
+    }
+}
+
+/// The length and both ends of a field's name, which compare and hash much faster than its bytes.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct FieldKey {
+    length: usize,
+    ends: [u64; 2],
+}
+
+impl FieldKey {
+    /// Names of up to this many bytes are equal if their keys are.
+    const EXACT_LENGTH: usize = 16;
+
+    fn of(name: &[u8]) -> Self {
+        let ends = if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+            [u64::from_le_bytes(*first), u64::from_le_bytes(*last)]
+        } else if let (Some(first), Some(last)) = (name.first_chunk(), name.last_chunk()) {
+            [u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into()]
+        } else {
+            [name.iter().fold(0, |packed, byte| packed << 8 | u64::from(*byte)), 0]
+        };
+        FieldKey { length: name.len(), ends }
+    }
 }
 
 struct Table {
@@ -105,8 +139,9 @@ fn parse_fields(words: &[&'static str], by_name: &HashMap<&str, usize>) -> Struc
         let bare = kind.trim_end_matches('~');
         fields.push(Field { name, kind: parse_kind(bare, by_name), omit_zero: bare != kind, zero: OnceLock::new() });
     }
-    let positions = fields.iter().enumerate().map(|(i, field)| (field.name.as_bytes(), i)).collect();
-    Struct { fields, positions, dropped }
+    let positions = fields.iter().enumerate().map(|(i, field)| (FieldKey::of(field.name.as_bytes()), i)).collect();
+    let omits_fields = fields.iter().any(|field| field.omit_zero);
+    Struct { fields, positions, omits_fields, dropped }
 }
 
 fn parse_kind(text: &str, by_name: &HashMap<&str, usize>) -> Kind {
@@ -152,6 +187,14 @@ pub fn object(name: &str, r: &mut Reader<'_>) -> Result<Row> {
         object @ Row::Object(_) => object,
         other => Row::object([("Value", other)]),
     })
+}
+
+/// Like [`object`], but the field `skipped` is not decoded and keeps its zero value.
+pub(super) fn object_without(name: &str, skipped: &str, r: &mut Reader<'_>) -> Result<Row> {
+    match (TABLE.by_name.get(name).and_then(|i| TABLE.structs.get(*i)), r.clone().token()?) {
+        (Some(shape), Token::Map(_)) => read_struct(shape, shape.position(skipped.as_bytes()), r, 0),
+        _ => object(name, r),
+    }
 }
 
 /// The list of structs `name` that `r` stands at; nil is null.
@@ -206,17 +249,19 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
     if r.take_nil() {
         return Ok(zero(kind));
     }
-    if let Kind::Nullable(inner) = kind {
-        return read(inner, r, depth);
-    }
+    let kind = if let Kind::Nullable(inner) = kind { inner } else { kind };
     let mut ahead = r.clone();
     let value = match (kind, ahead.token()?) {
         (Kind::Struct(i), Token::Map(_)) => match TABLE.structs.get(*i) {
-            Some(found) => return read_struct(found, r, depth),
+            Some(found) => return read_struct(found, None, r, depth),
             None => return any(r),
         },
         (Kind::List(inner), Token::Array(n)) => {
-            (0..n).map(|_| read(inner, &mut ahead, depth + 1)).collect::<Result<Row>>()?
+            let mut items = Vec::new();
+            for _ in 0..n {
+                items.push(read(inner, &mut ahead, depth + 1)?);
+            }
+            Row::List(items)
         }
         (Kind::Map(inner), Token::Map(_)) => {
             let mut pairs = BTreeMap::new();
@@ -253,21 +298,48 @@ fn read(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
     Ok(value)
 }
 
-fn read_struct(shape: &Struct, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
-    let mut object: Vec<_> = shape.fields.iter().map(|field| (field.name.into(), field.zero().clone())).collect();
+/// Reads a struct, apart from the field at the position `skipped`.
+fn read_struct(shape: &Struct, skipped: Option<usize>, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
+    let mut object: Vec<_> = shape.fields.iter().map(|field| (Cow::Borrowed(field.name), Row::Null)).collect();
     let mut others = BTreeMap::new();
+    // One bit for each field. A test checks that no struct has more fields than bits.
+    let mut is_read = 0_u128;
     r.fields(|key, r| {
-        match shape.positions.get(key).and_then(|&i| shape.fields.get(i).zip(object.get_mut(i))) {
-            Some((field, (_, value))) => *value = read(&field.kind, r, depth + 1)?,
+        match shape.position(key).and_then(|i| Some((i, shape.fields.get(i)?, object.get_mut(i)?))) {
+            Some((i, ..)) if Some(i) == skipped => r.skip()?,
+            Some((i, field, (_, value))) => {
+                *value = read_field(&field.kind, r, depth + 1)?;
+                is_read |= 1 << i;
+            }
             None if shape.dropped.iter().any(|old| old.as_bytes() == key) => r.skip()?,
             None => _ = others.insert(text(key).into(), any(r)?),
         }
         Ok(())
     })?;
-    let mut fields = shape.fields.iter();
-    object.retain(|(_, value)| !fields.next().is_some_and(|field| field.omits(value)));
-    object.extend(others);
+    for (i, (field, (_, value))) in shape.fields.iter().zip(&mut object).enumerate() {
+        if is_read & 1 << i == 0 {
+            *value = field.zero().clone();
+        }
+    }
+    if shape.omits_fields {
+        let mut fields = shape.fields.iter();
+        object.retain(|(_, value)| !fields.next().is_some_and(|field| field.omits(value)));
+    }
+    if !others.is_empty() {
+        object.extend(others);
+    }
     Ok(Row::Object(object))
+}
+
+/// Like [`read`], with a shortcut for short texts, which are the most common values.
+#[inline]
+fn read_field(kind: &Kind, r: &mut Reader<'_>, depth: usize) -> Result<Row> {
+    if matches!(kind, Kind::Text)
+        && let Some(raw) = r.short_raw()
+    {
+        return Ok(Row::Text(if raw.is_empty() { Cow::Borrowed("") } else { text(raw).into() }));
+    }
+    read(kind, r, depth)
 }
 
 /// Bytes as text; invalid UTF-8 is replaced.
@@ -328,6 +400,21 @@ mod tests {
         assert_eq!(TABLE.structs.len(), TABLE.by_name.len());
         for wanted in ["Job", "Node", "Allocation", "Evaluation", "Deployment"] {
             assert!(TABLE.by_name.contains_key(wanted));
+        }
+    }
+
+    #[test]
+    fn every_field_is_found_by_its_name_and_by_no_other() {
+        for shape in &TABLE.structs {
+            assert!(shape.fields.len() <= u128::BITS as usize);
+            for (position, field) in shape.fields.iter().enumerate() {
+                assert_eq!(shape.position(field.name.as_bytes()), Some(position), "{}", field.name);
+                for changed in 0..field.name.len() {
+                    let mut other = field.name.as_bytes().to_vec();
+                    other[changed] = b'?';
+                    assert_eq!(shape.position(&other), None, "{}", field.name);
+                }
+            }
         }
     }
 

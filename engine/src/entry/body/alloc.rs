@@ -34,6 +34,10 @@ wire_struct! {
         /// The writer's clock, unix nanoseconds.
         modify_time: i64 = "ModifyTime",
         alloc_modify_index: u64 = "AllocModifyIndex",
+        #[doc(hidden)]
+        create_index: u64 = "CreateIndex",
+        #[doc(hidden)]
+        modify_index: u64 = "ModifyIndex",
         task_states: WireOffset = "TaskStates",
         allocated_resources: WireOffset = "AllocatedResources",
         reschedule_tracker: RescheduleTrackerBody<'a> = "RescheduleTracker",

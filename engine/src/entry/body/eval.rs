@@ -23,6 +23,10 @@ wire_struct! {
         modify_time: i64 = "ModifyTime",
         /// The state that the scheduler saw; proves that index committed (docs/nomad/storage.md 7, 3).
         snapshot_index: u64 = "SnapshotIndex",
+        #[doc(hidden)]
+        create_index: u64 = "CreateIndex",
+        #[doc(hidden)]
+        modify_index: u64 = "ModifyIndex",
     }
     EvalUpdate {
         evals: Vec<EvalBody<'a>> = "Evals",

@@ -152,8 +152,13 @@ impl Snapshot {
 
     /// The value of a record, by the offset that [`StateRecord::offset`] told.
     pub fn value_at(&self, offset: u64) -> Result<Vec<u8>, EvidenceError> {
+        self.value_of_likely_size(offset, None)
+    }
+
+    /// Like [`Snapshot::value_at`], but faster if the value has at most `size` bytes and not far fewer.
+    pub(crate) fn value_of_likely_size(&self, offset: u64, size: Option<usize>) -> Result<Vec<u8>, EvidenceError> {
         let path = || self.state.path().to_string();
-        match stream::value_at(&self.state, offset) {
+        match stream::value_of_likely_size(&self.state, offset, size) {
             Ok(Some(value)) => Ok(value),
             Ok(None) => {
                 let detail = format!("no whole record begins at byte {offset}");

@@ -74,7 +74,12 @@ fn problem(what: &str, offset: u64, error: DecodeError) -> RecordDamage {
 
 /// The value that begins at `offset`, as [`StateRecord::offset`] told; `None` where none can be read.
 pub fn value_at(file: &File, offset: u64) -> io::Result<Option<Vec<u8>>> {
-    let mut bytes = file.read_up_to(offset, USUAL_RECORD)?;
+    value_of_likely_size(file, offset, None)
+}
+
+pub(super) fn value_of_likely_size(file: &File, offset: u64, size: Option<usize>) -> io::Result<Option<Vec<u8>>> {
+    let size = size.map_or(USUAL_RECORD, |size| size.clamp(USUAL_RECORD / 2, 16 * USUAL_RECORD));
+    let mut bytes = file.read_up_to(offset, size)?;
     let mut reader = Reader::new(&bytes);
     if reader.skip().is_ok() {
         bytes.truncate(reader.position());

@@ -80,12 +80,10 @@ impl GroupCache {
                 Some((row, SharedGroups { groups, path: &[TASK_GROUPS] }))
             }
             StateRow::Alloc(alloc) => {
+                // In a snapshot the job is inside the allocation, so reading that first serves both.
+                bodies.body(alloc.origin).ok()?;
                 let cut = WithoutField::new(bodies, alloc.job.as_ref()?.origin, TASK_GROUPS)?;
-                // In a snapshot the job is inside the allocation, and would be decoded a second time with it.
-                let row = match WithoutField::new(&cut, alloc.origin, "Job") {
-                    Some(without_job) => row.build(&without_job).ok()?,
-                    None => row.build(&cut).ok()?,
-                };
+                let row = row.build(&cut).ok()?;
                 let groups = self.groups(&cut, &row["Job"], alloc.job_defaults, &[])?;
                 Some((row, SharedGroups { groups, path: &["Job", TASK_GROUPS] }))
             }
