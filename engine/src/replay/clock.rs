@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
+use jiff::tz::{Offset, TimeZone};
 use serde::{Deserialize, Serialize};
 
 use super::Replayed;
@@ -25,6 +25,37 @@ pub fn set_zone(zone: TimeZone) {
 #[doc(hidden)]
 pub fn zone() -> TimeZone {
     ZONE.get().cloned().unwrap_or(TimeZone::UTC)
+}
+
+/// `2026-11-30 15:30:00 UTC`, in the [`zone`].
+pub(super) fn time_words(time: Timestamp) -> String {
+    time.to_zoned(zone()).strftime("%F %T %Z").to_string()
+}
+
+/// Reads an offset as people write it: `+01:00`, `+0100`, `-5`, `UTC+1` or `GMT-05:30`. A plus is east of Greenwich,
+/// although POSIX gives `UTC+1` the opposite meaning.
+#[doc(hidden)]
+pub fn parse_offset(text: &str) -> Option<Offset> {
+    let text = text.trim().to_ascii_lowercase().replace('\u{2212}', "-");
+    let number = ["utc", "gmt", "z"].iter().find_map(|name| text.strip_prefix(name)).unwrap_or(&text).trim_start();
+    if number.is_empty() {
+        return (!text.is_empty()).then_some(Offset::UTC);
+    }
+    let (sign, digits) =
+        number.strip_prefix('+').map(|rest| (1, rest)).or(number.strip_prefix('-').map(|rest| (-1, rest)))?;
+    let (hours, minutes) = match digits.split_once(':') {
+        Some(parts) => parts,
+        None if digits.len() > 2 => digits.split_at_checked(digits.len() - 2)?,
+        None => (digits, "00"),
+    };
+    let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
+    if hours.len() > 2 || minutes.len() != 2 || !is_number(hours) || !is_number(minutes) {
+        return None;
+    }
+    let minutes = minutes.parse::<i32>().ok().filter(|minutes| *minutes < 60)?;
+    let offset = Offset::from_seconds(sign * 60 * (60 * hours.parse::<i32>().ok()? + minutes)).ok()?;
+    // No zone is further from UTC.
+    (Offset::constant(-12)..=Offset::constant(14)).contains(&offset).then_some(offset)
 }
 
 /// `2026-11-30 15:30:00 to 15:40:00 UTC`. The date and the zone appear twice only if they change.

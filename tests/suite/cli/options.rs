@@ -87,6 +87,35 @@ fn the_zone_applies_to_input_and_tables_but_not_to_json() {
 }
 
 #[test]
+fn an_offset_counts_east_and_is_its_own_label() {
+    for (zone, shown) in [
+        ("UTC+1", "19:22:54 +01,"),
+        ("gmt+1", "19:22:54 +01,"),
+        ("+1", "19:22:54 +01,"),
+        ("UTC-05:30", "12:52:54 -05:30,"),
+        ("GMT+0545", "00:07:54 +05:45,"),
+        ("UTC+0", "18:22:54 UTC,"),
+        ("UTC1", "17:22:54 -01,"),
+    ] {
+        has(&ask(&format!("why 346 --tz {zone} acl.tar.xz")).stdout, shown);
+    }
+    has(&ask("why 346 --tz CET+1 acl.tar.xz").expect_code(2).stderr, "ambiguous time zone");
+    has(&ask("why 346 --tz UTC+15 acl.tar.xz").expect_code(2).stderr, "time zone");
+    let at = |options: &str| ask(&format!("doctor --json {options} acl.tar.xz")).json()["at"].clone();
+    for options in ["--tz UTC+1 --until 19:19", "--until '19:19 UTC+1'", "--until '2026-12-25 12:49 GMT-05:30'"] {
+        assert_eq!(at(options), at("--until 18:19"), "{options}");
+    }
+    for (variables, shown) in [
+        ([("RAFTSCOPE_TZ", "UTC+1"), ("TZ", "UTC")], "19:22:54 +01,"),
+        ([("RAFTSCOPE_TZ", "local"), ("TZ", "UTC+1")], "17:22:54 -01,"),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        let output = command.envs(variables).args(["why", "346", &format!("{FOLDER}/acl.tar.xz")]).output();
+        has(&String::from_utf8_lossy(&output.unwrap().stdout), shown);
+    }
+}
+
+#[test]
 fn a_time_outside_the_evidence_is_answered_with_its_range() {
     for (line, code) in [
         ("doctor --until 19:19 acl.tar.xz", 1),

@@ -4,12 +4,11 @@ use std::path::Path;
 use std::str::FromStr;
 
 use jiff::civil::{Date, DateTime, Time};
-use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, Zoned};
 
 use super::{IN_ZONE, LogMoment};
-use crate::replay::clock::zone;
+use crate::replay::clock::{parse_offset, zone};
 
 impl FromStr for LogMoment {
     type Err = String;
@@ -96,16 +95,13 @@ fn clock(text: &str) -> Option<(Time, Option<Offset>)> {
 }
 
 fn offset(zone: &str) -> Option<Offset> {
-    if matches!(zone, "z" | "utc" | "gmt") {
-        return Some(Offset::UTC);
-    }
     // Go prints both the offset and the name: `+0100 CET`.
     let is_name = |word: &str| word.len() > 2 && word.chars().all(char::is_alphabetic);
     let number = zone.split_once(' ').filter(|(_, name)| is_name(name)).map_or(zone, |(number, _)| number);
-    let number = Some(number.trim_start_matches("utc")).filter(|number| number.starts_with(['+', '-']))?;
-    let offset = DateTimeParser::new().parse_time_zone(number).ok()?.to_fixed_offset().ok()?;
-    // No zone is further from UTC: `14:00-15:00` is meant as a range.
-    (Offset::constant(-12)..=Offset::constant(14)).contains(&offset).then_some(offset)
+    // `8:00-9:00` is meant as a range.
+    let is_range =
+        number.strip_prefix('-').is_some_and(|rest| rest.split(':').next().is_some_and(|hour| hour.len() == 1));
+    parse_offset(number).filter(|_| !is_range)
 }
 
 /// `10m`, `-10m`, `10 minutes ago` and `an hour ago` all count backwards.
