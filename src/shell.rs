@@ -1,6 +1,10 @@
 //! Quotes the words of suggested commands.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use crate::evidence::Evidence;
 
 /// Returns `text` as one word of a shell command. Ordinary names and paths stay as they are.
 ///
@@ -11,6 +15,18 @@ pub fn quote(text: &str) -> Cow<'_, str> {
         // shlex passes control characters through, and a terminal would obey them.
         _ => Cow::Owned(format!("$'{}'", text.chars().map(escape).collect::<String>())),
     }
+}
+
+/// Returns the options that give a suggested command the backups of this evidence, each after a space.
+#[doc(hidden)]
+pub fn backup_options(evidence: &Evidence) -> String {
+    let sources: BTreeSet<_> = evidence.snapshots.iter().filter_map(|snapshot| snapshot.backup_source()).collect();
+    let option = |source: &Path| {
+        let name = source.to_string_lossy();
+        let separator = if name.starts_with('-') { '=' } else { ' ' };
+        format!(" --backup{separator}{}", quote(&name))
+    };
+    sources.into_iter().map(option).collect()
 }
 
 fn escape(character: char) -> String {

@@ -30,6 +30,7 @@ use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
 use super::ask::AskedName;
+use super::backup::BackupFlag;
 use super::commitment;
 use super::exit::Exit;
 use super::json_out::JsonOut;
@@ -115,6 +116,8 @@ pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Evidence")]
 pub struct ReplayFlags {
+    #[command(flatten)]
+    pub backups: BackupFlag,
     /// Replay as this version of Nomad, such as 1.0.4. `auto`, the default, infers it from the log;
     /// `reset-child-status` tries a fix that Nomad never shipped.
     #[arg(long, value_name = "VERSION")]
@@ -187,6 +190,7 @@ impl ReplayFlags {
         if self.salvage && !self.allow_incomplete {
             reporter.make_unsure();
         }
+        source.add_backups(&self.backups.paths, reporter)?;
         if self.committed_only {
             source.leave_out_uncommitted(reporter)?;
         }
@@ -540,8 +544,8 @@ pub struct MessageFlags {
     /// When to use colours.
     #[arg(long, global = true, value_name = "WHEN")]
     pub color: Option<ColorWhen>,
-    /// The time zone of input and tables: a name such as Europe/Berlin, an offset, or `local`. The default is
-    /// $RAFTSCOPE_TZ, or UTC. JSON and CSV are always in UTC.
+    /// The time zone of input and tables: a name such as Europe/Berlin, an offset such as UTC+1, or `local`. The
+    /// default is $RAFTSCOPE_TZ, or UTC. JSON and CSV are always in UTC.
     #[arg(long = "tz", global = true, value_name = "ZONE", allow_hyphen_values = true, hide_short_help = true)]
     _zone: Option<String>,
     /// When to show progress.

@@ -67,6 +67,13 @@ impl ReplayFlags {
         let replay = self.plan(range, Purpose::History, types)?;
         Ok(FollowPlan { replay, whole_log: false, committed_only: self.committed_only })
     }
+
+    /// Begins to follow a log with a replay, which can start from the backups.
+    pub fn follow(&self, path: &Path, plan: FollowPlan, reporter: &Reporter) -> Result<Following, Error> {
+        let mut following = Following::open(path, plan, reporter)?;
+        following.follower.use_backups(&self.backups.paths);
+        Ok(following)
+    }
 }
 
 /// Receives Ctrl-C and SIGTERM. A second Ctrl-C ends the program at once.

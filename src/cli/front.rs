@@ -53,6 +53,7 @@ struct FrontDocument<'d, I> {
 impl FrontPage {
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.path.one("raftscope")?;
+        self.query.replay.backups.check(&path).map_err(Error::Usage)?;
         if let Some(ledger) = LedgerFile::open(&path)? {
             return self.of_ledger(&ledger, &path, reporter);
         }
@@ -85,7 +86,7 @@ impl FrontPage {
                 incidents: found.listed_incidents(),
             })?;
         } else if !(reporter.is_quiet() && report.verdict == AuditVerdict::Clean) {
-            let end = replay.last();
+            let end = replay.range.1;
             let time = EntryTime::at(&*replay.evidence.log, end)?.map(|at| format!(", {}", times::of_entry(at)));
             let what = if report.evidence.first_index.is_some() { "the raft log" } else { "a snapshot of the state" };
             self.output.text(&format!(
@@ -99,7 +100,7 @@ impl FrontPage {
             let overview = text::overview(&report, words.open_count().as_deref(), &self.output.style);
             self.output.ready_text(&(words.text + &overview))?;
             print_last(history, &self.output)?;
-            let shown = shell::quote(&path.to_string_lossy()).into_owned();
+            let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);
             let guilty = report.faults.iter().find(|fault| fault.wrong_now).map(|fault| fault.since.at.index);
             let why = guilty.map(|index| format!("  raftscope why {index} {shown}\n")).unwrap_or_default();
             self.output.ready_text(&format!(

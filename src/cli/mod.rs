@@ -20,6 +20,7 @@ use raftscope::replay;
 mod ask;
 mod at;
 mod audit;
+mod backup;
 mod changes;
 mod commitment;
 mod compare;
@@ -173,7 +174,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
     }
     operands::undash_durations(&mut args, &command);
     args.extend_from_slice(rest);
-    let matches = command.clone().try_get_matches_from(&args).and_then(salvage::check);
+    let matches = command.clone().try_get_matches_from(&args).and_then(salvage::check).and_then(backup::check);
     let parsed = matches.and_then(|m| Cli::from_arg_matches(&m));
     match parsed {
         Ok(cli) => {

@@ -35,8 +35,12 @@ pub fn moment(command: &str, name: &str, text: &str) -> Result<LogMoment, Error>
 }
 
 /// The entry that is meant, of those from the replay's base on.
-pub fn resolve(at: LogMoment, replay: &Replay, reporter: &Reporter) -> Result<Index, Error> {
-    at.resolve_with_notes(&*replay.evidence.log, replay.base.index().max(Index(1)), replay.last(), reporter)
+pub fn resolve(at: LogMoment, replay: &mut Replay, reporter: &Reporter) -> Result<Index, Error> {
+    let entry =
+        at.resolve_with_notes(&*replay.evidence.log, replay.base.index().max(Index(1)), replay.last(), reporter);
+    let entry = entry.map_err(|error| replay.explain_refusal(at, error))?;
+    replay.doubt_gap_after(at, entry)?;
+    Ok(entry)
 }
 
 /// Drops the dash of an operand such as `-15m`, which clap would take for options. `15m` means the same.

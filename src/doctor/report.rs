@@ -14,7 +14,7 @@ use super::{JobCondition, Mark, Problem, ProblemCause, ProblemObject};
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
-use crate::evidence::EvidenceError;
+use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
 use crate::shell;
@@ -77,6 +77,18 @@ impl DoctorReport {
         });
         let incidents = incidents::find(&mut problems);
         DoctorReport { complete, at, problems, summary: None, condition: None, incidents }
+    }
+
+    /// Adds the backups of this evidence to the suggested commands that replay it.
+    #[doc(hidden)]
+    pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
+        let options = shell::backup_options(evidence);
+        for problem in &mut self.problems {
+            if problem.next.starts_with("raftscope ") && !problem.next.starts_with("raftscope info ") {
+                problem.next += &options;
+            }
+        }
+        self
     }
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by what is down.

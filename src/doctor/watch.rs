@@ -103,7 +103,7 @@ impl IncidentWatch {
         let needed = report.problems.iter().filter(|problem| open.contains(&problem.incident));
         let needed: HashSet<_> = needed.map(|problem| &problem.id).collect();
         self.earlier.retain(|id, _| needed.contains(id));
-        report
+        report.suggesting_backups(&replay.evidence)
     }
 
     /// Gives each problem whose start this replay lacks the ID, start and cause that were known before.

@@ -24,7 +24,7 @@ use super::window::{self, Window};
 use super::{pipe, wal};
 
 /// A backup in a compressed tar in a zip is as deep as anybody packs.
-const MOST_LAYERS: usize = 5;
+pub(super) const MOST_LAYERS: usize = 5;
 
 /// How many bytes of a file decide what it is.
 const HEAD: usize = 4096;

@@ -85,7 +85,7 @@ impl Damage {
         Damage { kind: DamageKind::Gap, first: None, last: None, offset: None, detail }
     }
 
-    pub(super) fn missing(first: Option<Index>, last: Option<Index>) -> Self {
+    pub(crate) fn missing(first: Option<Index>, last: Option<Index>) -> Self {
         let detail = match (first, last) {
             (Some(a), Some(b)) if a == b => format!("entry {a} is missing"),
             (Some(a), Some(b)) => format!("entries {a} to {b} are missing"),

@@ -10,7 +10,8 @@ use super::file::File;
 use super::parcel::{self, Packing};
 use super::place::{Dir, PlacedFile};
 use super::product::Product;
-use super::{EvidenceError, Remarks, json, snapshot};
+use super::snapshot::{self, Snapshot};
+use super::{EvidenceError, Remarks, json};
 use crate::types::Index;
 
 /// Enough for the `meta.json` of a backup and the start of its state.
@@ -45,11 +46,22 @@ impl Content {
     }
 
     fn of_backup(head: Vec<u8>) -> Option<Self> {
-        let tar = parcel::open_tar(&File::from_memory("", head), &mut Remarks::default()).ok()?;
-        let backup = snapshot::in_dir(&Dir::Parcel(Arc::new(tar), String::new()))?;
+        let backup = backup_in(head)?;
         let is_foreign = Product::of_snapshot(&backup).is_some_and(Product::is_foreign);
         Some(if is_foreign { Content::ForeignBackup } else { Content::Backup(backup.info().index) })
     }
+}
+
+/// Reads the description of a backup from the beginning of a file. The snapshot that it returns lacks most of its
+/// state.
+pub(super) fn peek_backup(file: &PlacedFile) -> Option<Snapshot> {
+    backup_in(parcel::peek(&file.open().ok()?, HEAD).ok()?)
+}
+
+fn backup_in(head: Vec<u8>) -> Option<Snapshot> {
+    parcel::packing(&head).filter(|packing| *packing == Packing::Tar)?;
+    let tar = parcel::open_tar(&File::from_memory("", head), &mut Remarks::default()).ok()?;
+    snapshot::in_dir(&Dir::Parcel(Arc::new(tar), String::new()))
 }
 
 /// Picks the only log, else the newest backup, else an archive that is alone in `root`. If the folder `has_snapshots`

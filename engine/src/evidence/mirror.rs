@@ -84,6 +84,12 @@ impl Mirror {
         Evidence { log, snapshots: self.snapshots().cloned().collect(), window }.with_lost_entries()
     }
 
+    /// Holds these backups like snapshots that the server has deleted, until they are released.
+    pub fn add_backups(&mut self, backups: Vec<Snapshot>) {
+        self.snapshots.extend(backups.into_iter().map(|snapshot| MirroredSnapshot { snapshot, is_held: true }));
+        self.snapshots.sort_by_key(|mirrored| mirrored.snapshot.info().index);
+    }
+
     pub fn hold_snapshots_from(&mut self, first: Index) {
         self.snapshots.iter_mut().for_each(|mirrored| mirrored.is_held |= mirrored.snapshot.info().index >= first);
     }

@@ -3,7 +3,8 @@
 //! `open` is the entry point. It uses `locate` to find the files, and `parcel` to unpack archives. Each log format has
 //! a reader: `raftdb` (on top of `bolt`) for `raft.db`, `wal` for the write-ahead log, and `json` for a log printed as
 //! JSON. The `Log` trait hides the format from callers, and reports entries and the damage between them. `snapshot`
-//! reads snapshots, `salvage` recovers entries that are no longer in the log, and `mirror` follows a running server.
+//! reads snapshots, `backups` finds those that the user adds, `salvage` recovers entries that are no longer in the log,
+//! and `mirror` follows a running server.
 //!
 //! This module knows pages and raft's envelope, and only enough of Nomad to recognise its files. It checks every length
 //! before use, opens files read-only, takes no lock and writes nothing but temporary files.
@@ -29,6 +30,7 @@
 //! | the description of a snapshot | 4 MiB | the snapshot is not used |
 
 mod backend;
+pub(crate) mod backups;
 pub mod bolt;
 pub mod configuration;
 mod describe;

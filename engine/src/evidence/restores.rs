@@ -66,6 +66,14 @@ impl Evidence {
         self.empty_entry_after(skipped).is_some_and(|empty| empty.index == index) && self.restored_at(skipped)
     }
 
+    /// Whether the log begins right after a restore at `index`, given that `term` had begun before the log. The log
+    /// alone cannot show that once the server has deleted the snapshot of the restore.
+    pub(crate) fn begins_after_restore(&self, index: Index, term: Term) -> bool {
+        let is_before_log = self.log.bounds().is_some_and(|(first, _)| first == index.next());
+        is_before_log
+            && self.empty_entry_after(index).is_some_and(|empty| empty.term == term && !self.is_election(&empty))
+    }
+
     fn restore(&self, index: Index) -> Option<Restore> {
         let empty = self.empty_entry_after(index)?;
         let entry_before = entry_before(&*self.log, index);

@@ -16,8 +16,8 @@ use super::wal;
 pub const CLOSED: &str = "permission denied; run as a user who may read it, or give a copy";
 
 /// How deep and how far a directory is looked through.
-const MAX_DEPTH: usize = 8;
-const MAX_ENTRIES: usize = 20_000;
+pub(super) const MAX_DEPTH: usize = 8;
+pub(super) const MAX_ENTRIES: usize = 20_000;
 const MAX_CANDIDATES: usize = 32;
 
 pub(super) enum SearchResult {

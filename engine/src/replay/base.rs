@@ -74,7 +74,7 @@ impl Holdings {
     }
 
     /// Whether the log holds every entry behind `base` up to and with `end`.
-    fn reaches(&self, base: Base, end: Index) -> bool {
+    pub(super) fn reaches(&self, base: Base, end: Index) -> bool {
         let from = base.index().next();
         if from > end {
             return true;
@@ -91,19 +91,28 @@ impl Holdings {
     /// The base for the longest history: the oldest from which the log goes on. After a hole, a replay goes on from the
     /// next snapshot. `None` where no entry and no snapshot can be used.
     pub fn oldest(&self) -> Option<Base> {
-        self.oldest_across(&[])
+        self.oldest_across(&[], Index(u64::MAX))
     }
 
     /// Returns the base for the longest history, like `oldest`, for a replay that continues through the snapshot
     /// restores in the log.
     pub fn oldest_in(&self, evidence: &Evidence) -> Option<Base> {
-        let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restore_explains_gap(hole.last);
-        self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>())
+        self.oldest_up_to(evidence, Index(u64::MAX))
     }
 
-    fn oldest_across(&self, restores: &[Hole]) -> Option<Base> {
+    /// Returns the base for the longest history that ends at `end`. A later restore does not shorten that history.
+    pub(super) fn oldest_up_to(&self, evidence: &Evidence, end: Index) -> Option<Base> {
+        let is_restore = |hole: &&Hole| !hole.is_damage && evidence.restore_explains_gap(hole.last);
+        self.oldest_across(&self.holes.iter().filter(is_restore).copied().collect::<Vec<_>>(), end)
+    }
+
+    fn oldest_across(&self, restores: &[Hole], end: Index) -> Option<Base> {
         // A server deletes the snapshot of a restore like any other. The state is then unknown until the next one.
-        let deleted = restores.iter().map(|hole| hole.last).filter(|index| !self.snapshots.contains(index));
+        let deleted = restores
+            .iter()
+            .filter(|hole| hole.first <= end)
+            .map(|hole| hole.last)
+            .filter(|index| !self.snapshots.contains(index));
         let next = deleted.filter_map(|index| self.snapshots.iter().copied().find(|snapshot| *snapshot > index));
         let sent = self.sent(restores).max(next.max());
         let bases: Vec<Base> = self.bases().into_iter().filter(|base| Some(base.index()) >= sent).collect();
@@ -151,11 +160,7 @@ impl Holdings {
         {
             return Ok(oldest);
         }
-        let run = |(a, b): &(Index, Index)| if a == b { a.to_string() } else { format!("{a} to {b}") };
-        let runs = runs.iter().map(run).collect::<Vec<_>>().join(", ");
-        Err(Error::OutOfEvidence(format!(
-            "the state at index {wanted} is not in the evidence, which holds the states at {runs}"
-        )))
+        Err(self.no_state(wanted))
     }
 
     /// The runs of indexes of which the state can be had: each from a base to the entry before the next hole.

@@ -1,7 +1,8 @@
 //! This module is the library's entry point. It replays the log of a Nomad server and passes every entry to
 //! subscribers.
 //!
-//! `ReplaySource` opens the evidence, and `whatif` alters the log if the user asks "what if". `rules` and `infer`
+//! `ReplaySource` opens the evidence, `backups` adds further states to it, and `whatif` alters the log if the user asks
+//! "what if". `range` finds the entries that were asked for, and `moments` says what they lack. `rules` and `infer`
 //! choose the rules of a Nomad version, and `base` chooses the state to start from. `steps` has the loop that applies
 //! the entries and calls the subscribers. `committed` says how certain it is that an entry was committed, and `follow`
 //! continues a replay beside a running server.
@@ -31,12 +32,14 @@ use crate::fsm::state::{State, StateMismatch};
 use crate::types::{Index, Position};
 
 mod ahead;
+mod backups;
 pub mod base;
 pub mod clock;
 pub mod committed;
 pub mod follow;
 mod infer;
 pub mod job_view;
+mod moments;
 pub mod net;
 pub mod notes;
 pub mod range;
@@ -49,7 +52,7 @@ pub mod whatif;
 
 use base::{Base, Holdings};
 use notes::Notes;
-use range::Range;
+use range::{EntryBounds, Range};
 use rules::{Chosen, RulesFrom, RulesName};
 use snapshots::SnapshotCache;
 use start::Later;
@@ -164,7 +167,9 @@ impl ReplaySource {
             None => infer::infer(&evidence, &holdings, &plan.types, &mut snapshots)?,
         };
         chosen.rules.restart_type = plan.types.lookup(restart::NAME);
-        let oldest = match holdings.oldest_in(&evidence) {
+        let times = plan.range.times(&*evidence.log, last)?;
+        let end = plan.range.until.and_then(|until| until.entry_among(&times));
+        let oldest = match holdings.oldest_up_to(&evidence, end.unwrap_or(last)) {
             Some(oldest) => oldest,
             None if extent == Extent::Entries => Base::Nothing(last),
             None => {
@@ -172,7 +177,9 @@ impl ReplaySource {
                 let text =
                     format!("{path}: the log begins at index {first} and there is no state to start from below it");
                 if !plan.from_nothing {
-                    return Err(Error::OutOfEvidence(format!("{text}; --allow-incomplete starts from nothing")));
+                    return Err(Error::OutOfEvidence(format!(
+                        "{text}; give a backup with --backup FILE, or start from nothing with --allow-incomplete"
+                    )));
                 }
                 notes.warn(format!("{text}; the replay starts from nothing, so counts and statuses may be wrong"));
                 Base::Nothing(first.prev())
@@ -184,8 +191,16 @@ impl ReplaySource {
             (_, Purpose::State) => holdings.reachable().first().map_or(oldest.index(), |run| run.0),
             _ => oldest.index(),
         };
-        let Some(range) = plan.range.resolve(&*evidence.log, least.max(Index(1)), last, &mut notes)? else {
-            return Ok(None);
+        if let Some(end) = end.filter(|end| *end < least && holdings.run_start(*end).is_some()) {
+            return Err(holdings.before_base(end, least));
+        }
+        let missing_at_end = match plan.range.until.zip(end) {
+            Some((until, end)) => until.missing_after(&evidence, end)?,
+            None => None,
+        };
+        let bounds = EntryBounds::of(&*evidence.log, least.max(Index(1)));
+        let Some(range) = plan.range.within(&times, bounds, &mut notes)? else {
+            return missing_at_end.map_or(Ok(None), |gap| Err(Error::OutOfEvidence(gap.detail)));
         };
         let base = match (oldest, plan.purpose) {
             (Base::Empty | Base::Snapshot(_), Purpose::State) => holdings.base_for(range.1)?,
@@ -197,12 +212,16 @@ impl ReplaySource {
         if let Base::Snapshot(index) = base {
             let earlier =
                 if extent == Extent::Entries && range.0 < index { "; earlier entries show less detail" } else { "" };
-            notes.note(format!("the replay starts from the snapshot at index {index}{earlier}"));
+            let name = backups::backup_at(&evidence, index).map_or("snapshot".into(), |path| format!("backup {path}"));
+            notes.note(format!("the replay starts from the {name} at index {index}{earlier}"));
+        }
+        if plan.purpose == Purpose::History {
+            backups::warn_of_unused(&evidence, base.index(), &mut notes);
         }
         let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
         let mut replay = Replay {
             fsm,
-            reached: Reached { index, term, ..Reached::default() },
+            reached: Reached { index, term, passed: Vec::from_iter(missing_at_end.clone()), ..Reached::default() },
             evidence: Arc::new(evidence),
             proven,
             altered,
@@ -211,12 +230,14 @@ impl ReplaySource {
             base,
             range,
             asked: plan.range,
+            missing_at_end,
             extent,
             snapshots,
             mismatches: Vec::new(),
             warned_up_to: Index(0),
         };
         replay.note_damaged_snapshots();
+        replay.check_backup(notes)?;
         Ok(Some(replay))
     }
 }
@@ -232,6 +253,8 @@ pub struct Replay {
     /// The first entry that is asked for, and the last that is replayed.
     pub range: (Index, Index),
     asked: Range,
+    /// The missing entries in which the time that ends the range can lie.
+    missing_at_end: Option<Damage>,
     extent: Extent,
     /// How far the replay has come, and what makes its answers unsure.
     pub reached: Reached,
@@ -310,7 +333,10 @@ impl Replay {
         for mismatch in self.mismatches.drain(..) {
             if mismatch.snapshot > self.warned_up_to {
                 self.warned_up_to = mismatch.snapshot;
-                notes.warn(mismatch.to_string());
+                match backups::backup_at(&self.evidence, mismatch.snapshot) {
+                    Some(path) => notes.warn(format!("{path}: {mismatch}")),
+                    None => notes.warn(mismatch.to_string()),
+                }
             }
         }
     }
@@ -330,7 +356,8 @@ impl Replay {
             let is_asked_for = |damage: &Damage| damage.last.is_none_or(|last| last >= since);
             self.reached.passed.extend(unreadable.into_iter().filter(is_asked_for));
             if matches!(self.base, Base::Nothing(_)) {
-                let detail = "there is no state to start from, so entries show less detail; copy the snapshots as well";
+                let detail = "there is no state to start from, so entries show less detail; copy the snapshots as \
+                              well, or give a backup with --backup FILE";
                 self.reached.passed.push(Damage::somewhere(detail.into()));
             }
         }
@@ -341,7 +368,8 @@ impl Replay {
     pub fn rewind(&mut self) -> Result<(), EvidenceError> {
         let (fsm, (index, term)) = self.again(None)?;
         self.fsm = fsm;
-        self.reached = Reached { index, term, ..Reached::default() };
+        self.reached =
+            Reached { index, term, passed: Vec::from_iter(self.missing_at_end.clone()), ..Reached::default() };
         Ok(())
     }
 
@@ -360,6 +388,7 @@ impl Replay {
             altered: self.altered.clone(),
             chosen: self.chosen.clone(),
             holdings: self.holdings.clone(),
+            missing_at_end: self.missing_at_end.clone(),
             reached: self.reached.clone(),
             fsm: start::with_state(&self.chosen, self.base, self.state().clone(), self.reached.index),
             snapshots: SnapshotCache::default(),

@@ -1,25 +1,27 @@
 //! This module resolves the moments that users name, such as `1609`, `15:30` or `10m`, to entries of a log.
 //!
 //! `parse` turns the text into a `LogMoment` before any log is open. A moment, or a range between two moments, is later
-//! resolved to indexes using the log's bounds and the times of its entries.
+//! resolved to indexes using the log's bounds and the times of its entries. `times` has the rule for that.
 
 use std::fmt;
 
-use jiff::civil::{Date, Time};
-use jiff::tz::{Offset, TimeZone};
+use jiff::civil::Time;
+use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::error::Error;
 use crate::evidence::Log;
-use crate::replay::clock::{EntryTime, span_words, zone};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
 mod parse;
+mod times;
 
 pub use parse::parse_number;
+pub use times::LogTimes;
 
-/// In place of an offset: that of the [`zone`] on the day in question. No real zone is this far from UTC.
+/// In place of an offset: that of the [`zone`](super::clock::zone) on the day in question. No real zone is this far
+/// from UTC.
 const IN_ZONE: Offset = Offset::MIN;
 
 /// One entry, named before its log is known.
@@ -76,83 +78,139 @@ impl LogMoment {
         last: Index,
         notes: impl Notes,
     ) -> Result<Index, Error> {
-        let times = if self.is_time() { LogTimes::read(log, oldest, last)? } else { LogTimes::none(last) };
-        self.last(&times, oldest, notes)
+        let times = Range { since: None, until: Some(self) }.times(log, last)?;
+        self.last(&times, EntryBounds::of(log, oldest), notes)
     }
 
     /// Whether it is a time after the last entry.
     #[doc(hidden)]
-    pub fn is_past_end(self, log: &dyn Log, oldest: Index, last: Index) -> Result<bool, Error> {
+    pub fn is_past_end(self, log: &dyn Log, last: Index) -> Result<bool, Error> {
         if !self.is_time() {
             return Ok(false);
         }
-        let times = LogTimes::read(log, oldest, last)?;
-        Ok(times.end_before(times.of(self)?))
+        let times = LogTimes::read(log, last)?;
+        let time = times.of(self)?;
+        Ok(times.end_before(time, self.cutoff_as_end(time)))
     }
 
-    fn is_time(self) -> bool {
+    #[doc(hidden)]
+    pub fn is_time(self) -> bool {
         !matches!(self, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))
     }
 
-    fn last(self, times: &LogTimes, oldest: Index, mut notes: impl Notes) -> Result<Index, Error> {
-        let last = times.last;
+    /// The entry that this moment means as the end of a range, whether or not that entry has a state.
+    pub(super) fn entry_among(self, times: &LogTimes) -> Option<Index> {
+        self.last(times, EntryBounds { first: Index(1), oldest: Index(1) }, ()).ok()
+    }
+
+    /// The last instant of a range that ends at this moment, which means `time`.
+    fn cutoff_as_end(self, time: Timestamp) -> Timestamp {
+        // People copy times that are shown in seconds.
+        let is_rounded = time.subsec_nanosecond() == 0 && !matches!(self, LogMoment::AsOf(_));
+        let rest = if is_rounded { 999_999_999 } else { 0 };
+        time.checked_add(SignedDuration::from_nanos(rest)).unwrap_or(time)
+    }
+
+    /// The last instant before a range that starts at this moment, which means `time`.
+    fn cutoff_as_start(self, time: Timestamp) -> Timestamp {
+        match self {
+            LogMoment::AsOf(_) => time,
+            _ => time.checked_sub(SignedDuration::from_nanos(1)).unwrap_or(time),
+        }
+    }
+
+    fn last(self, times: &LogTimes, bounds: EntryBounds, notes: impl Notes) -> Result<Index, Error> {
+        let (EntryBounds { first, oldest }, last) = (bounds, times.last);
         let found = match self {
             LogMoment::At(n) if n > last.0 => {
                 return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}")));
             }
-            LogMoment::At(n) | LogMoment::AtMost(n) => Some(Index(n).min(last)),
-            LogMoment::Back(n) => last.0.checked_sub(n.saturating_sub(1)).map(Index),
-            _ => {
-                let time = times.of(self)?;
-                if times.end_before(time) {
-                    notes.warn(format!("{}; the last entry is used", times.outside(time, "after", oldest)));
-                }
-                // People copy times that are shown in seconds.
-                let is_rounded = time.subsec_nanosecond() == 0 && !matches!(self, LogMoment::AsOf(_));
-                let rest = if is_rounded { 999_999_999 } else { 0 };
-                let end = time.checked_add(SignedDuration::from_nanos(rest)).unwrap_or(time);
-                let found = times.last_entry(|at| at <= end).filter(|index| *index >= oldest);
-                return found.ok_or_else(|| Error::OutOfEvidence(times.outside(time, "before", oldest)));
-            }
+            LogMoment::At(n) | LogMoment::AtMost(n) => Index(n).min(last),
+            LogMoment::Back(n) => Index(last.0.saturating_sub(n.saturating_sub(1))),
+            _ => self.last_by_time(times, first, notes)?,
         };
-        let outside = || Error::OutOfEvidence(format!("the evidence only reaches from entry {oldest} to {last}"));
-        found.filter(|index| *index >= oldest).ok_or_else(outside)
+        if found < first {
+            return Err(Error::OutOfEvidence(format!("the evidence only reaches from entry {first} to {last}")));
+        }
+        if found < oldest {
+            return Err(Error::OutOfEvidence(format!(
+                "entry {found} is before entry {oldest}, where the replay starts"
+            )));
+        }
+        Ok(found)
     }
 
-    /// The first entry from then on, which can be before `oldest`; `None` if all are older.
-    fn first(self, times: &LogTimes, oldest: Index, mut notes: impl Notes) -> Result<Option<Index>, Error> {
-        let last = times.last;
+    fn last_by_time(self, times: &LogTimes, first: Index, mut notes: impl Notes) -> Result<Index, Error> {
+        let time = times.of(self)?;
+        let cutoff = self.cutoff_as_end(time);
+        let step_back = times.step_back(cutoff);
+        let Some(found) = times.last_by(cutoff) else {
+            return Err(Error::OutOfEvidence(step_back.unwrap_or_else(|| times.outside(time, "before", first))));
+        };
+        if let Some(step_back) = step_back {
+            notes.warn(step_back);
+        } else if times.end_before(time, cutoff) {
+            let used = if found == times.last {
+                "the last entry".into()
+            } else {
+                format!("entry {found}, the last with a time,")
+            };
+            notes.warn(format!("{}; {used} is used", times.outside(time, "after", first)));
+        }
+        Ok(found)
+    }
+
+    /// The first entry of a range that starts at this moment. It can be before `bounds`. `None` if all entries are
+    /// older.
+    fn first(self, times: &LogTimes, bounds: EntryBounds, mut notes: impl Notes) -> Result<Option<Index>, Error> {
+        let (EntryBounds { first, oldest }, last) = (bounds, times.last);
         let from = match self {
             LogMoment::At(n) if n <= last.0 => Index(n),
-            LogMoment::At(_) => self.last(times, oldest, ())?,
+            LogMoment::At(_) => self.last(times, bounds, ())?,
             LogMoment::AtMost(n) => Index(n).min(last),
             LogMoment::Back(n) => Index(last.0.saturating_sub(n.saturating_sub(1))),
-            LogMoment::AsOf(time) => {
-                times.of(self)?;
-                times.last_entry(|at| at <= time).unwrap_or_default()
-            }
+            LogMoment::AsOf(_) => times.last_by(times.of(self)?).unwrap_or_default(),
             _ => {
                 let time = times.of(self)?;
-                match times.last_entry(|at| at < time) {
-                    None => Index(0),
-                    Some(before) if before < last => before.next(),
+                let cutoff = self.cutoff_as_start(time);
+                if times.first_after(cutoff).is_none() {
+                    let after = times.outside(time, "after", first);
                     // Nobody asks for a time of day that is still to come.
-                    Some(_) if matches!(self, LogMoment::Clock(_)) => {
-                        return Err(Error::OutOfEvidence(times.outside(time, "after", oldest)));
+                    if matches!(self, LogMoment::Clock(_)) {
+                        return Err(Error::OutOfEvidence(after));
                     }
-                    Some(_) => {
-                        notes.warn(times.outside(time, "after", oldest));
-                        return Ok(None);
-                    }
+                    notes.warn(after);
+                    return Ok(None);
                 }
+                times.last_by(cutoff).map_or(Index(0), Index::next)
             }
         };
-        if from < oldest && !self.is_time() {
+        if from < oldest && first < oldest {
+            notes.warn(format!(
+                "the range begins at entry {oldest}, after {self}: the replay has no earlier state; an older backup \
+                 with --backup FILE may supply one"
+            ));
+        } else if from < oldest && !self.is_time() {
             notes.note(format!("the log begins at entry {oldest}, after {self}"));
         } else if from < oldest && times.begin_after(times.of(self)?) {
-            notes.warn(times.outside(times.of(self)?, "before", oldest));
+            notes.warn(times.outside(times.of(self)?, "before", first));
         }
         Ok(Some(from))
+    }
+}
+
+/// How far back a moment can reach.
+#[derive(Clone, Copy)]
+pub(super) struct EntryBounds {
+    /// The first index of the evidence.
+    first: Index,
+    /// The first index that the caller can answer for. In a replay, earlier entries lack a state.
+    oldest: Index,
+}
+
+impl EntryBounds {
+    pub(super) fn of(log: &dyn Log, oldest: Index) -> Self {
+        EntryBounds { first: log.bounds().map_or(oldest, |(first, _)| first.min(oldest)), oldest }
     }
 }
 
@@ -181,7 +239,7 @@ impl Range {
 
     /// The first and last index, with bounds as in [`LogMoment::resolve`]; `None` for an empty range, with a note.
     pub fn resolve(&self, log: &dyn Log, oldest: Index, last: Index, notes: impl Notes) -> Result<IndexSpan, Error> {
-        self.among(&mut || LogTimes::read(log, oldest, last), oldest, last, notes)
+        self.within(&self.times(log, last)?, EntryBounds::of(log, oldest), notes)
     }
 
     /// Finds the first and last index of the range, like `resolve`, but without a log. `times` supplies the times of
@@ -191,11 +249,47 @@ impl Range {
         times: TimesReader<'_>,
         oldest: Index,
         last: Index,
+        notes: impl Notes,
+    ) -> Result<IndexSpan, Error> {
+        let times = if self.has_time() { LogTimes { last, ..times()? } } else { LogTimes::none(last) };
+        self.within(&times, EntryBounds { first: oldest, oldest }, notes)
+    }
+
+    /// Whether one of the two ends is a time.
+    #[doc(hidden)]
+    pub fn has_time(&self) -> bool {
+        self.ends().any(LogMoment::is_time)
+    }
+
+    /// The instants at which the start and the end divide the entries, if they are times. `times` needs to hold only
+    /// the first and the last time.
+    #[doc(hidden)]
+    pub fn cutoffs(&self, times: &LogTimes) -> [Option<Timestamp>; 2] {
+        let instant =
+            |end: Option<LogMoment>| end.filter(|end| end.is_time()).and_then(|end| Some((end, times.of(end).ok()?)));
+        [
+            instant(self.since).map(|(since, time)| since.cutoff_as_start(time)),
+            instant(self.until).map(|(until, time)| until.cutoff_as_end(time)),
+        ]
+    }
+
+    fn ends(&self) -> impl Iterator<Item = LogMoment> {
+        [self.since, self.until].into_iter().flatten()
+    }
+
+    /// Reads the times of a log that ends at `last`, unless the range needs none.
+    pub(super) fn times(&self, log: &dyn Log, last: Index) -> Result<LogTimes, Error> {
+        if self.has_time() { LogTimes::read(log, last) } else { Ok(LogTimes::none(last)) }
+    }
+
+    pub(super) fn within(
+        &self,
+        times: &LogTimes,
+        bounds: EntryBounds,
         mut notes: impl Notes,
     ) -> Result<IndexSpan, Error> {
-        let ends = || [self.since, self.until].into_iter().flatten();
-        let times = &if ends().any(LogMoment::is_time) { LogTimes { last, ..times()? } } else { LogTimes::none(last) };
-        for day in ends().filter(|end| matches!(end, LogMoment::Day { .. })) {
+        let (oldest, last) = (bounds.oldest, times.last);
+        for day in self.ends().filter(|end| matches!(end, LogMoment::Day { .. })) {
             notes.note(format!("{day} is {}, counted from the last entry", times.of(day)?));
         }
         let to = match self.until {
@@ -203,11 +297,11 @@ impl Range {
                 notes.note(format!("there is no entry {n}; the last one, {last}, is used"));
                 last
             }
-            Some(until) => until.last(times, oldest, &mut notes)?,
+            Some(until) => until.last(times, bounds, &mut notes)?,
             None => last,
         };
         let Some(since) = self.since else { return Ok(Some((oldest, to))) };
-        let Some(from) = since.first(times, oldest, &mut notes)? else { return Ok(None) };
+        let Some(from) = since.first(times, bounds, &mut notes)? else { return Ok(None) };
         if matches!(since, LogMoment::AtMost(n) if n > last.0) {
             notes.note(format!("there is no entry {since}; the last one, {last}, is used"));
         }
@@ -225,76 +319,8 @@ impl Range {
     }
 }
 
-/// When entries were appended, in order of index. An entry without a time counts with the latest one before it.
-pub struct LogTimes {
-    pub times: Vec<(Index, Timestamp)>,
-    /// The last entry, which can have no time.
-    pub last: Index,
-}
-
 /// Reads times only if somebody asked for one.
 type TimesReader<'r> = &'r mut dyn FnMut() -> Result<LogTimes, Error>;
-
-impl LogTimes {
-    /// Before Nomad 1.3, entries have only the times that their bodies carry.
-    fn read(log: &dyn Log, first: Index, last: Index) -> Result<Self, Error> {
-        let mut times = Vec::new();
-        log.entries(first..=last, &mut |record| {
-            times.extend(EntryTime::of_record(&record).map(|at| (record.index, at.time)));
-        })?;
-        Ok(LogTimes { times, last })
-    }
-
-    fn none(last: Index) -> Self {
-        LogTimes { times: Vec::new(), last }
-    }
-
-    fn end_before(&self, time: Timestamp) -> bool {
-        self.times.iter().all(|(_, at)| *at < time)
-    }
-
-    /// To the second, because people copy times that are shown in seconds.
-    fn begin_after(&self, time: Timestamp) -> bool {
-        self.times.iter().all(|(_, at)| at.as_second() > time.as_second())
-    }
-
-    /// Says that `time` is on one `side` of the evidence.
-    fn outside(&self, time: Timestamp, side: &str, oldest: Index) -> String {
-        let ends = self.times.first().zip(self.times.last());
-        let span = ends.map(|((_, from), (_, to))| span_words(*from, *to, &zone())).unwrap_or_default();
-        let time = time.to_zoned(zone()).strftime("%F %T %Z");
-        format!("{time} is {side} the evidence, which reaches from {span} (entry {oldest} to {})", self.last)
-    }
-
-    fn of(&self, moment: LogMoment) -> Result<Timestamp, Error> {
-        let (Some((_, first)), Some((_, last))) = (self.times.first(), self.times.last()) else {
-            return Err(Error::OutOfEvidence("no entry of this log has a time; give an index instead".into()));
-        };
-        Ok(match moment {
-            LogMoment::Time(time) | LogMoment::AsOf(time) => time,
-            LogMoment::Ago(duration) => last.checked_sub(duration).unwrap_or(Timestamp::MIN),
-            LogMoment::Clock(clock) => {
-                let at = |day: Date| zone().to_timestamp(day.to_datetime(clock)).unwrap_or(*last);
-                let day = zone().to_datetime(*last).date();
-                let (today, yesterday) = (at(day), at(day.yesterday().unwrap_or(day)));
-                if today > *last && yesterday >= *first { yesterday } else { today }
-            }
-            LogMoment::Day { yesterday, time, offset } => {
-                let zone = if offset == IN_ZONE { zone() } else { TimeZone::fixed(offset) };
-                let today = zone.to_datetime(*last).date();
-                let day = if yesterday { today.yesterday().unwrap_or(today) } else { today };
-                zone.to_timestamp(day.to_datetime(time)).unwrap_or(*last)
-            }
-            LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_) => *last,
-        })
-    }
-
-    /// The last entry with such a time. Clocks of different leaders need not agree, so the times need not rise.
-    fn last_entry(&self, holds: impl Fn(Timestamp) -> bool) -> Option<Index> {
-        let at = self.times.iter().rposition(|(_, at)| holds(*at))?;
-        Some(self.times.get(at + 1).map_or(self.last, |(next, _)| next.prev()))
-    }
-}
 
 #[cfg(test)]
 mod tests {
@@ -311,7 +337,7 @@ mod tests {
 
     fn resolved(text: &str, log: &Seconds) -> Result<u64, Error> {
         let moment: LogMoment = text.parse().unwrap();
-        moment.last(&times(log)?, Index(1), ()).map(|index| index.0)
+        moment.last(&times(log)?, EntryBounds { first: Index(1), oldest: Index(1) }, ()).map(|index| index.0)
     }
 
     /// The first index of `--since` with this text, or `None` for an empty range.
@@ -335,21 +361,23 @@ mod tests {
 
     #[test]
     fn times_find_the_last_entry_by_then_and_the_first_since_then() {
-        // From 14:00:00 on 30 November. Entry 1 counts with 2, and 5 with 4.
+        // From 14:00:00 on 30 November. Entry 5 can be from any time between those of 4 and 6.
         let log = [None, Some(0), Some(60), Some(60), None, Some(5400), Some(86_400)];
         for (text, until, first) in [
             ("2026-11-30T14:00:00Z", 2, 1),
-            ("2026-11-30T15:01:00+01:00", 5, 3),
-            ("2026-11-30 14:01", 5, 3),
-            ("2026-11-30 14:01:30", 5, 6),
-            ("14:30", 5, 6),
-            ("15:30:00", 6, 6),
+            ("2026-11-30T15:01:00+01:00", 4, 3),
+            ("2026-11-30 14:01", 4, 3),
+            ("2026-11-30 14:01:30", 4, 5),
+            ("14:30", 4, 5),
+            ("15:30:00", 6, 5),
             ("14:00", 7, 7),
             ("1d", 2, 1),
-            ("22h30m", 6, 6),
+            ("22h30m", 6, 5),
             ("5s", 6, 7),
             ("today", 6, 7),
-            ("yesterday 15:01+01:00", 5, 3),
+            ("yesterday 15:01+01:00", 4, 3),
+            ("2026-11-30 15:01 UTC+1", 4, 3),
+            ("2026-11-30 8:31 GMT-05:30", 4, 3),
         ] {
             assert_eq!(resolved(text, &log).unwrap(), until, "--until {text}");
             assert_eq!(since(text, &log).unwrap(), Some(first), "--since {text}");
@@ -363,6 +391,17 @@ mod tests {
         assert_eq!(resolved("15:30", &short).unwrap(), 2);
         assert!(since("15:30", &short).unwrap_err().to_string().contains("15:30:00 UTC is after the evidence"));
         assert!(resolved("15:30", &[None; 3]).unwrap_err().to_string().contains("give an index"));
+    }
+
+    #[test]
+    fn a_range_ends_before_the_first_later_entry_even_if_the_clock_steps_back() {
+        let log = [Some(0), Some(60), Some(120), Some(30), Some(90), Some(150)];
+        for (text, until, first) in [("14:00:45", 1, 2), ("14:01:45", 2, 3), ("14:02:15", 5, 6)] {
+            assert_eq!(resolved(text, &log).unwrap(), until, "--until {text}");
+            assert_eq!(since(text, &log).unwrap(), Some(first), "--since {text}");
+        }
+        let error = resolved("14:00:30", &[Some(600), Some(0), Some(60)]).unwrap_err().to_string();
+        assert!(error.contains("entry 1 is after 2026-11-30 14:00:30 UTC, but entry 2 is not"), "{error}");
     }
 
     #[test]

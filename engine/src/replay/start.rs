@@ -9,6 +9,7 @@ use crate::evidence::{Damage, Evidence, EvidenceError, Scanned};
 use crate::fsm::Fsm;
 use crate::fsm::rules::Rules;
 use crate::fsm::state::{State, StateMismatch};
+use crate::replay::backups::backup_at;
 use crate::replay::base::{Base, Holdings, Hole};
 use crate::replay::notes::Notes;
 use crate::replay::rules::{Chosen, RulesFrom};
@@ -111,8 +112,9 @@ impl<'e> Later<'e> {
         Later { evidence, chosen, usable, passed: base, cache, mismatches: Vec::new() }
     }
 
-    fn snapshot_before(&self, index: Index) -> Option<Index> {
-        self.usable.iter().copied().rfind(|snapshot| *snapshot < index)
+    /// The indexes of the usable snapshots that this server wrote or received, in order.
+    fn own(&self) -> Vec<Index> {
+        self.usable.iter().copied().filter(|index| backup_at(self.evidence, *index).is_none()).collect()
     }
 }
 
@@ -136,7 +138,9 @@ impl Checkpoints for Later<'_> {
     }
 
     fn spans_upgrade(&self, snapshot: Index) -> bool {
-        let since = self.snapshot_before(snapshot).unwrap_or_default();
+        // A backup can come from a server that was upgraded earlier than this one.
+        let earlier = if backup_at(self.evidence, snapshot).is_some() { self.usable.clone() } else { self.own() };
+        let since = earlier.into_iter().rfind(|earlier| *earlier < snapshot).unwrap_or_default();
         self.chosen.foreign_snapshots.contains(&snapshot)
             || self.chosen.upgrades().any(|first| since < first && first <= snapshot)
     }
@@ -147,10 +151,11 @@ impl Checkpoints for Later<'_> {
 
     fn upgraded_state(&mut self, entry: Index) -> Option<State> {
         self.chosen.upgrades().find(|first| *first == entry)?;
-        let base = match self.snapshot_before(entry) {
-            Some(index) => Base::Snapshot(index),
+        let own = self.own();
+        let base = match own.iter().rfind(|snapshot| **snapshot < entry) {
+            Some(&index) => Base::Snapshot(index),
             // The server may have started from a snapshot that it has deleted since.
-            None if self.usable.len() >= SNAPSHOTS_KEPT => return None,
+            None if own.len() >= SNAPSHOTS_KEPT => return None,
             None => Base::Empty,
         };
         let (mut fsm, start) = at(self.evidence, base, &self.chosen.rules_at(entry), ()).ok()?;

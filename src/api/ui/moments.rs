@@ -55,7 +55,8 @@ impl MomentRange {
     /// The entry that `--until` means: a moment after the log is its last entry, with a note.
     pub fn until(&self, moment: LogMoment, replay: &Replay, notes: impl Notes) -> Result<Index, Error> {
         let range = Range { since: None, until: Some(moment) };
-        let span = range.resolve(&*replay.evidence.log, self.first(), replay.last(), notes)?;
+        let span = range.resolve(&*replay.evidence.log, self.first(), replay.last(), notes);
+        let span = span.map_err(|error| replay.explain_refusal(moment, error))?;
         Ok(span.map_or(self.last(), |(_, last)| last))
     }
 
@@ -63,8 +64,8 @@ impl MomentRange {
     pub(super) fn typed(&self, text: &str, replay: &Replay) -> Result<Index, Error> {
         let moment: LogMoment = text.trim().parse().map_err(Error::Usage)?;
         let (log, last) = (&*replay.evidence.log, replay.last());
-        let index = moment.resolve(log, self.first(), last)?;
-        if index == last && moment.is_past_end(log, self.first(), last)? {
+        let index = moment.resolve(log, self.first(), last).map_err(|error| replay.explain_refusal(moment, error))?;
+        if moment.is_past_end(log, last)? {
             return Err(Error::OutOfEvidence("the log ends before that time; type -1 for the last entry".into()));
         }
         Ok(index)

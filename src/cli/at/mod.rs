@@ -65,8 +65,7 @@ impl AtCommand {
         let range = Range { since: None, until: Some(moment) };
         let replay = self.replay.open(&path, range, Purpose::State, &self.types.0, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("the log is empty".into()))?;
-        let may_be_late = replay.range.1 == replay.last() && !self.replay.allow_incomplete;
-        if may_be_late && moment.is_past_end(&*replay.evidence.log, replay.range.0, replay.last())? {
+        if !self.replay.allow_incomplete && moment.is_past_end(&*replay.evidence.log, replay.last())? {
             let text = "the log ends before that time, so nothing ran; write -1 for the last entry";
             return Err(Error::OutOfEvidence(text.into()));
         }

@@ -16,15 +16,15 @@ use raftscope::replay::Replay;
 use super::AuditCommand;
 use super::follow::{FindingLines, INTERVAL};
 use crate::cli::exit::Exit;
-use crate::cli::follow::{Following, Turn, check_format};
+use crate::cli::follow::{Turn, check_format};
 use crate::cli::terminal::Reporter;
 
 impl AuditCommand {
     pub(super) fn follow_log(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
         check_format(&self.output, "findings")?;
         let (types, options, reporter) = (&self.query.rows.types, self.options(), &reporter.immediate());
-        let mut following =
-            Following::open(path, self.query.replay.follow_plan(self.query.range.get(), types)?, reporter)?;
+        let plan = self.query.replay.follow_plan(self.query.range.get(), types)?;
+        let mut following = self.query.replay.follow(path, plan, reporter)?;
         following.interval = self.old.interval.unwrap_or(INTERVAL);
         let bodies = following.bodies();
         let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));

@@ -107,7 +107,7 @@ impl DiffCommand {
         let tables = tables(&self.tables);
         let replay = self.query.open(&path, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
-        let [a, b] = ends.map(|end| operands::resolve(end, &replay, reporter));
+        let [a, b] = ends.map(|end| operands::resolve(end, &mut replay, reporter));
         let (a, b) = (a?, b?);
         reporter.detail(&format!("from the state after entry {a} to that after entry {b}"));
         let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);

@@ -13,7 +13,7 @@ use raftscope::types::Index;
 use super::text::ProblemText;
 use super::{COLUMNS, DoctorCommand};
 use crate::cli::exit::Exit;
-use crate::cli::follow::{Following, Turn, check_format};
+use crate::cli::follow::{Turn, check_format};
 use crate::cli::terminal::Reporter;
 
 impl DoctorCommand {
@@ -24,7 +24,7 @@ impl DoctorCommand {
         check_format(&self.output, "problems")?;
         let (rows, reporter) = (&self.query.rows, &reporter.immediate());
         let plan = self.query.replay.follow_plan(self.query.range.get(), &rows.types)?;
-        let mut following = Following::open(path, plan, reporter)?;
+        let mut following = self.query.replay.follow(path, plan, reporter)?;
         let (bodies, mut feed) = (following.bodies(), None);
         let (server, mut watch) = (self.metrics.serve(reporter)?, IncidentWatch::new(path.to_owned()));
         while let Some(mut replay) = following.start()? {

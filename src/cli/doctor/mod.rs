@@ -101,7 +101,9 @@ impl DoctorCommand {
         let state = idle.or_else(|| doctor.health(subject.as_ref()?, replay.state()).map(SubjectState::Health));
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
-            reporter.note(format!("problems that ended before entry {} are not listed", replay.base.index()));
+            let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
+            let hint = if has_earlier_entries { "; an older backup with --backup FILE can show more" } else { "" };
+            reporter.note(format!("problems that ended before entry {} are not listed{hint}", replay.base.index()));
         }
         let mut report = report(&doctor, &audit, &replay, &path);
         let exit = if self.output.wants_metrics {
@@ -188,4 +190,5 @@ impl DoctorCommand {
 pub(super) fn report(doctor: &Doctor<'_>, audit: &AuditReport, replay: &Replay, path: &Path) -> DoctorReport {
     let problems = doctor.problems(replay.state());
     DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete && doctor.is_complete(), path)
+        .suggesting_backups(&replay.evidence)
 }

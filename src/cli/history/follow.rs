@@ -17,7 +17,7 @@ use raftscope::words::times::TimeStyle;
 
 use super::HistoryCommand;
 use crate::cli::exit::Exit;
-use crate::cli::follow::{self, Following};
+use crate::cli::follow;
 use crate::cli::legacy;
 use crate::cli::terminal::Reporter;
 
@@ -84,7 +84,7 @@ impl HistoryCommand {
             range = Range { since: None, ..range };
         }
         let plan = FollowPlan { whole_log: true, ..self.replay.follow_plan(range, &self.types.0)? };
-        let mut following = Following::open(path, plan, reporter)?;
+        let mut following = self.replay.follow(path, plan, reporter)?;
         if LedgerFile::open(path)?.is_some() {
             return Err(Error::Usage("--follow cannot watch a ledger; give the server's directory".into()));
         }

@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::{RestartsCommand, alloc, pick};
 use crate::cli::audit;
 use crate::cli::exit::Exit;
-use crate::cli::follow::{self, Following};
+use crate::cli::follow;
 use crate::cli::terminal::Reporter;
 
 #[derive(Serialize)]
@@ -35,7 +35,7 @@ impl RestartsCommand {
         if let Some(id) = self.id.clone().filter(|_| !flags.can_continue(range)) {
             return self.follow_altered(path, id, reporter);
         }
-        let mut following = Following::open(path, flags.follow_plan(range, &self.query.rows.types)?, reporter)?;
+        let mut following = flags.follow(path, flags.follow_plan(range, &self.query.rows.types)?, reporter)?;
         let bodies = following.bodies();
         let (mut id, mut feed) = (self.id.clone(), StepFeed::default());
         while let Some(mut replay) = following.start()? {

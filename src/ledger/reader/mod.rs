@@ -21,7 +21,7 @@ use super::unrecorded::Unrecorded;
 use super::{LedgerError, LedgerProblem, file, migrate};
 use crate::error::Error;
 use crate::replay::notes::Notes;
-use crate::replay::range::{LogMoment, Range};
+use crate::replay::range::{LogTimes, Range};
 use crate::types::{Index, IndexSpan};
 pub use entries::StoredEntry;
 pub use specs::SpecDoubts;
@@ -90,18 +90,13 @@ impl LedgerFile {
     }
 
     fn span_from(&self, oldest: Index, range: &Range, mut notes: impl Notes) -> Result<LedgerSpan, Error> {
-        let times = &mut || Ok(self.read(|_| Ok(self.times_for(*range)?))?);
-        let (asked, mut range) = (*range, *range);
-        if !matches!(range.since, None | Some(LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))) {
-            // A time in a gap can be that of any of its entries.
-            let from = Range { until: None, ..range }.among(times, oldest, self.last, ())?;
-            let before = from.map_or(self.last, |(from, _)| from.prev());
-            let gap = self.gaps.iter().find(|gap| gap.last_index == before);
-            range.since = gap.map(|gap| LogMoment::At(gap.first_index.0)).or(range.since);
-        }
-        let entries = range.among(times, oldest, self.last, &mut notes)?;
-        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps: Vec::new(), range: asked }) };
-        let mut gaps: Vec<LedgerGap> = self.gaps.iter().filter(|gap| gap.touches(from, to)).copied().collect();
+        let times = self.read(|_| Ok(self.times_for(*range)?))?;
+        let copy = &mut || Ok(LogTimes { times: times.times.clone(), last: times.last });
+        let (asked, entries) = (*range, range.among(copy, oldest, self.last, &mut notes)?);
+        let mut gaps = self.gaps_around_times(range, &times);
+        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps, range: asked }) };
+        gaps.retain(|gap| gap.first_index > to);
+        gaps.splice(0..0, self.gaps.iter().filter(|gap| gap.touches(from, to)).copied());
         if to < self.first {
             gaps.push(LedgerGap { first_index: Index(1), last_index: self.first.prev(), ..LedgerGap::default() });
         } else if range.since.is_some() && from < self.first {

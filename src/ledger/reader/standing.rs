@@ -9,7 +9,7 @@ use super::{LedgerFile, LedgerSpan};
 use crate::acts::ActStanding;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::{LedgerError, migrate};
-use crate::replay::range::{LogMoment, LogTimes, Range};
+use crate::replay::range::{LogTimes, Range};
 use crate::types::Index;
 
 impl LedgerFile {
@@ -58,8 +58,8 @@ impl LedgerFile {
             let (id, place, is_restore) = run;
             // An index means one of the current history, but a time can fall among the undone acts.
             let by_time = Range {
-                since: span.range.since.filter(|end| is_time(*end)),
-                until: span.range.until.filter(|end| is_time(*end)),
+                since: span.range.since.filter(|end| end.is_time()),
+                until: span.range.until.filter(|end| end.is_time()),
             };
             let is_in_range = (by_time.since.is_some() || from <= place.next())
                 && (by_time.until.is_some() || place < to || to == self.last);
@@ -78,8 +78,4 @@ impl LedgerFile {
         }
         Ok(acts)
     }
-}
-
-fn is_time(moment: LogMoment) -> bool {
-    !matches!(moment, LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_))
 }

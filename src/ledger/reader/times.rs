@@ -1,4 +1,6 @@
-//! Finds the entries that `--since` and `--until` mean, without reading the time of every event.
+//! Finds the few times that decide which entries `--since` and `--until` mean. [`LogTimes`] has the rule itself.
+//!
+//! A clock can step back anywhere, so no sample or bisection finds the first entry after a time. SQLite scans for it.
 
 use std::collections::BTreeMap;
 
@@ -6,74 +8,82 @@ use jiff::Timestamp;
 use rusqlite::{Params, Result as Sqlite};
 
 use super::LedgerFile;
-use crate::ledger::migrate;
-use crate::ledger::sql::{CachedQueries, index, int, time_at};
+use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::ledger::{LedgerGap, migrate};
 use crate::replay::range::{LogTimes, Range};
 use crate::types::Index;
 
-/// The entries between two samples.
-const STRIDE: i64 = 1 << 14;
-
-const EVENT_TIMES: &str = "SELECT idx, coalesce(appended_at, time) AS at FROM event JOIN entry USING (idx)";
-
-type Times = BTreeMap<Index, Timestamp>;
-
 impl LedgerFile {
-    /// A sample of the times and, around the ends of `range`, those of all entries at which an answer can change.
+    /// Returns a selection of the entries' times that resolves `range` exactly as all of them would.
     pub(super) fn times_for(&self, range: Range) -> Sqlite<LogTimes> {
-        let mut times = self.sample()?;
-        for end in [Range { until: None, ..range }, Range { since: None, ..range }] {
-            // The caller meets the same error again.
-            let rough = end.among(&mut || Ok(self.log_times(&times)), self.first, self.last, ()).ok().flatten();
-            let (from, to) = rough.unwrap_or((self.last, self.first));
-            let near = if end.since.is_some() { from } else { to };
-            // The edges of sources are samples too, so the nearest one can be closer than a stride.
-            let before = times.range(..near).next_back().map_or(0, |(index, _)| int(index.0) - STRIDE);
-            let after = times.range(near.next()..).next().map_or(i64::MAX, |(index, _)| int(index.0));
-            times.extend(self.times_between(before, after.saturating_add(STRIDE))?);
+        let mut search = TimeSearch { ledger: self, tables: Vec::new(), found: BTreeMap::new() };
+        if !range.has_time() {
+            return Ok(search.times());
         }
-        Ok(self.log_times(&times))
+        search.choose_tables()?;
+        search.add("1 ORDER BY idx", [])?;
+        search.add("1 ORDER BY idx DESC", [])?;
+        for cutoff in range.cutoffs(&search.times()).into_iter().flatten() {
+            search.add("at > ? ORDER BY idx", [time_text(cutoff)])?;
+            search.add("at <= ? ORDER BY idx DESC", [time_text(cutoff)])?;
+            if let Some(later) = search.times().first_after(cutoff) {
+                search.add("idx < ? ORDER BY idx DESC", [int(later.0)])?;
+            }
+        }
+        Ok(search.times())
     }
 
-    fn log_times(&self, times: &Times) -> LogTimes {
-        LogTimes { times: times.range(..=self.last).map(|(index, time)| (*index, *time)).collect(), last: self.last }
+    /// The gaps that a time of `range` can lie in, although no entry of the range does. `times` are those for `range`.
+    pub(super) fn gaps_around_times(&self, range: &Range, times: &LogTimes) -> Vec<LedgerGap> {
+        let [start, end] = range.cutoffs(times);
+        let after_all = start.filter(|start| range.until.is_none() && times.first_after(*start).is_none());
+        let Some(cutoff) = end.or(after_all) else { return Vec::new() };
+        let Some(before) = times.last_by(cutoff) else { return Vec::new() };
+        let after = times.first_after(cutoff).unwrap_or(self.last);
+        self.gaps.iter().filter(|gap| gap.touches(before, after)).copied().collect()
+    }
+}
+
+struct TimeSearch<'l> {
+    ledger: &'l LedgerFile,
+    /// Queries with the columns `idx` and `at`.
+    tables: Vec<String>,
+    found: BTreeMap<Index, Timestamp>,
+}
+
+impl TimeSearch<'_> {
+    fn choose_tables(&mut self) -> Sqlite<()> {
+        self.tables.push("SELECT idx, appended_at AS at FROM entry".into());
+        if self.ledger.schema >= migrate::WITH_FACTS {
+            self.tables.push("SELECT idx, time AS at FROM entry_time".into());
+        }
+        if self.ledger.schema >= migrate::WITH_EVENTS {
+            // Earlier releases kept the time in an entry's body only with its events. An event can also have the time
+            // of an entry before it, so only the first one with each time counts.
+            self.add("1 ORDER BY idx", [])?;
+            let end = self.found.keys().next().map_or(i64::MAX, |first| int(first.0));
+            self.tables.push(format!(
+                "SELECT min(idx) AS idx, time AS at FROM event JOIN entry USING (idx)
+                  WHERE idx < {end} GROUP BY time"
+            ));
+        }
+        Ok(())
     }
 
-    /// It includes the last time, from which `10m` and `15:30` are counted.
-    fn sample(&self) -> Sqlite<Times> {
-        let edges = "SELECT idx, appended_at FROM entry
-                      WHERE idx IN (SELECT first_idx FROM source UNION SELECT last_idx FROM source UNION SELECT ?)";
-        let mut times = self.times(edges, [int(self.last.0)])?;
-        // Older schemas have no index to sample by.
-        if self.schema < migrate::WITH_ACCESSORS {
-            times.extend(self.times_between(0, i64::MAX)?);
-            return Ok(times);
+    /// Adds the first row of each table that meets an SQL condition, which ends with an order.
+    fn add(&mut self, condition: &str, values: impl Params + Clone) -> Sqlite<()> {
+        // A recorder can have added entries since the ledger was opened.
+        let last = int(self.ledger.last.0);
+        for table in &self.tables {
+            let sql =
+                format!("SELECT idx, at FROM ({table}) WHERE at NOT NULL AND idx <= {last} AND {condition} LIMIT 1");
+            let read = |row: &rusqlite::Row<'_>| Ok(Some(index(row.get(0)?)).zip(time_at(row, 1)?));
+            self.found.extend(self.ledger.conn.rows(&sql, values.clone(), read)?.into_iter().flatten());
         }
-        let newest = format!("{EVENT_TIMES} WHERE idx <= ? AND at NOT NULL ORDER BY idx DESC LIMIT 1");
-        let mut limit = int(self.last.0);
-        while let Some((index, time)) = self.times(&newest, [limit])?.pop_last() {
-            times.insert(index, time);
-            limit = int(index.0) - STRIDE;
-        }
-        times.extend(self.times(&format!("{EVENT_TIMES} WHERE at NOT NULL ORDER BY idx LIMIT 1"), [])?);
-        Ok(times)
+        Ok(())
     }
 
-    fn times_between(&self, first: i64, last: i64) -> Sqlite<Times> {
-        if self.schema < migrate::WITH_EVENTS {
-            return Ok(Times::new());
-        }
-        let mut sql = format!("{EVENT_TIMES} WHERE idx BETWEEN ?1 AND ?2");
-        sql += " UNION SELECT idx, time FROM event WHERE idx BETWEEN ?1 AND ?2 AND kind = 'restored'";
-        if self.schema >= migrate::WITH_SOURCES {
-            sql += " UNION SELECT idx, appended_at FROM entry
-                      WHERE idx BETWEEN ?1 AND ?2 AND idx IN (SELECT idx FROM problem UNION SELECT until_idx FROM problem)";
-        }
-        self.times(&sql, [first, last])
-    }
-
-    fn times(&self, sql: &str, values: impl Params) -> Sqlite<Times> {
-        let rows = self.conn.rows(sql, values, |row| Ok(Some(index(row.get(0)?)).zip(time_at(row, 1)?)))?;
-        Ok(rows.into_iter().flatten().collect())
+    fn times(&self) -> LogTimes {
+        LogTimes { times: self.found.clone().into_iter().collect(), last: self.ledger.last }
     }
 }

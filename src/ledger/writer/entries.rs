@@ -26,13 +26,15 @@ pub(super) struct EntryRow {
     command: Option<u8>,
     bytes: usize,
     pub appended_at: Option<Timestamp>,
+    /// The time in its body, which is kept only if the entry has no time of its own.
+    body_time: Option<Timestamp>,
     pub hash: String,
     /// The last entry that it proves to be committed.
     pub proves: i64,
 }
 
 impl EntryRow {
-    pub fn of(record: &Record<'_>) -> Self {
+    pub fn of(record: &Record<'_>, time: Option<EntryTime>) -> Self {
         let Record { index, term, kind, data, appended_at } = *record;
         let command = split(data).filter(|_| kind == LogType::Command).map(|command| command.kind);
         let hash = format!("{:016x}", record.hash());
@@ -43,6 +45,7 @@ impl EntryRow {
             command,
             bytes: data.len(),
             appended_at,
+            body_time: time.filter(|_| appended_at.is_none()).map(|at| at.time),
             hash,
             proves: 0,
         }
@@ -77,7 +80,7 @@ enum Match {
 
 impl LedgerWriter<'_> {
     pub(super) fn write_replayed(&mut self, entry: &Replayed<'_>) -> Written {
-        let row = EntryRow::of(entry.record);
+        let row = EntryRow::of(entry.record, EntryTime::of(entry));
         let idx = row.idx;
         if self.is_undone(idx) {
             return Ok(self.write_undone_entry(&row, entry.step.outcome.word())?);
@@ -115,11 +118,6 @@ impl LedgerWriter<'_> {
         if is_news {
             self.insert_entry(&row, entry.step.outcome.word(), entry.detail())?;
             self.write_changes(idx, entry)?;
-            if let Some(at) = EntryTime::of(entry).filter(|_| row.appended_at.is_none()) {
-                self.ledger
-                    .conn
-                    .run("INSERT OR REPLACE INTO entry_time VALUES (?, ?)", params![idx, time_text(at.time)])?;
-            }
         }
         self.write_changed_tokens(entry)?;
         self.write_entry_specs(entry, is_news)
@@ -154,6 +152,11 @@ impl LedgerWriter<'_> {
     }
 
     fn insert_entry(&self, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<usize> {
+        if let Some(time) = row.body_time {
+            self.ledger
+                .conn
+                .run("INSERT OR REPLACE INTO entry_time VALUES (?, ?)", params![row.idx, time_text(time)])?;
+        }
         self.insert_entry_into("entry VALUES (", row, outcome, detail)
     }
 

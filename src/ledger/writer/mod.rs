@@ -28,6 +28,7 @@ use crate::entry::message_type::MessageTypes;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::questions::spec::JobPasts;
+use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::Bodies;
 use crate::types::{Index, IndexSpan, Term};
@@ -186,7 +187,7 @@ impl Subscriber for LedgerWriter<'_> {
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         let proves = committed::proves(record, decode(record).map(Ok).as_ref(), || None);
-        self.waiting.push(EntryRow::of(record));
+        self.waiting.push(EntryRow::of(record, EntryTime::of_record(record)));
         self.waiting.last_mut().into_iter().for_each(|row| row.proves = proves.map_or(0, |last| int(last.0)));
         self.attempt(|writer| Ok(writer.write_requested_tokens(record)?));
         if self.keeps_specs && !self.is_undone(int(record.index.0)) {

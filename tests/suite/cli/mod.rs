@@ -1,5 +1,6 @@
 //! Tests what all commands share: operands, errors, help, and output to a terminal or a pipe.
 
+mod backups;
 mod bad_input;
 #[cfg(unix)]
 mod help_examples;

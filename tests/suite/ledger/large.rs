@@ -1,4 +1,4 @@
-//! A ledger with more events than one page, and more entries than lie between two samples of its times.
+//! A ledger with more events than one page.
 
 use jiff::{SignedDuration, Timestamp};
 use raftscope::ledger::{LedgerFile, LedgerReader};
@@ -17,7 +17,7 @@ fn ledger() -> (TempDir, String) {
     run_to(0, &["audit", "--db", &path, &fixture("night-1/server.tar.gz")]);
     let more = format!(
         "WITH RECURSIVE n (idx) AS (SELECT {FIRST} UNION ALL SELECT idx + 1 FROM n WHERE idx < {LAST})
-         INSERT INTO entry SELECT idx, 2, 'LogCommand', NULL, 1, strftime('%FT%TZ', '2027-01-01', idx || ' seconds'),
+         INSERT INTO entry SELECT idx, 2, 'LogCommand', NULL, 1, strftime('%FT%T.000000000Z', '2027-01-01', idx || ' seconds'),
                                   'applied', NULL, '' FROM n;
          INSERT INTO event (idx, time, kind, namespace, job, text, scope)
          SELECT idx, appended_at, 'updated', 'default', iif(idx = {LAST}, 'latecomer', 'busy'), value, 'cluster'
@@ -56,7 +56,7 @@ fn a_name_on_the_last_page_is_found_and_suggested() {
 }
 
 #[test]
-fn times_between_samples_select_the_right_events() {
+fn times_select_their_own_entries() {
     let (_dir, path) = ledger();
     let ledger = LedgerFile::open(path.as_ref()).unwrap().unwrap();
     let start: Timestamp = "2027-01-01T00:00:00Z".parse().unwrap();
@@ -64,7 +64,7 @@ fn times_between_samples_select_the_right_events() {
     for since in (500..60_000).step_by(4999) {
         let until = LAST - since;
         let (from, to) = ledger.span(&Range { since: time(since), until: time(until) }, ()).unwrap().entries.unwrap();
-        assert_eq!((from.0.div_ceil(10), to.0 / 10), (since.div_ceil(10), until / 10), "{since}");
+        assert_eq!((from.0, to.0), (since, until), "{since}");
     }
 }
 

@@ -15,3 +15,4 @@ pub mod queries;
 mod recording;
 mod released;
 mod rows;
+mod times;

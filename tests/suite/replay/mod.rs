@@ -1,5 +1,6 @@
 //! Tests the state machine and the replay loop, and compares them with the recorded answers of real Nomad servers.
 
+mod backups;
 mod corners;
 mod costs;
 mod equals_nomad;

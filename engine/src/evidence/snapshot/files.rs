@@ -112,7 +112,8 @@ pub fn in_dir(dir: &Dir) -> Option<Snapshot> {
         None => directory_promise(&meta, &name, &path, &mut problems),
     };
     let is_leftover = name.ends_with(UNFINISHED);
-    Some(Snapshot { info: info(path, meta, &state, problems), state, promise, is_leftover, verdict: OnceLock::new() })
+    let info = info(path, meta, &state, problems);
+    Some(Snapshot { info, state, promise, is_leftover, verdict: OnceLock::new(), backup_source: None })
 }
 
 /// A `state.bin` alone: what is before it in the log cannot be told, so the index is that of its tables.
@@ -125,7 +126,14 @@ pub fn bare(state: File) -> Result<Snapshot, EvidenceError> {
 fn without_meta(path: String, index: u64, state: File, problems: Vec<String>) -> Snapshot {
     let meta = Meta { index, ..Meta::default() };
     let info = SnapshotInfo { id: None, ..info(path, meta, &state, problems) };
-    Snapshot { info, state, promise: Promise::default(), is_leftover: false, verdict: OnceLock::new() }
+    Snapshot {
+        info,
+        state,
+        promise: Promise::default(),
+        is_leftover: false,
+        verdict: OnceLock::new(),
+        backup_source: None,
+    }
 }
 
 fn info(path: String, meta: Meta, state: &File, problems: Vec<String>) -> SnapshotInfo {

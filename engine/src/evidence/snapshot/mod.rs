@@ -9,6 +9,7 @@ pub mod stream;
 
 use std::io::{self, Read};
 use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use sha2::{Digest, Sha256};
@@ -56,6 +57,7 @@ pub struct Snapshot {
     /// Its server was still writing it, or removing it.
     is_leftover: bool,
     verdict: OnceLock<Integrity>,
+    backup_source: Option<PathBuf>,
 }
 
 /// What comparing the state with its checksum came to.
@@ -69,6 +71,17 @@ pub enum Integrity {
 impl Snapshot {
     pub fn info(&self) -> &SnapshotInfo {
         &self.info
+    }
+
+    /// The file or folder in which the user gave this snapshot as a backup. It is `None` for the server's own
+    /// snapshots.
+    #[doc(hidden)]
+    pub fn backup_source(&self) -> Option<&Path> {
+        self.backup_source.as_deref()
+    }
+
+    pub(crate) fn into_backup(self, source: &Path) -> Self {
+        Snapshot { backup_source: Some(source.to_path_buf()), ..self }
     }
 
     pub(super) fn is_leftover(&self) -> bool {

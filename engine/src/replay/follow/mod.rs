@@ -21,7 +21,7 @@ mod version;
 
 use std::borrow::Cow;
 use std::ops::{ControlFlow, RangeInclusive};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
@@ -106,6 +106,8 @@ impl Bodies for FollowedBodies {
 pub struct Follower {
     plan: FollowPlan,
     tail: LogTail,
+    /// The files and folders with backups, until the first start has read them.
+    backups: Vec<PathBuf>,
     bodies: FollowedBodies,
     cause: StartCause,
     /// The index of the last entry that the caller has received since the start.
@@ -122,6 +124,7 @@ impl Follower {
         Follower {
             tail: LogTail::new(path, plan.committed_only),
             plan,
+            backups: Vec::new(),
             bodies: FollowedBodies::default(),
             cause: StartCause::First,
             heard: None,
@@ -136,6 +139,12 @@ impl Follower {
     pub fn reading_ahead(self, interval: Duration) -> Self {
         self.tail.read_ahead(interval);
         self
+    }
+
+    /// Lets the first replay start from the backups in these files and folders too.
+    #[doc(hidden)]
+    pub fn use_backups(&mut self, paths: &[PathBuf]) {
+        self.backups = paths.to_vec();
     }
 
     pub fn bodies(&self) -> FollowedBodies {
@@ -169,6 +178,7 @@ impl Follower {
         if self.tail.is_empty() {
             return Ok(None);
         }
+        self.tail.add_backups(&std::mem::take(&mut self.backups), &mut notes)?;
         self.tail.mirror().hold_snapshots_from(Index(0));
         let evidence = self.tail.evidence();
         evidence.window.notes.iter().for_each(|note| notes.note(note.as_str()));

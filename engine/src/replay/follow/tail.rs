@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use crate::entry::message::Message;
 use crate::entry::message_type::number_of;
+use crate::error::Error;
 use crate::evidence::mirror::{Departure, Mirror};
 use crate::evidence::snapshot::{Snapshot, SnapshotInfo};
 use crate::evidence::{Evidence, EvidenceError, LogType};
-use crate::replay::committed;
 use crate::replay::notes::Notes;
+use crate::replay::{backups, committed};
 use crate::types::Index;
 
 /// The number of consecutive reads that must run into trouble before a warning is given. A running server's files are
@@ -131,6 +132,15 @@ impl LogTail {
             });
             self.unproven.push(range);
         }
+    }
+
+    /// Adds the backups in these files and folders, as far as they fit the entries that have been read.
+    pub fn add_backups(&mut self, paths: &[PathBuf], notes: impl Notes) -> Result<(), Error> {
+        let evidence = self.mirror().evidence(self.counted);
+        let backups = backups::fitting(&evidence, paths, notes)?;
+        self.proven = backups.iter().map(|backup| backup.info().index).fold(self.proven, Index::max);
+        self.mirror().add_backups(backups);
+        Ok(())
     }
 
     pub fn newest_snapshot(&self, up_to: Index) -> Option<SnapshotInfo> {
