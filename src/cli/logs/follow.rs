@@ -22,7 +22,8 @@ pub(super) fn print(mut command: LogsCommand, path: &Path, reporter: &Reporter) 
         command.output.style.width = None;
     }
     let plan = command.replay_flags().follow_plan(command.range.get(), &command.rows.types)?;
-    let mut following = Following::open(path, FollowPlan { whole_log: command.needs_replay(), ..plan }, reporter)?;
+    let mut following =
+        command.replay_flags().follow(path, FollowPlan { whole_log: command.needs_replay(), ..plan }, reporter)?;
     let reporter = &reporter.immediate();
     let mut pass = Pass::new(&command, Index(0), command.output.rows(row::FIELDS), reporter);
     if command.needs_replay() {

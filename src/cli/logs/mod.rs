@@ -15,6 +15,7 @@ use raftscope::replay::rules::RulesName;
 use raftscope::replay::{self, Replayed};
 use raftscope::types::Index;
 
+use super::backup::BackupFlag;
 use super::exit::Exit;
 use super::flags::{Output, PathArg, RangeFlags, ReplayFlags, Selection};
 use super::terminal::Reporter;
@@ -50,7 +51,7 @@ pub struct LogsCommand {
     rules: Vec<RulesName>,
     /// Also print entries that the log has dropped and whose bytes are still in the file: older copies, removed and
     /// replaced entries, and those of damaged pages. They come after the log and are marked.
-    #[arg(long, conflicts_with = "resolve")]
+    #[arg(long, conflicts_with_all = ["resolve", "backup"])]
     salvage: bool,
     /// Keep printing entries as a running server appends them.
     #[arg(long, conflicts_with_all = ["resolve", "salvage"])]
@@ -58,6 +59,8 @@ pub struct LogsCommand {
     /// Leave out the entries that are not proven to be committed.
     #[arg(long, conflicts_with = "salvage", hide_short_help = true)]
     committed_only: bool,
+    #[command(flatten)]
+    backups: BackupFlag,
     #[command(flatten)]
     range: RangeFlags,
     #[command(flatten)]
@@ -76,10 +79,13 @@ impl LogsCommand {
             return salvage::print(&self, &path, reporter);
         }
         let mut out = self.output.rows(row::FIELDS);
-        let evidence = replay::open(&path)?;
-        self.rows.filter.check(&evidence)?;
-        evidence.window.notes.iter().for_each(|n| reporter.note(n.as_str()));
-        let evidence = if self.committed_only { committed_part(evidence, reporter)? } else { evidence };
+        let mut source = replay::ReplaySource::open(&path, reporter)?;
+        source.add_backups(&self.backups.paths, reporter)?;
+        self.rows.filter.check(&source.evidence)?;
+        if self.committed_only {
+            source.leave_out_uncommitted(reporter)?;
+        }
+        let evidence = source.evidence;
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
             evidence::check_empty(log, &evidence.window.path)?;
@@ -89,16 +95,25 @@ impl LogsCommand {
         let Some((from, to)) = self.range.get().resolve(log, first, last, reporter)? else {
             return out.finish().map(|()| Exit::Success);
         };
+        let missing = self.range.get().until.map(|until| until.missing_after(&evidence, to)).transpose()?.flatten();
         let (from, to) = self.rows.filter.index_bounds(from, to);
         let mut pass = Pass::new(&self, last, out, reporter);
         let mut listed = ListedLog::new(&self, evidence, reporter)?;
         listed.list(&mut pass, from, to)?;
         pass.look_behind(&*listed.evidence.log, to)?;
+        if let Some(gap) = missing.filter(|_| !pass.is_done()) {
+            pass.damage(&gap);
+        }
         pass.end()
     }
 
     fn replay_flags(&self) -> ReplayFlags {
-        ReplayFlags { rules: self.rules.clone(), committed_only: self.committed_only, ..ReplayFlags::default() }
+        ReplayFlags {
+            backups: self.backups.clone(),
+            rules: self.rules.clone(),
+            committed_only: self.committed_only,
+            ..ReplayFlags::default()
+        }
     }
 
     fn needs_replay(&self) -> bool {
@@ -109,13 +124,6 @@ impl LogsCommand {
     fn replay_reporter(&self, reporter: &Reporter) -> Reporter {
         if self.resolve { reporter.clone() } else { reporter.muted() }
     }
-}
-
-fn committed_part(evidence: Evidence, reporter: &Reporter) -> Result<Evidence, Error> {
-    let proven = replay::committed::by_snapshots(&evidence);
-    let mut source = replay::ReplaySource { evidence, proven, altered: Vec::new() };
-    source.leave_out_uncommitted(reporter)?;
-    Ok(source.evidence)
 }
 
 /// The index of the restore that left this gap. The listing can end inside the skipped indexes.
