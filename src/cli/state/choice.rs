@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use raftscope::error::Error;
-use raftscope::filter::{EntryType, Facts, JobFact};
+use raftscope::filter::{EntryType, Facts, JobFact, launcher};
 use raftscope::fsm::table::TableName;
 use raftscope::history::senders::token;
 use raftscope::questions::diff::TableRows;
@@ -89,7 +89,8 @@ impl RowChoice<'_> {
             (TableName::Jobs | TableName::JobVersions, _) => (named("ParentID"), named("Status")),
             (_, Some(id)) => {
                 let job = self.replay.state().job(&JobKey::new(namespace.as_deref().unwrap_or_default(), &**id));
-                let parent = job.map(|job| job.parent_id.to_string()).unwrap_or_default();
+                // Evaluations and allocations can outlive a child, whose ID still names its parent.
+                let parent = job.map(|job| &*job.parent_id).or_else(|| launcher(id)).unwrap_or_default().to_owned();
                 (Some(parent.into()), job.map(|job| job.status.as_str().to_owned().into()))
             }
             (_, None) => (None, None),

@@ -133,3 +133,16 @@ fn no_secret_of_the_log_is_in_the_state() {
         assert!(!other.is_empty());
     }
 }
+
+#[test]
+fn a_filter_by_parent_finds_the_evaluations_of_children_that_are_gone() {
+    let state = |filter: &[&str]| {
+        run_to(0, &[&["state", "--tables", "Jobs,Evals"], filter, &[&fixture("real-1.0.4/s2")]].concat()).json()
+    };
+    let whole = state(&[]);
+    let mut of_children = whole["Evals"].as_array().unwrap().clone();
+    of_children.retain(|eval| eval["JobID"].as_str().unwrap().starts_with("horizontal_hey/"));
+    let jobs = whole["Jobs"].as_array().unwrap();
+    assert!(of_children.iter().any(|eval| jobs.iter().all(|job| job["ID"] != eval["JobID"])));
+    assert_eq!(state(&["--filter", "parent=horizontal_hey"])["Evals"], json!(of_children));
+}
