@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use tempfile::Builder;
 
 /// A file that gets its name when it is complete. Until then it has none, so a run that is killed leaves nothing behind.
+/// Only a kill during [`OutputFile::finish`] can leave a hidden copy, whose name ends with `.partial`.
 #[derive(Debug)]
 pub struct OutputFile {
     pub file: File,

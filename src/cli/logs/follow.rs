@@ -55,7 +55,7 @@ fn follow_entries(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), 
     Ok(())
 }
 
-/// A replay that starts over hears of old entries again. Only those that a new leader replaced are printed again.
+/// A replay that starts over delivers old entries again. Only those that a new leader replaced are printed again.
 fn follow_replay(following: &mut Following, pass: &mut Pass<'_>) -> Result<(), Error> {
     let mut next = Index(0);
     while let Some(mut replay) = following.start()? {

@@ -38,7 +38,7 @@ const REMEMBERED_ROWS: usize = 100_000;
 /// An entry with the jobs that it belongs to.
 pub struct AttributedEntry<'a> {
     pub facts: Facts<'a>,
-    /// The first so many of the jobs in `facts` are named by the entry, directly or through an ID.
+    /// The number of jobs at the start of `facts` that the entry names, directly or through an ID.
     pub named_jobs: usize,
     /// False if the entry may also belong to jobs that the evidence does not show.
     pub is_complete: bool,

@@ -23,7 +23,7 @@ use crate::support::{cases, full};
 /// Nomad 1.9.7 with two namespaces, children, a lost node, a reconcile and a garbage collection.
 const WHOLE: &str = "reports/job-filters/whole.tar.xz";
 
-/// The same log after a compaction. Its oldest snapshot comes after the last entry of [`WHOLE`].
+/// This is the log of [`WHOLE`] after a compaction. Its oldest snapshot comes after the last entry of that copy.
 const COMPACTED: &str = "reports/job-filters/compacted.tar.xz";
 
 const RECORDINGS: [&str; 8] = [
