@@ -174,12 +174,19 @@ impl<'a> Checks<'a> {
     pub fn restore(&mut self, backup: &str, acts: &[Act]) {
         stdout_of(self.agent.nomad(self.agent.root_secret(), "operator snapshot restore").arg(backup));
         let copy = self.log(acts);
-        raftscope(&["info", &copy]);
+        let info = json(&["info", &copy]);
+        let snapshots = info["snapshots"].as_array().unwrap();
         for source in [&copy, &self.ledger()] {
             let mut events = history(&[source]);
             events.retain(|event| index(event) > *acts.last().unwrap().entries.end());
-            let [restore] = &events[..] else { panic!("{source}: {events:#?}") };
-            assert!(text(restore, "text").ends_with("; brought back job work; removed job late"), "{restore}");
+            let [restore, rest @ ..] = &events[..] else { panic!("{source} lacks the restore") };
+            // The client can change its node between the backup and the restore.
+            let jobs = text(restore, "text").trim_end_matches("; rolled back node live");
+            assert!(jobs.ends_with("; brought back job work; removed job late"), "{restore}");
+            // Now and then, raft takes a snapshot right after a restore, and so deletes the last one from before it.
+            let has_earlier_state = snapshots.iter().any(|snapshot| index(snapshot) < index(restore));
+            let expected: &[&str] = if has_earlier_state { &[] } else { &["gap"] };
+            assert_eq!(Vec::from_iter(rest.iter().map(|event| text(event, "kind"))), expected, "{source}: {events:#?}");
             assert!(raftscope(&["spec", "late", source]).contains("late"));
         }
         self.specs(&[&copy, &self.ledger()]);
