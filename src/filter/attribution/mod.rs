@@ -7,7 +7,7 @@
 //!    remembers those of deleted rows, because clients and schedulers still name them for a while.
 //! 3. The jobs whose rows it writes, such as a parent whose summary counts a child. A replay shows these writes.
 //!
-//! Entries before the oldest snapshot, or after a gap, have no state. For them, a `Survey` of the snapshots and the
+//! Entries before the oldest snapshot, or after a gap, have no state. For them, a `JobSurvey` of the snapshots and the
 //! other entries supplies the second group and estimates the third. Where that fails, the result is marked as
 //! incomplete.
 
@@ -30,7 +30,7 @@ use crate::replay::{Replay, Replayed};
 use crate::rows::{LogBodies, StateRow};
 use crate::types::JobKey;
 use owners::{OwnedRow, Owners, key_in, key_of, service_alloc};
-use survey::Survey;
+use survey::JobSurvey;
 
 /// The owners of at least this many deleted rows are remembered. The limit bounds the memory of `--follow`.
 const REMEMBERED_ROWS: usize = 100_000;
@@ -57,7 +57,7 @@ impl<'a> AttributedEntry<'a> {
 /// Attributes the entries of one log to their jobs.
 pub struct Attribution {
     evidence: Arc<Evidence>,
-    survey: Survey,
+    survey: JobSurvey,
     /// The owners of rows that the state lacks. When `recent` is full, it replaces `older`.
     recent: Owners,
     older: Owners,
@@ -66,12 +66,12 @@ pub struct Attribution {
 impl Attribution {
     /// Knows only what later calls teach it. That is enough for a caller that reads only replayed entries.
     pub fn new(evidence: Arc<Evidence>) -> Self {
-        Attribution { evidence, survey: Survey::default(), recent: Owners::default(), older: Owners::default() }
+        Attribution { evidence, survey: JobSurvey::default(), recent: Owners::default(), older: Owners::default() }
     }
 
     /// Also prepares for the entries that have no state. The replay must be at its base.
     pub fn of_whole_log(replay: &Replay) -> Result<Self, EvidenceError> {
-        Ok(Attribution { survey: Survey::of(replay)?, ..Attribution::new(replay.evidence.clone()) })
+        Ok(Attribution { survey: JobSurvey::of(replay)?, ..Attribution::new(replay.evidence.clone()) })
     }
 
     /// Prepares for more entries without a state, after the replay has stopped.

@@ -18,7 +18,7 @@ const JOB_REGISTER: EntryType = EntryType::Command(4);
 const PLAN: EntryType = EntryType::Command(13);
 
 #[derive(Default)]
-pub(super) struct Survey {
+pub(super) struct JobSurvey {
     pub owners: Owners,
     /// The first and the last index at which each job is known to exist.
     lifetimes: HashMap<JobKey, RangeInclusive<Index>>,
@@ -31,10 +31,10 @@ pub(super) struct Survey {
     last_state: Option<Index>,
 }
 
-impl Survey {
+impl JobSurvey {
     /// Reads nothing if the replay, which must be at its base, has a state for every entry.
     pub fn of(replay: &Replay) -> Result<Self, EvidenceError> {
-        let mut survey = Survey { chosen: Some(replay.chosen.clone()), ..Survey::default() };
+        let mut survey = JobSurvey { chosen: Some(replay.chosen.clone()), ..JobSurvey::default() };
         let base = replay.base.index();
         if !replay.holdings.holes.is_empty() {
             // Rows from before a hole can be named inside it, and so can those of the snapshot that ends it.

@@ -160,6 +160,11 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
         "since" | "until" | "last-index" => &["17", "-2", "03:45:01", "2026-02-03T03:46:01Z", "1m", "99", "yesterday"],
         "from-index" => &["17", "@2026-02-03T03:46:01Z"],
         "append" | "baseline" | "write-baseline" => &["OUT/new", "PATH/log.ndjson"],
+        "backup" => &[
+            concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/secrets/with_snapshot/snapshots"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/secrets/canary.snap"),
+            "PATH/log.ndjson",
+        ],
         "interval" | "batch-wait" | "retention" => &["1s", "x"],
         "metrics-listen" => &["no-port"],
         "limit" | "metrics-limit" | "batch-size" | "cancel-after" | "pause-after" => &["1", "x"],
