@@ -161,7 +161,10 @@ impl ReplaySource {
             notes.note(format!("{path}: the log is empty"));
             return Ok(None);
         };
-        let mut snapshots = SnapshotCache::default();
+        // The last state starts from the newest snapshot. Older ones then only serve to infer the version.
+        let wants_last_state = plan.purpose == Purpose::State && plan.range.until.is_none();
+        let first_needed = holdings.snapshots.last().copied().filter(|_| wants_last_state);
+        let mut snapshots = SnapshotCache::needed_from(first_needed.unwrap_or_default());
         let mut chosen = match plan.rules.rules(&mut notes) {
             Some(rules) => Chosen::new(rules, RulesFrom::Flag),
             None => infer::infer(&evidence, &holdings, &plan.types, &mut snapshots)?,

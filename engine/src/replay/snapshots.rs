@@ -94,12 +94,19 @@ fn listed<'c>(counts: impl IntoIterator<Item = (&'c u8, &'c u64)>) -> String {
 pub struct SnapshotCache {
     kept: BTreeMap<Index, DecodedSnapshot>,
     damage: BTreeMap<Index, String>,
+    /// No replay will start before this index, so the states of earlier snapshots are given away instead of copied.
+    first_needed: Index,
 }
 
 impl SnapshotCache {
+    pub(super) fn needed_from(first_needed: Index) -> Self {
+        SnapshotCache { first_needed, ..SnapshotCache::default() }
+    }
+
     /// A copy of the state at `base`.
     pub fn state(&mut self, evidence: &Evidence, base: Base, rules: &Rules) -> Result<State, EvidenceError> {
         match base {
+            Base::Snapshot(index) if index < self.first_needed => Ok(self.take(evidence, index, rules)?.state),
             Base::Snapshot(index) => Ok(self.get(evidence, index, rules)?.state.clone()),
             Base::Empty | Base::Nothing(_) => Ok(State::new(rules.node_pools)),
         }
