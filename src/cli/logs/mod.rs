@@ -4,6 +4,7 @@
 //! which `--resolve` and filters by job need. `follow.rs` and `salvage.rs` implement the options of the same names.
 
 use std::ops::ControlFlow;
+use std::path::Path;
 
 use clap::Args;
 use raftscope::error::Error;
@@ -79,13 +80,7 @@ impl LogsCommand {
             return salvage::print(&self, &path, reporter);
         }
         let mut out = self.output.rows(row::FIELDS);
-        let mut source = replay::ReplaySource::open(&path, reporter)?;
-        source.add_backups(&self.backups.paths, reporter)?;
-        self.rows.filter.check(&source.evidence)?;
-        if self.committed_only {
-            source.leave_out_uncommitted(reporter)?;
-        }
-        let evidence = source.evidence;
+        let evidence = self.open(&path, reporter)?;
         let log = &*evidence.log;
         let Some((first, last)) = log.bounds() else {
             evidence::check_empty(log, &evidence.window.path)?;
@@ -105,6 +100,23 @@ impl LogsCommand {
             pass.damage(&gap);
         }
         pass.end()
+    }
+
+    fn open(&self, path: &Path, reporter: &Reporter) -> Result<Evidence, Error> {
+        // Opening a source reads every snapshot in full, which a plain listing does not need.
+        if !self.committed_only && self.backups.paths.is_empty() {
+            let evidence = replay::open(path)?;
+            self.rows.filter.check(&evidence)?;
+            evidence.window.notes.iter().for_each(|note| reporter.note(note.as_str()));
+            return Ok(evidence);
+        }
+        let mut source = replay::ReplaySource::open(path, reporter)?;
+        source.add_backups(&self.backups.paths, reporter)?;
+        self.rows.filter.check(&source.evidence)?;
+        if self.committed_only {
+            source.leave_out_uncommitted(reporter)?;
+        }
+        Ok(source.evidence)
     }
 
     fn replay_flags(&self) -> ReplayFlags {

@@ -259,3 +259,27 @@ fn entries_that_name_only_ids_are_resolved_through_the_state() {
     }
     refused(&["logs", "--rules", "1.0.4", &hey], &["--resolve"]);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_plain_listing_does_not_read_every_snapshot() {
+    const SIZE: u64 = 64 << 20;
+    let dir = tempfile::tempdir().unwrap();
+    commands::copy_tree(fixture("compacted_with_overlap").as_ref(), dir.path());
+    let snapshot = dir.path().join("snapshots/2-91-1");
+    commands::copy_tree(&dir.path().join("snapshots/2-90-1770105875943"), &snapshot);
+    std::fs::File::options().write(true).open(snapshot.join("state.bin")).unwrap().set_len(SIZE).unwrap();
+    let mut meta: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(snapshot.join("meta.json")).unwrap()).unwrap();
+    meta["ID"] = "2-91-1".into();
+    meta["Index"] = 91.into();
+    meta["Size"] = SIZE.into();
+    std::fs::write(snapshot.join("meta.json"), meta.to_string()).unwrap();
+
+    // The counters of a process include those of the children that it has waited for.
+    let script = r#""$0" logs "$1" >/dev/null && grep rchar /proc/$$/io; exit"#;
+    let mut shell = std::process::Command::new("sh");
+    let output = shell.args(["-c", script, env!("CARGO_BIN_EXE_raftscope")]).arg(dir.path()).output().unwrap();
+    let read: u64 = String::from_utf8(output.stdout).unwrap().trim().strip_prefix("rchar: ").unwrap().parse().unwrap();
+    assert!(read < SIZE / 2, "{read} bytes were read");
+}
