@@ -67,7 +67,8 @@ fn a_bad_deploy_pages_once_and_healthy_work_never() {
     let allocs = api(&cluster, "GET", "job/pay/allocations", Value::Null);
     let busy = allocs.as_array().unwrap().iter().find(|alloc| alloc["DesiredStatus"] == "run").unwrap();
     assert!(clients.iter().any(|(_, id)| busy["NodeID"] == **id));
-    stdout_of(&mut cluster.nomad(&format!("node drain -enable -yes {}", text(busy, "NodeID"))));
+    // Now and then, Nomad does not migrate the allocation before the deadline, which is an hour by default.
+    stdout_of(&mut cluster.nomad(&format!("node drain -enable -yes -deadline 30s {}", text(busy, "NodeID"))));
     monitoring.wait_for("sum(raftscope_job_working_allocations{job_id=\"pay\"})", 6.0);
     monitoring.wait_for("count(raftscope_problem_start_timestamp_seconds{check=\"node_ineligible\"})", 3.0);
 
