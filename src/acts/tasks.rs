@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::entry::body::task_events::{self, TaskEvent, TaskState};
 use crate::entry::redact::{Redactor, Secrecy, SecretCollector, secret_part_of_command};
 use crate::rows::Row;
@@ -119,8 +121,8 @@ pub(crate) enum TaskStep {
     /// Earlier events dropped out of the client's list before they were read.
     Missed,
     Started,
-    /// The client stopped or restarted the task on request.
-    Interrupted,
+    /// The client stopped or restarted a task that had not failed.
+    Interrupted(Interruption),
     /// The task exited with 0, and stays ended.
     Finished,
     Failed(TaskFailure),
@@ -130,6 +132,62 @@ pub(crate) enum TaskStep {
     Preparing,
     /// A user or a template had the client send the task a signal.
     Signalled,
+    /// The client called the task's allocation unhealthy, with this reason.
+    Unhealthy(ClientMessage),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Interruption {
+    Restart(RestartReason),
+    /// The client began to stop the task. Its message says how long it waits before it uses force.
+    Kill(ClientMessage),
+    /// The task ends because another task of its allocation has ended, or it had exited already.
+    Cleanup,
+}
+
+/// Why a client restarted a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RestartReason {
+    /// Somebody asked for the restart.
+    Request,
+    /// The task failed, and its restart policy applied.
+    Crash,
+    /// A template with `change_mode = "restart"` was rendered again.
+    Template,
+    /// A health check with `check_restart` failed.
+    Check,
+    /// The task got a new Vault token or workload identity.
+    Credential,
+    /// The client gave a reason that raftscope does not know.
+    Other,
+}
+
+impl RestartReason {
+    /// Reads the reason of an event with the type [`RESTART_SIGNAL`].
+    pub fn of_signal(event: &TaskEvent<'_>) -> Self {
+        let reason = if event.reason().is_empty() { &*event.message } else { event.reason() };
+        let prefixes = [
+            ("User", RestartReason::Request),
+            ("Template", RestartReason::Template),
+            ("healthcheck", RestartReason::Check),
+            ("Vault", RestartReason::Credential),
+            ("Identity", RestartReason::Credential),
+        ];
+        prefixes.iter().find(|(prefix, _)| reason.starts_with(prefix)).map_or(RestartReason::Other, |known| known.1)
+    }
+
+    /// The clause that follows "because".
+    pub fn words(self) -> &'static str {
+        match self {
+            RestartReason::Request => "somebody asked for it",
+            RestartReason::Crash => "the task failed",
+            RestartReason::Template => "a template changed",
+            RestartReason::Check => "a health check failed",
+            RestartReason::Credential => "the task got a new token",
+            RestartReason::Other => "its client asked for it",
+        }
+    }
 }
 
 /// What a pending task waits for, by its last event.
@@ -182,6 +240,8 @@ pub(crate) struct TaskReader {
     is_asked_to_end: Option<bool>,
     /// An exit that is a failure only if the client goes on to apply the restart policy.
     doubtful_exit: Option<TaskFailure>,
+    /// Another task of the allocation has ended, so the kill that follows is routine.
+    is_cleaning_up: bool,
 }
 
 impl TaskReader {
@@ -192,6 +252,12 @@ impl TaskReader {
         if let Some(first) = task.events.first().filter(|first| known.is_none() && first.kind != "Received") {
             *self = TaskReader::default();
             news.push(TaskNews { time: first.time, step: TaskStep::Missed, is_final: false });
+        }
+        // A task that runs has started, even if later events have pushed the start out of the list.
+        let is_start_lost = task.state == "running" && task.events.iter().all(|event| event.kind != "Started");
+        if let Some(first) = task.events.first().filter(|_| known.is_none() && is_start_lost) {
+            self.is_asked_to_end = Some(false);
+            news.push(TaskNews { time: first.time, step: TaskStep::Started, is_final: false });
         }
         for event in task.events.iter().skip(known.map_or(0, |known| known + 1)) {
             let is_final = event.kind == "Not Restarting";
@@ -209,7 +275,7 @@ impl TaskReader {
         let cannot_start = |step| Some(TaskStep::Failed(TaskFailure::Start { step, message: message() }));
         match &*event.kind {
             "Started" => {
-                (self.is_asked_to_end, self.doubtful_exit) = (Some(false), None);
+                (self.is_asked_to_end, self.doubtful_exit, self.is_cleaning_up) = (Some(false), None, false);
                 Some(TaskStep::Started)
             }
             "Restart Signaled" | "Killing" | "Leader Task Dead" | "Sibling Task Failed" | "Main Tasks Dead" => {
@@ -217,7 +283,16 @@ impl TaskReader {
                 match (event.fails_task && event.kind == "Killing") || event.reason().starts_with("healthcheck") {
                     true if was_asked.is_none() && event.fails_task => cannot_start("setup failure".to_owned()),
                     true => Some(TaskStep::Failed(TaskFailure::Killed(message()))),
-                    false => Some(TaskStep::Interrupted),
+                    false => Some(TaskStep::Interrupted(match &*event.kind {
+                        RESTART_SIGNAL => Interruption::Restart(RestartReason::of_signal(event)),
+                        "Killing" if self.doubtful_exit.is_none() && !self.is_cleaning_up => {
+                            Interruption::Kill(message())
+                        }
+                        _ => {
+                            self.is_cleaning_up = true;
+                            Interruption::Cleanup
+                        }
+                    })),
                 }
             }
             "Terminated" if self.is_asked_to_end != Some(true) => {
@@ -240,6 +315,7 @@ impl TaskReader {
             "Template" if event.message.starts_with("Missing") => Some(TaskStep::Waiting(message())),
             "Driver" => Some(TaskStep::Preparing),
             "Signaling" => Some(TaskStep::Signalled),
+            "Alloc Unhealthy" => Some(TaskStep::Unhealthy(message())),
             _ => None,
         }
     }

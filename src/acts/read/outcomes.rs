@@ -111,7 +111,7 @@ impl ActReader<'_> {
     fn ending(&self, tasks: &AllocTasks<'_>, has_failed: bool, earlier: EarlierReport) -> RunEnding {
         let is_end = |news: &TaskNews| {
             matches!(news.step, TaskStep::Failed(_) | TaskStep::Finished)
-                || (!has_failed && news.step == TaskStep::Interrupted)
+                || (!has_failed && matches!(news.step, TaskStep::Interrupted(_)))
         };
         // Sidecars are stopped when the tasks that do the work have ended.
         let is_sidecar = |task: &TaskState<'_>| task.events.iter().any(|event| event.kind.ends_with(" Dead"));
@@ -120,7 +120,7 @@ impl ActReader<'_> {
         });
         if has_failed {
             RunEnding::Failed(ends.find_map(|(name, step)| self.trouble(name, &step?, earlier.job)))
-        } else if ends.clone().any(|(_, step)| step == Some(TaskStep::Interrupted)) {
+        } else if ends.clone().any(|(_, step)| matches!(step, Some(TaskStep::Interrupted(_)))) {
             RunEnding::Stopped
         } else if ends.any(|(_, step)| step == Some(TaskStep::Finished)) {
             RunEnding::Succeeded

@@ -147,7 +147,7 @@ impl TrackedTask {
                 let since = self.waiting.as_ref().map_or(context.at, |wait| wait.since);
                 self.waiting = Some(Box::new(TemplateWait { since, message }));
             }
-            TaskStep::Waiting(_) => {}
+            TaskStep::Waiting(_) | TaskStep::Unhealthy(_) => {}
             TaskStep::Signalled => self.signal = Some(Box::new(Signal { reported: context.at, sent: time })),
             // A worker that exits with 0 and is restarted works as designed.
             TaskStep::Failed(TaskFailure::CLEAN_EXIT)
@@ -158,7 +158,7 @@ impl TrackedTask {
             // A hook can fail after the start, as when no server takes the task's services. The task runs on.
             TaskStep::Failed(TaskFailure::Start { step, .. }) if attempt.is_some() && step == "task hook failed" => {}
             TaskStep::Finished => (self.running_since, self.run, self.good) = (None, None, attempt.or(self.good)),
-            TaskStep::Interrupted => {
+            TaskStep::Interrupted(_) => {
                 self.running_since = None;
                 let is_over = |run: &FailureRun| {
                     run.count == 1
