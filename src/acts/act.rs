@@ -11,6 +11,7 @@ use super::placement::UnplacedGroup;
 use super::released::ReleasedEvent;
 use super::senders::Sender;
 use super::storage::{ClaimState, PluginHealth, PluginRole};
+use super::tasks::RestartReason;
 use super::trouble::{FailedTask, TaskEventFacts, Trouble};
 use super::{ActSummary, ObjectRef};
 use crate::fsm::id::{Id, Word};
@@ -213,6 +214,9 @@ pub(crate) enum JobAction {
     RunEnded {
         ending: RunEnding,
         nanos: Option<i64>,
+        /// What stopped a run that was killed.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        cause: Option<StopCause>,
     },
     Stopped,
     Purged,
@@ -282,8 +286,56 @@ pub(crate) enum RunEnding {
     Failed(Option<TaskTrouble>),
     /// It exceeded `max_run_duration`.
     TimedOut,
+    /// The client killed it before its work was done.
     Stopped,
     Lost,
+}
+
+/// Why the servers told an allocation to stop.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum StopCause {
+    Drain(NodeTarget),
+    /// Somebody stopped this one allocation.
+    Request,
+    /// A drain or a request moved the allocation; the evidence does not show which.
+    Migration,
+    JobStop,
+    /// The job was updated, scaled or stopped; the evidence does not show which.
+    JobChange,
+    /// The scheduler made room for this other allocation.
+    Preemption(Id),
+    LostNode,
+}
+
+/// A client's decision to start a task again.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskRestart {
+    pub task: String,
+    /// `None` if the event with the reason has dropped out of the client's list.
+    pub reason: Option<RestartReason>,
+    /// The failure behind a crash or a failed check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trouble: Option<Trouble>,
+    /// A write, shortly before a template's restart, of a variable that the template reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub after: Option<VariableWrite>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct VariableWrite {
+    pub path: String,
+    /// The name of the sender, if the entry has one.
+    pub by: Option<String>,
+    pub index: u64,
+    pub is_deletion: bool,
+}
+
+/// What a client says about a task. The message is `None` if the job, and so its secrets, are unknown.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct TaskMessage {
+    pub task: String,
+    pub message: Option<String>,
 }
 
 /// A task failed, or waits for a template.
@@ -345,6 +397,17 @@ pub(crate) enum AllocAction {
     TaskTrouble(TaskTrouble),
     /// It exceeded `max_run_duration`.
     TimedOut,
+    /// An allocation of a batch job without a parent ended. `nanos` is how long it ran.
+    Ended {
+        ending: RunEnding,
+        nanos: Option<i64>,
+        cause: Option<StopCause>,
+    },
+    TaskRestart(TaskRestart),
+    /// The client began to stop a task that had not ended.
+    TaskKill(TaskMessage),
+    /// The client's reason for calling the allocation unhealthy.
+    Unhealthy(TaskMessage),
     TaskEvent {
         task: String,
         event: TaskEventFacts,
@@ -516,10 +579,13 @@ impl Act {
             Action::Summary(_, ActSummary::Restarted(_)) => Scope::Cluster,
             // Such an event adds nothing to the scaling before it.
             Action::Job(_, J::ScalingEvent(ScalingReport { message: None, is_error: false, .. })) => Scope::Object,
+            // The request has an act of its own.
+            Action::Alloc(_, A::TaskRestart(TaskRestart { reason: Some(RestartReason::Request), .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
             | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
             | Action::Job(_, J::Collected | J::Restored { .. } | J::LostAllocs { .. } | J::BackOnNode { .. })
-            | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut)
+            | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut | A::Ended { .. })
+            | Action::Alloc(_, A::TaskRestart(_) | A::Unhealthy(_))
             | Action::Deployment(_, D::Ended { .. } | D::AutoPromoted)
             | Action::Node(_, N::Restored(_))
             | Action::Object(_, O::Restored(_)) => Scope::Job,

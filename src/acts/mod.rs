@@ -28,6 +28,7 @@ mod subject;
 mod summary;
 mod target;
 pub(crate) mod tasks;
+pub(crate) mod templates;
 pub(crate) mod trouble;
 pub(crate) mod versions;
 
@@ -35,7 +36,7 @@ pub(crate) use act::*;
 pub use act::{Act, ActStanding, Scope};
 pub use facts::{EntryType, Facts, JobFact};
 pub(crate) use message::message;
-pub(crate) use names::{job_key, job_name, short};
+pub(crate) use names::{job_key, job_name, parent_by_name, short};
 pub(crate) use read::{ActReader, carried_evals, decode, is_placement};
 pub use subject::Subject;
 pub(crate) use summary::*;

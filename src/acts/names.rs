@@ -11,6 +11,12 @@ pub(crate) fn job_key(namespace: &str, id: &str) -> JobKey {
     JobKey::new(if namespace.is_empty() { "default" } else { namespace }, id)
 }
 
+/// Servers name children `PARENT/periodic-TIME` and `PARENT/dispatch-…`.
+pub(crate) fn parent_by_name(key: &JobKey) -> Option<JobKey> {
+    let (parent, child) = key.id.rsplit_once('/')?;
+    (child.starts_with("periodic-") || child.starts_with("dispatch-")).then(|| job_key(&key.namespace, parent))
+}
+
 /// `web` or `prod/web`.
 pub(crate) fn job_name(key: &JobKey) -> String {
     if *key.namespace == *"default" { key.id.to_string() } else { key.to_string() }

@@ -133,6 +133,11 @@ impl ObjectAction {
 }
 
 impl Act {
+    /// Whether the history of this allocation, node or the like includes the act, although it is about something else.
+    pub fn is_related_to(&self, id: &str) -> bool {
+        self.related.iter().any(|related| related.id == id)
+    }
+
     /// What it did to this job itself, also if an earlier release recorded it.
     pub(crate) fn on_job(&self, job: &JobKey) -> Option<Cow<'_, JobAction>> {
         match &self.action {

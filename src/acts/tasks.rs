@@ -4,20 +4,13 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::entry::body::task_events::{self, TaskEvent, TaskState};
+use crate::entry::body::task_events::{TaskEvent, TaskState};
 use crate::entry::redact::{Redactor, Secrecy, SecretCollector, secret_part_of_command};
 use crate::rows::Row;
 use crate::types::text::cut;
 
 /// The type of the event with which each restart of a running task begins.
 pub(crate) const RESTART_SIGNAL: &str = "Restart Signaled";
-
-/// When somebody asked to restart a task of the allocation at `offset`, by the client's clock.
-pub(crate) fn requested_restarts(data: &[u8], offset: u64) -> Vec<i64> {
-    let tasks = task_events::read(data, offset).unwrap_or_default().tasks.0;
-    let events = tasks.iter().flat_map(|(_, task)| &task.events);
-    events.filter(|e| e.kind == RESTART_SIGNAL && e.reason().starts_with("User")).map(|event| event.time).collect()
-}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum TaskFailure {

@@ -52,7 +52,7 @@ impl Trouble {
     }
 }
 
-fn quoted(message: &ClientMessage, job: Option<impl Borrow<Row>>) -> Option<String> {
+pub(super) fn quoted(message: &ClientMessage, job: Option<impl Borrow<Row>>) -> Option<String> {
     job.map(|job| message.without_secrets_of(job.borrow()))
 }
 

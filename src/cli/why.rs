@@ -85,7 +85,7 @@ impl WhyCommand {
                 // A restore can change thousands of allocations and evaluations. Their own histories show that.
                 let is_listed = move |event: &Event| event.index == at && event.scope < Scope::Object;
                 let wanted = Wanted { only: Some(Box::new(is_listed)), ..Wanted::default() };
-                self.print(wanted, &mut replay, reporter)?;
+                self.print(wanted, None, &mut replay, reporter)?;
             }
             Question::Entry(_) if !self.filter.is_empty() => {
                 return Err(Error::Usage("why: --by and --filter choose among several entries; leave them out".into()));
@@ -119,21 +119,36 @@ impl WhyCommand {
     }
 
     fn trace(&self, subject: Subject, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
-        let mut wanted = Wanted::default();
+        let (mut wanted, mut traced) = (Wanted::default(), None);
         if matches!(subject, Subject::Alloc(_) | Subject::Eval(_) | Subject::Job(_)) {
             let mut tracer = ChainTracer::default();
             reporter.run(replay, &mut [&mut tracer])?;
-            let id = match &subject {
+            traced = match &subject {
                 Subject::Alloc(id) | Subject::Eval(id) => Some(id.clone()),
                 Subject::Job(job) => latest_work(job, replay.state(), reporter),
                 _ => None,
             };
             replay.rewind()?;
-            if let Some(chain) = id.map(|id| tracer.chain(&id)) {
+            if let Some(chain) = traced.as_ref().map(|id| tracer.chain(id)) {
                 wanted.only = Some(Box::new(move |event| chain.takes(event)));
             }
         }
-        self.print(Wanted { subject: Some(subject), ..wanted }, replay, reporter)
+        self.print(Wanted { subject: Some(subject), ..wanted }, traced.as_ref(), replay, reporter)?;
+        let alloc = traced.and_then(|id| replay.state().alloc(&id));
+        match alloc.filter(|alloc| alloc.is_server_terminal() && alloc.client_status == "running") {
+            Some(alloc) => self.say_still_runs(&alloc.id, reporter),
+            None => Ok(()),
+        }
+    }
+
+    fn say_still_runs(&self, alloc: &Id, reporter: &Reporter) -> Result<(), Error> {
+        let text =
+            format!("{:.8} was told to stop, but still runs, according to its client's last report", alloc.to_string());
+        if self.output.style.format == Format::Table {
+            return self.output.text(&format!("\nAllocation {text}.\n"));
+        }
+        reporter.note(format!("allocation {text}"));
+        Ok(())
     }
 
     /// `--namespace`, `--by` and `--filter` choose among the lines of an answer.
@@ -145,11 +160,19 @@ impl WhyCommand {
         lines
     }
 
-    fn print(&self, wanted: Wanted, replay: &mut Replay, reporter: &Reporter) -> Result<(), Error> {
+    fn print(
+        &self,
+        wanted: Wanted,
+        traced: Option<&Id>,
+        replay: &mut Replay,
+        reporter: &Reporter,
+    ) -> Result<(), Error> {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let history = ActHistory::answering(&wanted, replay, &bodies);
-        if !self.lines(wanted).of_replay(history, replay, reporter)? {
+        let mut lines = self.lines(wanted);
+        lines.traced = traced.map(Id::to_string);
+        if !lines.of_replay(history, replay, reporter)? {
             reporter.note("the log mentions it, but no entry changed it");
         }
         Ok(())

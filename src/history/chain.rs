@@ -30,7 +30,9 @@ pub struct Chain {
 
 impl Chain {
     pub fn takes(&self, event: &Event) -> bool {
-        let is_cause = event.job.is_empty() || (event.scope < Scope::Object && event.job == self.job);
+        // The launch or dispatch of a run is an event of its parent, with the run as its object.
+        let is_of_job = event.job == self.job || event.object == self.job;
+        let is_cause = event.job.is_empty() || (event.scope < Scope::Object && is_of_job);
         let is_there = is_cause || self.neighbours.contains(&event.object);
         self.objects.contains(&event.object) || (is_there && self.moments.contains(&event.index))
     }

@@ -1,10 +1,16 @@
 //! Folds the repeats of an act into one line of a table.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use jiff::SignedDuration;
 
-use crate::acts::{Act, Action, Stamp, Target, TargetKind};
+use crate::acts::tasks::RestartReason;
+use crate::acts::trouble::Trouble;
+use crate::acts::{
+    Act, Action, AllocAction, Effect, JobPart, Scope, Stamp, Target, TargetKind, TaskRestart, TaskTrouble,
+};
+use crate::fsm::id::Id;
+use crate::types::Index;
 use crate::words::{self, Event};
 
 /// Fewer repeats keep their own lines, with their times and indexes.
@@ -18,6 +24,8 @@ pub struct Folded {
     pub act: Act,
     /// Including the act itself.
     times: usize,
+    /// The number of allocations with the repeats.
+    allocs: usize,
     last: Stamp,
 }
 
@@ -25,7 +33,7 @@ impl Folded {
     pub fn event(&self) -> Event {
         let mut event = Event::from(&self.act);
         if self.times > 1 {
-            event.text += &words::repeats(self.times, self.act.at, self.last);
+            event.text += &words::repeats(self.times, self.allocs, self.act.at, self.last);
         }
         event
     }
@@ -33,23 +41,44 @@ impl Folded {
 
 impl From<Act> for Folded {
     fn from(act: Act) -> Self {
-        Folded { times: 1, last: act.at, act }
+        Folded { times: 1, allocs: 1, last: act.at, act }
     }
 }
 
+/// The acts of a series, each with its line.
+type Series = Vec<(usize, Act)>;
+
 /// Each series of repeats becomes one line, in the place of the first. Any other act on the same object ends a series.
-pub fn fold(acts: Vec<Act>) -> Vec<Folded> {
-    let mut all_series: Vec<Vec<(usize, Act)>> = Vec::new();
+///
+/// What clients say about tasks is folded over all allocations of a job instead, however long the pauses are. Such a
+/// series ends with an act that a person sent about the job, or with a line that is too detailed for the job's history.
+pub fn fold(mut acts: Vec<Act>) -> Vec<Folded> {
+    put_kills_first(&mut acts);
+    let mut all_series: Vec<Series> = Vec::new();
     let mut latest: HashMap<(TargetKind, [String; 3]), usize> = HashMap::new();
-    for (line, act) in acts.into_iter().enumerate() {
+    let mut of_tasks: HashMap<[String; 2], HashMap<String, usize>> = HashMap::new();
+    for (line, act) in without_restated_failures(acts).into_iter().enumerate() {
         if act.is_gap() {
             latest.clear();
+            of_tasks.clear();
         }
         let Target { kind, namespace, job, object, .. } = act.target();
+        let job_key = [namespace.clone(), job.clone()];
+        if let Some(report) = common_report(&act) {
+            let at = *of_tasks.entry(job_key).or_default().entry(report).or_insert(all_series.len());
+            match all_series.get_mut(at) {
+                Some(series) => series.push((line, act)),
+                None => all_series.push(vec![(line, act)]),
+            }
+            continue;
+        }
+        if act.listed_in() != Scope::Job {
+            of_tasks.remove(&job_key);
+        }
         // Each try to place a job is another evaluation.
         let (kind, object) = if is_failed_placement(&act) { (TargetKind::Job, String::new()) } else { (kind, object) };
         let at = latest.entry((kind, [namespace, job, object])).or_insert(all_series.len());
-        let goes_on = |series: &&mut Vec<(usize, Act)>| {
+        let goes_on = |series: &&mut Series| {
             series
                 .last()
                 .is_some_and(|(before, last)| repeats(&act, last) && (before + 1 == line || is_soon(&act, last)))
@@ -62,18 +91,76 @@ pub fn fold(acts: Vec<Act>) -> Vec<Folded> {
             }
         }
     }
-    let mut lines = Vec::new();
-    for series in all_series {
-        let times = series.len();
-        match series.last().map(|(_, act)| act.at).filter(|_| times >= FEWEST) {
-            Some(last) => {
-                lines.extend(series.into_iter().take(1).map(|(line, act)| (line, Folded { act, times, last })))
-            }
-            None => lines.extend(series.into_iter().map(|(line, act)| (line, act.into()))),
-        }
-    }
+    let mut lines: Vec<_> = all_series.into_iter().flat_map(lines_of).collect();
     lines.sort_by_key(|(line, _)| *line);
     lines.into_iter().map(|(_, folded)| folded).collect()
+}
+
+fn lines_of(mut series: Series) -> Vec<(usize, Folded)> {
+    let times = series.len();
+    let Some(last) = series.last().map(|(_, act)| act.at).filter(|_| times >= FEWEST) else {
+        return series.into_iter().map(|(line, act)| (line, act.into())).collect();
+    };
+    let allocs = series.iter().filter_map(|(_, act)| match &act.action {
+        Action::Alloc(alloc, _) => Some(&alloc.id),
+        _ => None,
+    });
+    let allocs = allocs.collect::<HashSet<_>>().len();
+    let (line, mut act) = series.swap_remove(0);
+    if let Action::Alloc(_, AllocAction::Ended { nanos, .. }) = &mut act.action {
+        *nanos = None;
+    }
+    vec![(line, Folded { act, times, allocs, last })]
+}
+
+/// For an act that many allocations of a job can have, a key that is equal for its repeats.
+fn common_report(act: &Act) -> Option<String> {
+    let Action::Alloc(JobPart { job: Some(_), .. }, action) = &act.action else { return None };
+    let mut action = match action {
+        AllocAction::TaskRestart(_) | AllocAction::Unhealthy(_) | AllocAction::Ended { .. } => action.clone(),
+        _ => return None,
+    };
+    match &mut action {
+        AllocAction::TaskRestart(TaskRestart { after: Some(write), .. }) => write.index = 0,
+        // The message of a failed start can have IDs and times in it.
+        AllocAction::TaskRestart(TaskRestart { trouble: Some(Trouble::NotStarted { message, .. }), .. }) => {
+            *message = None
+        }
+        AllocAction::Ended { nanos, .. } => *nanos = None,
+        _ => {}
+    }
+    serde_json::to_string(&(action, act.effect, act.standing)).ok()
+}
+
+/// One report can have both the kill of a task and the end of its allocation. The kill is the later act, to keep the
+/// IDs of the others, but it happened first.
+fn put_kills_first(acts: &mut [Act]) {
+    let is_kill =
+        |act: &Act| act.effect == Effect::Applied && matches!(act.action, Action::Alloc(_, AllocAction::TaskKill(_)));
+    for entry in acts.chunk_by_mut(|a, b| a.at.index == b.at.index) {
+        entry.sort_by_key(|act| !is_kill(act));
+    }
+}
+
+/// Leaves out a failure if the line of a restart in the same entry says the same.
+fn without_restated_failures(mut acts: Vec<Act>) -> Vec<Act> {
+    let mut restated: HashMap<(Index, Id), Vec<TaskTrouble>> = HashMap::new();
+    for act in &acts {
+        if let Action::Alloc(alloc, AllocAction::TaskRestart(restart)) = &act.action
+            && let (Some(RestartReason::Crash), Some(what)) = (restart.reason, &restart.trouble)
+            && act.effect == Effect::Applied
+        {
+            let trouble = TaskTrouble { task: restart.task.clone(), what: what.clone() };
+            restated.entry((act.at.index, alloc.id.clone())).or_default().push(trouble);
+        }
+    }
+    acts.retain(|act| match &act.action {
+        Action::Alloc(alloc, AllocAction::TaskTrouble(trouble)) => {
+            !restated.get(&(act.at.index, alloc.id.clone())).is_some_and(|all| all.contains(trouble))
+        }
+        _ => true,
+    });
+    acts
 }
 
 fn repeats(act: &Act, last: &Act) -> bool {
@@ -106,10 +193,9 @@ mod tests {
     use super::*;
     use crate::acts::placement::{Obstacle, UnplacedGroup};
     use crate::acts::senders::Sender;
-    use crate::acts::{ClusterAction, EvalAction, JobAction, JobPart, JobTarget, job_key};
-    use crate::fsm::id::{Id, Word};
+    use crate::acts::{ClusterAction, EvalAction, JobAction, JobTarget, job_key};
+    use crate::fsm::id::Word;
     use crate::replay::clock::EntryTime;
-    use crate::types::Index;
 
     fn at(second: u64, action: Action) -> Act {
         let time = EntryTime::of_nanos(i64::try_from(1_800_000_000 + second).unwrap() * 1_000_000_000);

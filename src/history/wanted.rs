@@ -2,7 +2,8 @@
 
 use crate::acts::object::ClusterObject;
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, ObjectRef, Scope, Subject, Target, TargetKind};
+use crate::acts::{Act, Action, ObjectRef, Scope, Subject, Target, TargetKind, job_key, parent_by_name};
+use crate::types::JobKey;
 use crate::words::{Event, kind};
 
 pub type EventTest = Box<dyn Fn(&Event) -> bool>;
@@ -46,30 +47,36 @@ impl Wanted {
 
 fn is_about(act: &Act, subject: &Subject) -> bool {
     let target = act.target();
-    let is_related = |id: &str| act.related.iter().any(|related| related.id == id);
     match subject {
         Subject::Job(key) => {
             let is_child = *target.object == *key.id && !target.job.is_empty() && key.id.contains('/');
             let is_job = |related: &ObjectRef| {
                 related.kind == TargetKind::Job && *related.namespace == *key.namespace && *related.id == *key.id
             };
-            (*target.namespace == *key.namespace && (*target.job == *key.id || is_child))
+            (*target.namespace == *key.namespace && (*target.job == *key.id || is_child || is_grandchild(&target, key)))
                 || act.related.iter().any(is_job)
         }
         Subject::Token(accessor, name) if accessor.is_empty() => {
             matches!(&act.sender, Sender::Token(owner) if owner.shown() == name)
         }
         Subject::Token(accessor, _) => {
-            act.sender.accessor() == accessor || target.object == *accessor || is_related(accessor)
+            act.sender.accessor() == accessor || target.object == *accessor || act.is_related_to(accessor)
         }
         Subject::Object(object) => {
             is_about_object(act, &target, object) || act.related.contains(&ObjectRef::of(object))
         }
         Subject::Alloc(id) | Subject::Eval(id) | Subject::Deployment(id) | Subject::Node(id, _) => {
             let id = id.to_string();
-            target.object == id || is_related(&id)
+            target.object == id || act.is_related_to(&id)
         }
     }
+}
+
+/// Each dispatched child of a parameterized periodic job is a schedule that launches children of its own.
+fn is_grandchild(target: &Target, key: &JobKey) -> bool {
+    target.object.starts_with(&*key.id)
+        && parent_by_name(&job_key(&key.namespace, &target.object)).as_ref().and_then(parent_by_name).as_ref()
+            == Some(key)
 }
 
 fn is_about_object(act: &Act, target: &Target, object: &ClusterObject) -> bool {

@@ -3,7 +3,7 @@
 use super::restores::{rollback, rollbacks, status_rollback};
 use super::storage::{claim, plugin_health};
 use super::summaries::summary;
-use super::tasks::{failed_task, task_event, task_trouble};
+use super::tasks::{failed_task, task_event, task_kill, task_restart, task_trouble, unhealthy};
 use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
 use crate::acts::job_changes::JobChange;
 use crate::acts::object::{ClusterObject, ObjectKind};
@@ -11,7 +11,7 @@ use crate::acts::storage::ClaimState;
 use crate::acts::{
     Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
     GroupCount, JobAction, JobEdit, JobPart, JobTarget, NodeAction, NodeLoss, NodeTarget, ObjectAction, RefusedRequest,
-    RunEnding, ScalingReport, Stamp, Target, VersionSource, short,
+    RunEnding, ScalingReport, Stamp, StopCause, Target, VersionSource, parent_by_name, short,
 };
 use crate::fsm::id::Id;
 
@@ -59,11 +59,12 @@ impl From<&Act> for Event {
     }
 }
 
-/// What follows the sentence of an act that was repeated.
-pub(crate) fn repeats(times: usize, first: Stamp, last: Stamp) -> String {
+/// What follows the sentence of an act that was repeated, in so many allocations.
+pub(crate) fn repeats(times: usize, allocs: usize, first: Stamp, last: Stamp) -> String {
     let nanos = first.time.zip(last.time).map(|(first, last)| last.time.duration_since(first.time).as_nanos());
     let span = nanos.and_then(|nanos| i64::try_from(nanos).ok()).map(|nanos| format!(" in {}", time_span(nanos)));
-    format!(" ({times} times{}, the last at entry {})", span.unwrap_or_default(), last.index)
+    let allocs = if allocs > 1 { format!(", in {allocs} allocations") } else { String::new() };
+    format!(" ({times} times{}{allocs}, the last at entry {})", span.unwrap_or_default(), last.index)
 }
 
 pub(super) fn line(kind: &'static str, text: impl Into<String>) -> Event {
@@ -75,9 +76,11 @@ impl Event {
         Event { text: format!("{subject} {}", self.text), ..self }
     }
 
-    /// The event of a child belongs to its parent, and the text names the child.
+    /// The event of a child belongs to its parent, and the text names the child. For a launch of a dispatched schedule,
+    /// the text names the schedule too.
     fn with_child(self, JobTarget { key, parent }: &JobTarget) -> Self {
         let Some(parent) = parent else { return self };
+        let parent = &parent_by_name(parent).unwrap_or_else(|| parent.clone());
         let child = key.id.strip_prefix(&*parent.id).and_then(|id| id.strip_prefix('/')).unwrap_or(&key.id);
         Event { text: format!("{} {child}", self.text), ..self }
     }
@@ -142,7 +145,7 @@ fn job(action: &JobAction) -> Event {
         JobAction::Evaluated => line("evaluated", "evaluated by request"),
         JobAction::Launched | JobAction::LaunchForced => line("launched", "launched"),
         JobAction::Dispatched => line("dispatched", "dispatched"),
-        JobAction::RunEnded { ending, nanos } => run(ending, *nanos),
+        JobAction::RunEnded { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
         JobAction::Stopped => line("stopped", "stopped"),
         JobAction::Purged => line(kind::PURGED, "purged"),
         JobAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
@@ -198,7 +201,7 @@ fn scaling_event(ScalingReport { group, count, message, is_error }: &ScalingRepo
     }
 }
 
-fn run(ending: &RunEnding, nanos: Option<i64>) -> Event {
+fn run(ending: &RunEnding, nanos: Option<i64>, cause: Option<&StopCause>) -> Event {
     let after = nanos.map(|nanos| format!(" after {}", time_span(nanos))).unwrap_or_default();
     match ending {
         RunEnding::Succeeded => line("run_succeeded", format!("succeeded{after}, exit code 0")),
@@ -206,9 +209,24 @@ fn run(ending: &RunEnding, nanos: Option<i64>) -> Event {
         RunEnding::Failed(reason) => {
             line("run_failed", format!("failed{after}{}", colon(reason.as_ref().map(task_trouble).as_deref())))
         }
-        RunEnding::TimedOut => line("run_stopped", format!("was stopped{after}: it exceeded max_run_duration")),
-        RunEnding::Stopped => line("run_stopped", format!("was stopped{after}")),
+        RunEnding::TimedOut => line("run_stopped", format!("timed out{after}: it exceeded max_run_duration")),
+        RunEnding::Stopped => {
+            line("run_stopped", format!("was killed{after}{}", cause.map(stop_cause).unwrap_or_default()))
+        }
         RunEnding::Lost => line("run_lost", "was lost with its node"),
+    }
+}
+
+/// What follows "was killed".
+fn stop_cause(cause: &StopCause) -> String {
+    match cause {
+        StopCause::Drain(node) => format!(" by the drain of node {}", node.name),
+        StopCause::Request => " by a request to stop the allocation".to_owned(),
+        StopCause::Migration => " by a drain or a request to stop the allocation".to_owned(),
+        StopCause::JobStop => " by the stop of its job".to_owned(),
+        StopCause::JobChange => " by a stop or another change of its job".to_owned(),
+        StopCause::Preemption(by) => format!(" by preemption, to make room for allocation {}", short(by)),
+        StopCause::LostNode => " because its node had been lost".to_owned(),
     }
 }
 
@@ -256,7 +274,11 @@ fn alloc(action: &AllocAction) -> Event {
         ),
         AllocAction::Health { is_healthy } => line("health", if *is_healthy { "healthy" } else { "unhealthy" }),
         AllocAction::TaskTrouble(trouble) => line("task", task_trouble(trouble)),
-        AllocAction::TimedOut => line("timed_out", "was stopped: it exceeded max_run_duration"),
+        AllocAction::TimedOut => line("timed_out", "timed out: it exceeded max_run_duration"),
+        AllocAction::Ended { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
+        AllocAction::TaskRestart(restart) => line("task_restart", task_restart(restart)),
+        AllocAction::TaskKill(kill) => line("task_kill", task_kill(kill)),
+        AllocAction::Unhealthy(verdict) => line("task_unhealthy", unhealthy(verdict)),
         AllocAction::TaskEvent { task, event } => line("task", format!("task {task}: {}", task_event(event))),
         AllocAction::Collected => line(kind::COLLECTED, "removed by garbage collection"),
         AllocAction::Purged => line("deleted", "deleted by the purge of its job"),

@@ -1,8 +1,9 @@
 //! The words for what happened to a task.
 
 use super::colon;
-use crate::acts::TaskTrouble;
+use crate::acts::tasks::RestartReason;
 use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts, Trouble};
+use crate::acts::{TaskMessage, TaskRestart, TaskTrouble, VariableWrite};
 
 impl Trouble {
     /// What follows "task main".
@@ -13,6 +14,37 @@ impl Trouble {
 
 pub(super) fn task_trouble(TaskTrouble { task, what }: &TaskTrouble) -> String {
     format!("task {task} {}", trouble(what))
+}
+
+pub(super) fn task_restart(TaskRestart { task, reason, trouble: failure, after }: &TaskRestart) -> String {
+    let because = match (reason, failure) {
+        (Some(RestartReason::Crash), Some(failure)) => return format!("task {task} {}; it restarts", trouble(failure)),
+        (Some(reason), _) => format!(" because {}", reason.words()),
+        (None, _) => "; the event with the reason is gone".to_owned(),
+    };
+    let check = match failure {
+        Some(Trouble::Killed { message: Some(message) }) => Some(message.trim_start_matches("healthcheck: ")),
+        _ => None,
+    };
+    format!("task {task} restarts{because}{}{}", colon(check), after.as_ref().map(after_write).unwrap_or_default())
+}
+
+fn after_write(VariableWrite { path, by, index, is_deletion }: &VariableWrite) -> String {
+    let write = match (by, is_deletion) {
+        (Some(by), false) => format!("{by} wrote variable {path}"),
+        (Some(by), true) => format!("{by} deleted variable {path}"),
+        (None, false) => format!("variable {path} was written"),
+        (None, true) => format!("variable {path} was deleted"),
+    };
+    format!(", after {write} at entry {index}")
+}
+
+pub(super) fn task_kill(TaskMessage { task, message }: &TaskMessage) -> String {
+    format!("task {task} is being stopped{}", colon(message.as_deref()))
+}
+
+pub(super) fn unhealthy(TaskMessage { task, message }: &TaskMessage) -> String {
+    format!("task {task} is reported as unhealthy{}", colon(message.as_deref()))
 }
 
 fn trouble(trouble: &Trouble) -> String {

@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use super::context::AllocContext;
+use super::outcomes::EndedWork;
+use super::task_steps::{ReportedTask, TimedAction};
 use super::{ActReader, deployments, object_acts};
 use crate::acts::Subject;
 use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
@@ -12,9 +15,10 @@ use crate::acts::tasks::TaskReader;
 use crate::acts::trouble::TaskEventFacts;
 use crate::acts::versions::KeptVersion;
 use crate::acts::{
-    Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction, Stamp,
+    Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobPart, JobTarget, NodeAction, ObjectAction,
+    ObjectRef, Stamp, TargetKind,
 };
-use crate::entry::body::task_events;
+use crate::entry::body::task_events::{self, AllocTasks};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::State;
@@ -32,10 +36,14 @@ impl ActReader<'_> {
 
     /// Adds an act unless the log has its entry. `nanos` is 0 for an unknown time.
     fn older(&mut self, index: Index, nanos: i64, sender: Sender, action: Action) {
-        if let Some(effect) = self.lacks(index) {
-            let at = Stamp { index, time: EntryTime::of_nanos(nanos).filter(|_| nanos > 0), ..Stamp::default() };
-            self.push(Act { effect, ..Act::new(at, sender, action) });
+        if let Some(act) = self.older_act(index, nanos, sender, action) {
+            self.push(act);
         }
+    }
+
+    fn older_act(&self, index: Index, nanos: i64, sender: Sender, action: Action) -> Option<Act> {
+        let at = Stamp { index, time: EntryTime::of_nanos(nanos).filter(|_| nanos > 0), ..Stamp::default() };
+        Some(Act { effect: self.lacks(index)?, ..Act::new(at, sender, action) })
     }
 
     /// Adds the versions of jobs, and what the state shows of `subject`.
@@ -49,6 +57,9 @@ impl ActReader<'_> {
             Some(Subject::Job(key)) => {
                 state.job(key).into_iter().for_each(|job| self.older_versions(job, state));
                 self.older_trouble(key, state);
+                if self.is_backup {
+                    self.older_outcomes(key, state);
+                }
             }
             Some(Subject::Alloc(id)) => state.alloc(id).into_iter().for_each(|alloc| self.older_alloc(alloc, state)),
             Some(Subject::Eval(id)) => state.eval(id).into_iter().for_each(|eval| self.older_eval(eval)),
@@ -110,6 +121,56 @@ impl ActReader<'_> {
         }
     }
 
+    /// The restarts and verdicts of a job's allocations, and the ends of its batch work and of that of its descendants.
+    fn older_outcomes(&mut self, key: &JobKey, state: &State) {
+        let children = || state.children(key);
+        let runs = children().chain(children().flat_map(|child| state.children(&child.key)));
+        let mut allocs: Vec<_> = state.allocs_of(key).chain(runs.flat_map(|run| state.allocs_of(&run.key))).collect();
+        allocs.sort_by_key(|alloc| &alloc.id);
+        let bodies = self.bodies;
+        for alloc in allocs {
+            let Ok(body) = bodies.body(alloc.task_states.unwrap_or(alloc.origin)) else { continue };
+            let tasks = task_events::read(&body.bytes, body.offset as u64).unwrap_or_default();
+            if alloc.job_key == *key {
+                for TimedAction { time, action } in self.stored_steps(alloc, &tasks, state) {
+                    let action = Action::Alloc(JobPart::of(&alloc.id, key), action);
+                    self.older(alloc.indexes.modify, time, Sender::Client, action);
+                }
+            }
+            self.older_end(alloc, &tasks, state);
+        }
+        // All events of an allocation have its last index.
+        self.acts.sort_by_key(|act| act.at.time.map(|at| at.time));
+    }
+
+    fn stored_steps(&self, alloc: &Alloc, tasks: &AllocTasks<'_>, state: &State) -> Vec<TimedAction> {
+        let context = AllocContext::of(alloc, state);
+        let mut steps = Vec::new();
+        for (name, task) in &tasks.tasks.0 {
+            let task = ReportedTask { name, state: task, job: Some(&alloc.job_key), context: Some(&context) };
+            steps.extend(self.task_steps(task, |_| true));
+        }
+        steps.sort_by_key(|step| step.time);
+        steps
+    }
+
+    /// Adds how an allocation of a batch job ended, if it has.
+    fn older_end(&mut self, alloc: &Alloc, tasks: &AllocTasks<'_>, state: &State) {
+        let (context, has_failed) = (AllocContext::of(alloc, state), alloc.client_status == "failed");
+        if !context.is_batch || !(has_failed || alloc.client_status == "complete") {
+            return;
+        }
+        let (part, order) = (JobPart::of(&alloc.id, &alloc.job_key), self.take_stop_order(&alloc.id, Some(alloc)));
+        let description = &alloc.client_description;
+        let action =
+            self.end_of_work(EndedWork { alloc: &part, tasks, has_failed, description, job: context.job, order });
+        let time = tasks.tasks.0.iter().flat_map(|(_, task)| &task.events).map(|event| event.time).max();
+        let related = vec![ObjectRef::by_id(TargetKind::Allocation, &alloc.id)];
+        if let Some(act) = self.older_act(alloc.indexes.modify, time.unwrap_or(0), Sender::Client, action) {
+            self.push(Act { related, ..act });
+        }
+    }
+
     fn older_eval(&mut self, eval: &Arc<Eval>) {
         let created = self.build(&StateRow::Eval(eval.clone())).map_or(0, |row| row.int("CreateTime"));
         self.older(eval.indexes.create, created, Sender::Server, self.evaluated(eval, true));
@@ -123,14 +184,19 @@ impl ActReader<'_> {
         let last = alloc.indexes.modify;
         let body = self.bodies.body(alloc.origin).ok();
         let tasks = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
-        let tasks = tasks.unwrap_or_default().tasks.0;
-        let mut events: Vec<_> =
-            tasks.iter().flat_map(|(name, task)| task.events.iter().map(move |e| (name, e))).collect();
-        events.sort_by_key(|(_, event)| event.time);
-        for (task, event) in events {
-            let facts = TaskEventFacts::of(event, Some(&row["Job"]));
-            let action = AllocAction::TaskEvent { task: task.to_string(), event: facts };
-            self.older(last, event.time, Sender::Client, of(action));
+        let tasks = tasks.unwrap_or_default();
+        let mut steps = self.stored_steps(alloc, &tasks, state);
+        let explained: Vec<i64> = steps.iter().map(|step| step.time).collect();
+        for (task, events) in &tasks.tasks.0 {
+            for event in events.events.iter().filter(|event| !explained.contains(&event.time)) {
+                let facts = TaskEventFacts::of(event, Some(&row["Job"]));
+                let action = AllocAction::TaskEvent { task: task.to_string(), event: facts };
+                steps.push(TimedAction { time: event.time, action });
+            }
+        }
+        steps.sort_by_key(|step| step.time);
+        for TimedAction { time, action } in steps {
+            self.older(last, time, Sender::Client, of(action));
         }
         if alloc.is_server_terminal() {
             let reason = alloc.desired_description.to_string();
@@ -141,6 +207,7 @@ impl ActReader<'_> {
         }
         let status = AllocAction::Reported { status: alloc.client_status.clone(), failure: None };
         self.older(last, row.int("ModifyTime"), Sender::Unnamed, of(status));
+        self.older_end(alloc, &tasks, state);
     }
 
     fn older_object(&mut self, kind: ObjectKind, wanted: &RowKey, state: &State) {

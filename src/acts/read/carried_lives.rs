@@ -1,10 +1,9 @@
 //! What became of allocations and evaluations, from what a request without a state carries.
 
 use super::requests::Request;
-use super::{ActReader, lives};
+use super::{ActReader, lives, task_steps};
 use crate::acts::senders::Sender;
-use crate::acts::tasks;
-use crate::acts::{Action, AllocAction, Effect, EvalAction, JobPart, RunEnding};
+use crate::acts::{Action, AllocAction, Effect, EvalAction, JobPart};
 use crate::acts::{Scope, job_key, placement};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults};
 use crate::entry::body::eval::{CarriedEvals, EvalBody};
@@ -73,7 +72,7 @@ impl ActReader<'_> {
             let action = AllocAction::ToldToStop { reason: reason.to_owned() };
             self.add(Sender::Server, Action::Alloc(self.alloc(&body.id, request), action));
             if body.client_status == "lost" {
-                self.run_ended(&self.alloc(&body.id, request), Sender::Server, RunEnding::Lost, None);
+                self.run_lost(&self.alloc(&body.id, request));
             }
         }
         for body in plan.updated.iter().chain(&plan.allocs) {
@@ -83,6 +82,9 @@ impl ActReader<'_> {
             self.recall.reports.entry(id.clone()).or_default().job =
                 spec.map(|job| Origin { source: Source::Entry(self.at.index), offset: job.at });
             if !is_placement(body) {
+                if let Some(context) = self.recall.contexts.get_mut(&id) {
+                    context.deployment = Id::new(&body.deployment_id);
+                }
                 continue;
             }
             self.recall.statuses.insert(id.clone(), Word::new(&body.client_status));
@@ -124,7 +126,7 @@ impl ActReader<'_> {
 
     /// Clients repeat the last events of each task, so only a later time shows a new restart.
     fn is_new_restart(&mut self, id: &Id, body: &AllocBody<'_>, request: &Request<'_>) -> bool {
-        let Some(time) = tasks::requested_restarts(request.record.data, body.at).into_iter().max() else {
+        let Some(time) = task_steps::requested_restarts(request.record.data, body.at).into_iter().max() else {
             return false;
         };
         let is_in_log = self.recall.began.is_none_or(|began| i128::from(time) >= began);

@@ -8,6 +8,7 @@ use super::requests::Request;
 use crate::acts::job_changes::{self, JobChange};
 use crate::acts::job_key;
 use crate::acts::message::message;
+pub(super) use crate::acts::parent_by_name;
 use crate::acts::senders::Sender;
 use crate::acts::{Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport};
 use crate::entry::body::alloc::DesiredTransitions;
@@ -189,10 +190,4 @@ fn is_scaling(register: &JobRegister<'_>) -> bool {
 /// Whether a scaling carries the job as it was before the stored one.
 pub(super) fn is_stale_scaling(register: &JobRegister<'_>, stored: &Job) -> bool {
     is_scaling(register) && register.job.as_ref().is_some_and(|body| body.modify_index < stored.job_modify_index.0)
-}
-
-/// Servers name children `PARENT/periodic-TIME` and `PARENT/dispatch-…`.
-pub(super) fn parent_by_name(key: &JobKey) -> Option<JobKey> {
-    let (parent, child) = key.id.rsplit_once('/')?;
-    (child.starts_with("periodic-") || child.starts_with("dispatch-")).then(|| job_key(&key.namespace, parent))
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use memchr::memmem;
 
-use super::ActReader;
 use super::requests::Request;
+use super::{ActReader, task_steps};
 use crate::acts::message::message;
 use crate::acts::senders::Sender;
 use crate::acts::tasks;
 use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts};
-use crate::acts::{Action, AllocAction, EvalAction, JobPart, RunEnding};
+use crate::acts::{Action, AllocAction, EvalAction, JobPart};
 use crate::acts::{Scope, job_key, placement};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::eval::EvalBody;
@@ -73,8 +73,9 @@ impl ActReader<'_> {
             return;
         };
         let earlier = before.task_states.and_then(|origin| self.bodies.body(origin).ok());
-        let known = earlier.map(|body| tasks::requested_restarts(&body.bytes, body.offset as u64)).unwrap_or_default();
-        if tasks::requested_restarts(entry.record.data, body.at).iter().any(|time| !known.contains(time)) {
+        let known =
+            earlier.map(|body| task_steps::requested_restarts(&body.bytes, body.offset as u64)).unwrap_or_default();
+        if task_steps::requested_restarts(entry.record.data, body.at).iter().any(|time| !known.contains(time)) {
             self.add(Sender::Unnamed, Action::Alloc(JobPart::of(&id, &before.job_key), AllocAction::Restarted));
         }
     }
@@ -89,7 +90,7 @@ impl ActReader<'_> {
                 let was_live =
                     entry.net.allocs.iter().filter(|row| row.before.is_some_and(|a| !a.is_client_terminal()));
                 for alloc in was_live.filter_map(|row| row.after).filter(|alloc| alloc.client_status == "lost") {
-                    self.run_ended(&JobPart::of(&alloc.id, &alloc.job_key), Sender::Server, RunEnding::Lost, None);
+                    self.run_lost(&JobPart::of(&alloc.id, &alloc.job_key));
                 }
             }
             _ => {}

@@ -2,29 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use super::context::AllocContext;
 use super::requests::Request;
 use super::{ActReader, is_placement, jobs};
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, JobAction, JobTarget, NodeAction, NodeLoss, ObjectRef, Scope, TargetKind, job_key};
+use crate::acts::{Act, Action, JobAction, JobTarget, NodeAction, NodeLoss, ObjectRef, TargetKind, job_key};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::fsm::state::State;
 use crate::types::JobKey;
-
-/// Where an allocation runs.
-#[derive(Clone, Debug)]
-pub(super) struct AllocHost {
-    node: Id,
-    is_system: bool,
-}
-
-impl AllocHost {
-    pub fn of(alloc: &Alloc) -> Self {
-        AllocHost { node: alloc.node_id.clone(), is_system: alloc.job.as_ref().is_some_and(|job| job.system) }
-    }
-}
 
 #[derive(Default)]
 pub(super) struct NodeLosses {
@@ -75,7 +63,6 @@ impl ActReader<'_> {
     /// These acts come last in their entry, so the IDs of the others do not depend on them.
     pub(super) fn node_losses(&mut self, request: &Request<'_>) {
         match request.message {
-            _ if self.scope < Scope::Job => {}
             Message::AllocUpdateDesiredTransition(transitions) => self.marked_by_drain(transitions),
             Message::ApplyPlanResults(plan) => {
                 self.lost_allocs(plan, request);
@@ -102,10 +89,7 @@ impl ActReader<'_> {
             let alloc = self.alloc(&body.id, request);
             // A periodic or dispatched run has a line for its end.
             let Some(job) = alloc.job.filter(|job| jobs::parent_by_name(job).is_none()) else { continue };
-            let host = match request.state() {
-                Some(state) => state.alloc(&alloc.id).map(|alloc| AllocHost::of(alloc)),
-                None => self.recall.hosts.get(&alloc.id).cloned(),
-            };
+            let host = self.context(&alloc.id, request);
             let is_system = host.as_ref().is_some_and(|host| host.is_system);
             lost.entry((job, host.map(|host| host.node), how, is_system)).or_default().push(alloc.id);
         }
@@ -148,8 +132,8 @@ impl ActReader<'_> {
         for body in plan.updated.iter().chain(&plan.allocs).filter(|body| is_placement(body)) {
             let (alloc, node) = (Id::new(&body.id), Id::new(&body.node_id));
             if request.replayed.is_none() {
-                let is_system = body.job.as_ref().or(plan.job.as_ref()).is_some_and(|job| job.kind == "system");
-                self.recall.hosts.insert(alloc.clone(), AllocHost { node: node.clone(), is_system });
+                let context = AllocContext::of_placement(body, body.job.as_ref().or(plan.job.as_ref()), self.at.index);
+                self.recall.contexts.insert(alloc.clone(), context);
             }
             let job = job_key(&body.namespace, &body.job_id);
             if self.losses.end_absence(&node, &job) {

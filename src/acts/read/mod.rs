@@ -10,6 +10,7 @@
 mod before_log;
 mod carried_lives;
 mod cluster;
+mod context;
 mod deployments;
 mod jobs;
 mod launches;
@@ -24,6 +25,7 @@ mod recall;
 mod requests;
 mod restore;
 mod storage;
+mod task_steps;
 
 use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -45,11 +47,13 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::{self, Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
+use context::Stops;
 use links::Links;
 use losses::NodeLosses;
 use recall::Recall;
 use requests::Request;
 use restore::RestoreStates;
+use task_steps::VariableWrites;
 
 pub(crate) struct ActReader<'b> {
     /// In order of index, until somebody takes them.
@@ -82,6 +86,12 @@ pub(crate) struct ActReader<'b> {
     lost_nodes: HashSet<Id>,
     links: Links,
     losses: NodeLosses,
+    stops: Stops,
+    variable_writes: VariableWrites,
+    /// The acts that come last in the current entry, so that the IDs of the others do not depend on them.
+    closing_acts: Vec<Act>,
+    /// The evidence is a snapshot without a log.
+    is_backup: bool,
     /// The last election or restore.
     leader_since: Option<Stamp>,
     servers: Option<Vec<Server>>,
@@ -112,6 +122,10 @@ impl<'b> ActReader<'b> {
             lost_nodes: HashSet::new(),
             links: Links::default(),
             losses: NodeLosses::default(),
+            stops: Stops::default(),
+            variable_writes: VariableWrites::default(),
+            closing_acts: Vec::new(),
+            is_backup: false,
             leader_since: None,
             servers: None,
             without_eval: HashSet::new(),
@@ -129,6 +143,7 @@ impl<'b> ActReader<'b> {
             holes: replay.holdings.holes.clone(),
             unproven: committed::unproven_before_gaps(&replay.evidence),
             last_entry: replay.range.1,
+            is_backup: replay.holdings.bounds.is_none(),
             ..ActReader::new(bodies, scope)
         };
         if reader.first_entry < after_base {
@@ -154,6 +169,8 @@ impl<'b> ActReader<'b> {
         self.without_eval.retain(|key| state.job(key).is_some());
         if replayed == self.at.index {
             self.losses.forget_unused(state);
+            self.stops.forget_unused(state);
+            self.variable_writes.forget_unused(state, self.time.map(|at| at.time.as_nanosecond()));
             self.recall = Recall::default();
         }
     }
@@ -181,7 +198,12 @@ impl<'b> ActReader<'b> {
             act.standing = ActStanding::Unproven;
         }
         match &act.action {
-            Action::Object(object, _) => act.related.extend(self.links.leading_to(object, act.at.index)),
+            Action::Object(object, action) => {
+                if self.scope >= Scope::Job {
+                    self.variable_writes.note(object, action, &act);
+                }
+                act.related.extend(self.links.leading_to(object, act.at.index));
+            }
             Action::Node(node, action) => act.related.extend(self.losses.awaiting(&node.id, action)),
             _ => {}
         }

@@ -1,16 +1,30 @@
-//! The acts in a client's report: tasks that fail or wait, and the end of a periodic or dispatched run.
+//! The acts in a client's report: tasks that fail, wait or restart, and the end of batch work.
 
+use super::ActReader;
+use super::context::StopOrder;
 use super::requests::Request;
-use super::{ActReader, jobs};
-use crate::acts::Scope;
+use super::task_steps::{self, ReportedTask};
 use crate::acts::senders::Sender;
-use crate::acts::tasks::{TaskNews, TaskReader, TaskStep};
+use crate::acts::tasks::{Interruption, TaskNews, TaskReader, TaskStep};
 use crate::acts::trouble::Trouble;
-use crate::acts::{Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, TaskTrouble};
+use crate::acts::{Act, Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, TaskTrouble};
+use crate::acts::{ObjectRef, Scope, TargetKind, parent_by_name};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::task_events::{self, AllocTasks, TaskState};
 use crate::fsm::row::{Origin, Source};
 use crate::rows::{Row, canonical};
+
+/// An allocation of a batch job whose client has reported its end.
+pub(super) struct EndedWork<'t> {
+    pub alloc: &'t JobPart,
+    pub tasks: &'t AllocTasks<'t>,
+    pub has_failed: bool,
+    /// The client's description of the status.
+    pub description: &'t str,
+    /// The job as the allocation ran it.
+    pub job: Option<Origin>,
+    pub order: StopOrder,
+}
 
 /// What is known of an allocation before a report.
 #[derive(Clone, Copy, Debug, Default)]
@@ -43,30 +57,93 @@ impl ActReader<'_> {
         };
         let Ok(mut tasks) = task_events::read(request.record.data, body.at) else { return };
         tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
-        for (name, task) in &tasks.tasks.0 {
-            for trouble in self.new_trouble(name, task, earlier) {
-                self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskTrouble(trouble)));
-            }
+        if tasks.tasks.0.iter().any(|(_, task)| task_steps::is_eventful(task, self.scope)) {
+            self.task_acts(&alloc, &tasks, earlier, request);
         }
         if !has_ended || earlier.has_ended {
             return;
         }
-        let has_timed_out = request.text_at(body.at, "ClientDescription").contains("exceeded max_run_duration");
-        if run_of(&alloc).is_some() {
-            let ending = match has_timed_out {
-                true => RunEnding::TimedOut,
-                false => self.ending(&tasks, body.client_status == "failed", earlier),
-            };
-            self.run_ended(&alloc, Sender::Client, ending, duration(&tasks));
-        } else if has_timed_out {
-            self.add(Sender::Client, Action::Alloc(alloc, AllocAction::TimedOut));
+        let context = self.context(&alloc.id, request);
+        let order =
+            self.take_stop_order(&alloc.id, request.state().and_then(|state| state.alloc(&alloc.id)).map(|row| &**row));
+        let action = self.end_of_work(EndedWork {
+            alloc: &alloc,
+            tasks: &tasks,
+            has_failed: body.client_status == "failed",
+            description: &body.client_description,
+            job: context.as_ref().and_then(|context| context.job),
+            order,
+        });
+        let last_event = tasks.tasks.0.iter().flat_map(|(_, task)| &task.events).map(|event| event.time).max();
+        let is_repeated = !knows_past(earlier, request) && last_event.is_some_and(|time| !self.is_in_log(time));
+        match action {
+            Action::Job(..) => self.add_run_end(&alloc, Sender::Client, action),
+            Action::Alloc(_, AllocAction::TimedOut) => self.add(Sender::Client, action),
+            _ if is_repeated || !context.is_some_and(|context| context.is_batch) => {}
+            _ => self.closing_acts.push(Act::new(self.at, Sender::Client, action)),
         }
     }
 
-    pub(super) fn run_ended(&mut self, alloc: &JobPart, sender: Sender, ending: RunEnding, nanos: Option<i64>) {
-        if let Some(run) = run_of(alloc) {
-            self.add(sender, Action::Job(run, JobAction::RunEnded { ending, nanos }));
+    /// Adds the acts for the task events that the earlier report lacks.
+    fn task_acts(&mut self, alloc: &JobPart, tasks: &AllocTasks<'_>, earlier: EarlierReport, request: &Request<'_>) {
+        let (bodies, context) = (self.bodies, self.context(&alloc.id, request));
+        let body = earlier.tasks.and_then(|origin| bodies.body(origin).ok());
+        let known = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
+        let known = known.unwrap_or_default().tasks.0;
+        for (name, task) in &tasks.tasks.0 {
+            let before = known.iter().find(|(known, _)| known == name).map(|(_, task)| task);
+            for trouble in self.new_trouble(name, task, before, earlier) {
+                self.add(Sender::Client, Action::Alloc(alloc.clone(), AllocAction::TaskTrouble(trouble)));
+            }
+            let is_new = |time| match before {
+                Some(before) => before.events.iter().all(|event| event.time != time),
+                None => knows_past(earlier, request) || self.is_in_log(time),
+            };
+            let task = ReportedTask { name, state: task, job: alloc.job.as_ref(), context: context.as_ref() };
+            for step in self.task_steps(task, is_new) {
+                let is_verdict = matches!(step.action, AllocAction::Unhealthy(_));
+                let deployment = context.iter().map(|context| &context.deployment);
+                let deployment = deployment.filter(|id| is_verdict && !id.is_empty());
+                let related = deployment.map(|id| ObjectRef::by_id(TargetKind::Deployment, id)).collect();
+                let act = Act::new(self.at, Sender::Client, Action::Alloc(alloc.clone(), step.action));
+                self.closing_acts.push(Act { related, ..act });
+            }
         }
+    }
+
+    /// False for a time of a client's clock before the entries without a state begin.
+    fn is_in_log(&self, time: i64) -> bool {
+        self.recall.began.is_none_or(|began| i128::from(time) >= began)
+    }
+
+    pub(super) fn end_of_work(&self, work: EndedWork<'_>) -> Action {
+        let ending = match work.description.contains("exceeded max_run_duration") {
+            true => RunEnding::TimedOut,
+            false => self.ending(&work),
+        };
+        let cause = match work.order {
+            StopOrder::Given(cause) if ending == RunEnding::Stopped => cause,
+            _ => None,
+        };
+        let (alloc, nanos) = (work.alloc.clone(), duration(work.tasks));
+        match run_of(&alloc) {
+            Some(run) => Action::Job(run, JobAction::RunEnded { ending, nanos, cause }),
+            None if ending == RunEnding::TimedOut => Action::Alloc(alloc, AllocAction::TimedOut),
+            None => Action::Alloc(alloc, AllocAction::Ended { ending, nanos, cause }),
+        }
+    }
+
+    pub(super) fn run_lost(&mut self, alloc: &JobPart) {
+        if let Some(run) = run_of(alloc) {
+            let action = JobAction::RunEnded { ending: RunEnding::Lost, nanos: None, cause: None };
+            self.add_run_end(alloc, Sender::Server, Action::Job(run, action));
+        }
+    }
+
+    /// The end of a run is also in the history of its allocation.
+    fn add_run_end(&mut self, alloc: &JobPart, sender: Sender, action: Action) {
+        let related = vec![ObjectRef::by_id(TargetKind::Allocation, &alloc.id)];
+        self.push(Act { effect: self.effect, related, ..Act::new(self.at, sender, action) });
     }
 
     pub(super) fn job_row(&self, job: Option<Origin>) -> Option<Row> {
@@ -74,19 +151,18 @@ impl ActReader<'_> {
     }
 
     /// A task that fails the same way again and again gets one line.
-    fn new_trouble(&self, name: &str, task: &TaskState<'_>, earlier: EarlierReport) -> Vec<TaskTrouble> {
+    fn new_trouble(
+        &self,
+        name: &str,
+        task: &TaskState<'_>,
+        before: Option<&TaskState<'_>>,
+        earlier: EarlierReport,
+    ) -> Vec<TaskTrouble> {
         let is_trouble = |news: &TaskNews| matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_));
-        if !TaskReader::default().read(task).iter().any(is_trouble) {
-            return Vec::new();
-        }
-        let body = earlier.tasks.and_then(|origin| self.bodies.body(origin).ok());
-        let before = body.as_ref().and_then(|body| task_events::read(&body.bytes, body.offset as u64).ok());
-        let before = before.unwrap_or_default().tasks.0.into_iter().find(|(known, _)| known == name);
         let mut reader = TaskReader::default();
         // A failure from before the log has no line, so it cannot stand for later ones.
-        let log_began = self.recall.began;
-        let is_in_log = |news: &TaskNews| log_began.is_none_or(|began| i128::from(news.time) >= began);
-        let mut last = before.and_then(|(_, task)| reader.read(&task).into_iter().rfind(is_trouble)).filter(is_in_log);
+        let is_in_log = |news: &TaskNews| self.is_in_log(news.time);
+        let mut last = before.and_then(|task| reader.read(task).into_iter().rfind(is_trouble)).filter(is_in_log);
         // The first report about an allocation that is older than the log repeats events from before it.
         let is_first_report = earlier.tasks.is_none() && earlier.job.is_none();
         let mut lines = Vec::new();
@@ -108,21 +184,32 @@ impl ActReader<'_> {
         Some(TaskTrouble { task: task.to_owned(), what: Trouble::of_step(step, || self.job_row(job))? })
     }
 
-    fn ending(&self, tasks: &AllocTasks<'_>, has_failed: bool, earlier: EarlierReport) -> RunEnding {
-        let is_end = |news: &TaskNews| {
-            matches!(news.step, TaskStep::Failed(_) | TaskStep::Finished)
-                || (!has_failed && matches!(news.step, TaskStep::Interrupted(_)))
+    fn ending(&self, work: &EndedWork<'_>) -> RunEnding {
+        let is_end = |news: &TaskNews| match news.step {
+            TaskStep::Failed(_) | TaskStep::Finished => true,
+            TaskStep::Interrupted(Interruption::Kill(_)) => !work.has_failed,
+            _ => false,
         };
         // Sidecars are stopped when the tasks that do the work have ended.
         let is_sidecar = |task: &TaskState<'_>| task.events.iter().any(|event| event.kind.ends_with(" Dead"));
-        let mut ends = tasks.tasks.0.iter().filter(|(_, task)| !is_sidecar(task)).map(|(name, task)| {
-            (name, TaskReader::default().read(task).into_iter().rfind(is_end).map(|news| news.step))
-        });
-        if has_failed {
-            RunEnding::Failed(ends.find_map(|(name, step)| self.trouble(name, &step?, earlier.job)))
-        } else if ends.clone().any(|(_, step)| matches!(step, Some(TaskStep::Interrupted(_)))) {
+        let workers = work.tasks.tasks.0.iter().filter(|(_, task)| !is_sidecar(task));
+        let ends: Vec<_> = workers
+            .map(|(name, task)| {
+                (name, TaskReader::default().read(task).into_iter().rfind(is_end).map(|news| news.step))
+            })
+            .collect();
+        if work.has_failed {
+            return RunEnding::Failed(
+                ends.iter().find_map(|(name, step)| self.trouble(name, step.as_ref()?, work.job)),
+            );
+        }
+        let finished = ends.iter().filter(|(_, step)| *step == Some(TaskStep::Finished)).count();
+        let was_killed = ends.iter().any(|(_, step)| matches!(step, Some(TaskStep::Interrupted(_))));
+        // A client has nothing to kill in an allocation that is stopped before its tasks start.
+        let was_cut_short = matches!(work.order, StopOrder::Given(_)) && finished < ends.len().max(1);
+        if was_killed || was_cut_short {
             RunEnding::Stopped
-        } else if ends.any(|(_, step)| step == Some(TaskStep::Finished)) {
+        } else if finished > 0 {
             RunEnding::Succeeded
         } else {
             RunEnding::Completed
@@ -130,9 +217,14 @@ impl ActReader<'_> {
     }
 }
 
+/// False for the first report about an allocation among entries without a state. It can repeat events from before the log.
+fn knows_past(earlier: EarlierReport, request: &Request<'_>) -> bool {
+    request.replayed.is_some() || earlier.tasks.is_some()
+}
+
 fn run_of(alloc: &JobPart) -> Option<JobTarget> {
     let key = alloc.job.clone()?;
-    Some(JobTarget { parent: Some(jobs::parent_by_name(&key)?), key })
+    Some(JobTarget { parent: Some(parent_by_name(&key)?), key })
 }
 
 /// From the first start of a task to the last exit; `None` if the first events have dropped out of the list.

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::context::AllocContext;
 use super::decode;
-use super::losses::AllocHost;
 use super::outcomes::EarlierReport;
 use crate::acts::object::{self, ObjectId, ObjectKind, ObjectWrite};
 use crate::acts::{Effect, NodeLoss};
@@ -68,7 +68,7 @@ pub(super) struct VersionPair {
 pub(super) struct Recall {
     /// The job of each allocation and deployment.
     pub owners: HashMap<Id, JobKey>,
-    pub hosts: HashMap<Id, AllocHost>,
+    pub contexts: HashMap<Id, AllocContext>,
     /// How each allocation was lost with its node, until its client reports again.
     pub losses: HashMap<Id, NodeLoss>,
     /// The status of each allocation and evaluation.
@@ -128,14 +128,16 @@ impl Recall {
             deletions,
             entries,
         };
-        let hosts = state.allocs().map(|alloc| (alloc.id.clone(), AllocHost::of(alloc))).collect();
-        Recall { owners: allocs.chain(deployments).collect(), hosts, later, ..Recall::default() }
+        // An update in place can have moved an allocation to a later deployment.
+        let context = |alloc| AllocContext { deployment: Id::default(), ..AllocContext::of(alloc, state) };
+        let contexts = state.allocs().map(|alloc| (alloc.id.clone(), context(alloc))).collect();
+        Recall { owners: allocs.chain(deployments).collect(), contexts, later, ..Recall::default() }
     }
 
     /// Entries that were not read here may have changed anything.
     pub fn forget_changes(&mut self) {
-        let Recall { owners, hosts, later, .. } = std::mem::take(self);
-        *self = Recall { owners, hosts, later, ..Recall::default() };
+        let Recall { owners, contexts, later, .. } = std::mem::take(self);
+        *self = Recall { owners, contexts, later, ..Recall::default() };
     }
 
     fn later(&self, at: Index) -> Option<&LaterState> {

@@ -5,7 +5,7 @@ use crate::acts::carried;
 use crate::acts::job_key;
 use crate::acts::object::{self, ClusterObject};
 use crate::acts::senders::{self, Sender};
-use crate::acts::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest};
+use crate::acts::{Action, ClusterAction, Effect, JobAction, NodeAction, RefusedRequest, Scope};
 use crate::entry::message::Message;
 use crate::evidence::Record;
 use crate::fsm::id::Word;
@@ -52,7 +52,7 @@ impl ActReader<'_> {
         let Some(entry) = request.replayed else {
             self.asked(request);
             self.carried_lives(request);
-            return self.node_losses(request);
+            return self.close_entry(request);
         };
         match &entry.step.outcome {
             Outcome::Applied | Outcome::AppliedWithout(_) | Outcome::PartiallyApplied(_) => {
@@ -60,7 +60,7 @@ impl ActReader<'_> {
                 self.dropped_volumes(request, entry);
                 self.lives(request, entry);
                 self.plugin_lives(request, entry);
-                self.node_losses(request);
+                self.close_entry(request);
             }
             // Old servers log this error, but do not return it.
             Outcome::NoEffect(error) if matches!(request.message, Message::NamespaceDelete(_)) => {
@@ -74,6 +74,18 @@ impl ActReader<'_> {
         }
         if let Outcome::Refused(error) | Outcome::PartiallyApplied(error) = &entry.step.outcome {
             self.refused(request, entry, error);
+        }
+    }
+
+    /// Adds the acts that come last in an entry.
+    fn close_entry(&mut self, request: &Request<'_>) {
+        if self.scope < Scope::Job {
+            return;
+        }
+        self.node_losses(request);
+        self.note_stops(request);
+        for act in std::mem::take(&mut self.closing_acts) {
+            self.push(act);
         }
     }
 

@@ -71,6 +71,8 @@ pub struct EventLines<'p> {
     pub filter: Filter,
     /// The end of the evidence, for the filter.
     pub last: Index,
+    /// The allocation that `why` traces. The end of its run belongs to the answer, although it is an act of the job.
+    pub traced: Option<String>,
     /// The types of the entries, if the filter asks for them.
     types: HashMap<Index, EntryType>,
     any: bool,
@@ -88,7 +90,20 @@ impl<'p> EventLines<'p> {
         let rows = output.rows(if spans_jobs || wanted.only.is_some() { OF_CLUSTER } else { OF_ONE });
         let range = Index(0)..=Index(u64::MAX);
         let (namespace, filter, last, types, any, lacks_sender, shown_time) = Default::default();
-        EventLines { wanted, range, namespace, filter, last, types, any, lacks_sender, shown_time, output, rows }
+        EventLines {
+            wanted,
+            range,
+            traced: None,
+            namespace,
+            filter,
+            last,
+            types,
+            any,
+            lacks_sender,
+            shown_time,
+            output,
+            rows,
+        }
     }
 
     fn takes(&self, act: &Act) -> bool {
@@ -96,7 +111,7 @@ impl<'p> EventLines<'p> {
         let kind = self.types.get(&act.index()).copied().unwrap_or(EntryType::Snapshot);
         self.range.contains(&act.index())
             && is_in_namespace
-            && self.wanted.takes_act(act)
+            && (self.wanted.takes_act(act) || self.traced.as_ref().is_some_and(|id| act.is_related_to(id)))
             && self.filter.matches_act(act, kind, self.last)
     }
 

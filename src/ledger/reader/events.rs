@@ -200,6 +200,8 @@ fn entries_about(conn: &Connection, subject: &Subject, first: Index, last: Index
     let id = match subject {
         Subject::Job(key) => {
             add("event WHERE job = ?1", &key.id)?;
+            // The launches of dispatched schedules. A full stop is the character after a hyphen.
+            add("event WHERE object > ?1 || '-' AND object < ?1 || '.'", &format!("{}/dispatch", key.id))?;
             key.id.to_string()
         }
         Subject::Token(accessor, name) => {

@@ -5,3 +5,4 @@ mod facts;
 mod production;
 mod restores;
 mod storage;
+mod tasks;
