@@ -36,7 +36,10 @@ impl ActReader<'_> {
         }
         match request.message {
             Message::ApplyPlanResults(plan) => self.carried_plan(plan, request),
-            Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.reported(alloc, request)),
+            Message::AllocClientUpdate(update) => {
+                let has_signal = task_steps::has_restart_signal(request.record.data);
+                update.allocs.iter().for_each(|alloc| self.reported(alloc, has_signal, request));
+            }
             Message::EvalUpdate(update) if self.scope == Scope::Job => self.unsuccessful_evals(&update.evals, request),
             Message::EvalDelete(delete) => {
                 for id in &delete.allocs {
@@ -102,9 +105,9 @@ impl ActReader<'_> {
         }
     }
 
-    fn reported(&mut self, body: &AllocBody<'_>, request: &Request<'_>) {
+    fn reported(&mut self, body: &AllocBody<'_>, has_signal: bool, request: &Request<'_>) {
         let alloc = self.alloc(&body.id, request);
-        if self.is_new_restart(&alloc.id, body, request) {
+        if has_signal && self.is_new_restart(&alloc.id, body, request) {
             self.add(Sender::Unnamed, Action::Alloc(alloc.clone(), AllocAction::Restarted));
         }
         self.outcomes(body, request);

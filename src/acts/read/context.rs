@@ -58,13 +58,13 @@ fn is_batch(kind: &str) -> bool {
 
 /// Why each batch allocation was told to stop, until its client reports its end.
 #[derive(Default)]
-pub(super) struct Stops {
+pub(super) struct StopOrders {
     /// A drain or a request has marked these. The plan that stops them does not say which.
     marked: HashMap<Id, StopCause>,
     told: HashMap<Id, Option<StopCause>>,
 }
 
-impl Stops {
+impl StopOrders {
     pub fn forget_unused(&mut self, state: &State) {
         keep_live(&mut self.marked, state);
         keep_live(&mut self.told, state);

@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
-use memchr::memmem;
-
 use super::requests::Request;
 use super::{ActReader, task_steps};
 use crate::acts::message::message;
 use crate::acts::senders::Sender;
-use crate::acts::tasks;
 use crate::acts::trouble::{BadExit, FailedTask, TaskEventFacts};
 use crate::acts::{Action, AllocAction, EvalAction, JobPart};
 use crate::acts::{Scope, job_key, placement};
@@ -31,7 +28,7 @@ impl ActReader<'_> {
 
     pub(super) fn lives(&mut self, request: &Request<'_>, entry: &Replayed<'_>) {
         if let Message::AllocClientUpdate(update) = request.message
-            && memmem::find(request.record.data, tasks::RESTART_SIGNAL.as_bytes()).is_some()
+            && task_steps::has_restart_signal(request.record.data)
         {
             update.allocs.iter().for_each(|body| self.requested_restart(body, entry));
         }

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use super::context::AllocContext;
 use super::requests::Request;
-use super::{ActReader, is_placement, jobs};
+use super::{ActReader, is_placement};
+use crate::acts::parent_by_name;
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, JobAction, JobTarget, NodeAction, NodeLoss, ObjectRef, TargetKind, job_key};
 use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
@@ -88,7 +89,7 @@ impl ActReader<'_> {
             let Some(how) = self.loss(body, request) else { continue };
             let alloc = self.alloc(&body.id, request);
             // A periodic or dispatched run has a line for its end.
-            let Some(job) = alloc.job.filter(|job| jobs::parent_by_name(job).is_none()) else { continue };
+            let Some(job) = alloc.job.filter(|job| parent_by_name(job).is_none()) else { continue };
             let host = self.context(&alloc.id, request);
             let is_system = host.as_ref().is_some_and(|host| host.is_system);
             lost.entry((job, host.map(|host| host.node), how, is_system)).or_default().push(alloc.id);

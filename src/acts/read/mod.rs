@@ -47,7 +47,7 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::{self, Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
-use context::Stops;
+use context::StopOrders;
 use links::Links;
 use losses::NodeLosses;
 use recall::Recall;
@@ -86,7 +86,7 @@ pub(crate) struct ActReader<'b> {
     lost_nodes: HashSet<Id>,
     links: Links,
     losses: NodeLosses,
-    stops: Stops,
+    stops: StopOrders,
     variable_writes: VariableWrites,
     /// The acts that come last in the current entry, so that the IDs of the others do not depend on them.
     closing_acts: Vec<Act>,
@@ -122,7 +122,7 @@ impl<'b> ActReader<'b> {
             lost_nodes: HashSet::new(),
             links: Links::default(),
             losses: NodeLosses::default(),
-            stops: Stops::default(),
+            stops: StopOrders::default(),
             variable_writes: VariableWrites::default(),
             closing_acts: Vec::new(),
             is_backup: false,

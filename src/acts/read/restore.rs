@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::ActReader;
 use super::recall::Prior;
-use super::{ActReader, jobs};
 use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
+use crate::acts::parent_by_name;
 use crate::acts::senders::Sender;
 use crate::acts::{
     Action, AllocAction, ClusterAction, DeploymentAction, Effect, EvalAction, JobAction, JobPart, JobTarget,
@@ -137,7 +138,7 @@ impl ActReader<'_> {
 }
 
 fn job_undone(key: &JobKey, how: Rollback, after: &State) -> Action {
-    let parent = jobs::parent_by_name(key);
+    let parent = parent_by_name(key);
     let version = after.job(key).filter(|_| parent.is_none()).map(|job| job.version);
     Action::Job(JobTarget { key: key.clone(), parent }, JobAction::Restored { how, version })
 }

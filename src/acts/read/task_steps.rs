@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use super::ActReader;
 use super::context::AllocContext;
 use crate::acts::object::{ClusterObject, ObjectKind};
-use crate::acts::tasks::{Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep};
+use crate::acts::tasks::{Interruption, RESTART_SIGNAL, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep};
 use crate::acts::templates::variables_that_restart;
 use crate::acts::trouble::{Trouble, quoted};
 use crate::acts::{Act, AllocAction, Effect, ObjectAction, Scope, TaskMessage, TaskRestart, VariableWrite};
@@ -74,6 +74,11 @@ pub(super) fn is_eventful(task: &TaskState<'_>, scope: Scope) -> bool {
         _ => false,
     };
     task.events.iter().any(|event| event.kind == RESTARTING) || TaskReader::default().read(task).iter().any(gives_act)
+}
+
+/// False if no task in an entry was told to restart. This is much cheaper than decoding the events.
+pub(super) fn has_restart_signal(data: &[u8]) -> bool {
+    memchr::memmem::find(data, RESTART_SIGNAL.as_bytes()).is_some()
 }
 
 /// When somebody asked to restart a task of the allocation at `offset`, by the client's clock.
