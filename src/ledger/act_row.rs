@@ -1,12 +1,11 @@
 //! An act as a row of `event`, and back. The text is stored for people who query the file; readers render the facts.
 
-use rusqlite::{Connection, Result, Row, params};
+use rusqlite::{Connection, Result, Row};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::migrate;
-use super::sql::{CachedQueries, index, int, time_at, time_text};
+use super::sql::{CachedQueries, index, insert, int, non_empty, time_at, time_text};
 use crate::acts::object::ClusterObject;
 use crate::acts::released::{self, ReleasedEvent};
 use crate::acts::senders::{Sender, TokenOwner};
@@ -102,50 +101,46 @@ pub(super) fn insert(conn: &Connection, table: ActTable, act: &Act) -> Result<i6
         Scope::Job => "job",
         Scope::Object => "object",
     };
-    let into = match table {
-        ActTable::Current => "event VALUES (".to_owned(),
-        ActTable::Revisions => "event_revision VALUES (".to_owned(),
-        ActTable::Undone(id) => format!("undone_event VALUES ({id},"),
-    };
-    let sql = format!(
-        "INSERT INTO {into} NULL, ?, ?, nullif(?, ''), ?, nullif(?, ''), nullif(?, ''), nullif(?, ''), ?, ?, nullif(?, ''), ?,
-                            NULL, NULL, ?, ?, nullif(?, ''), ?, ?, NULL)"
-    );
-    let Event { index, term, time, by, accessor, kind, namespace, job, object, text, .. } = &event;
-    let (idx, time) = (int(index.0), time.map(|at| time_text(at.time)));
-    let (object_kind, sender_kind) = (kind_name(target.kind), sender_kind(&act.sender));
-    let values = params![
-        idx,
-        time,
-        by,
-        kind,
-        namespace,
-        job,
-        object,
-        text,
-        scope,
-        accessor,
-        int(term.0),
-        verb,
-        object_kind,
-        target.name,
-        sender_kind,
-        facts
-    ];
-    conn.run(&sql, values)?;
+    let idx = int(event.index.0);
+    macro_rules! insert_into {
+        ($into:literal $(, $column:ident: $value:expr)?) => {
+            insert!(conn, $into, {
+                $($column: $value,)?
+                idx: idx,
+                time: event.time.map(|at| time_text(at.time)),
+                done_by: non_empty(&event.by),
+                kind: event.kind,
+                namespace: non_empty(&event.namespace),
+                job: non_empty(&event.job),
+                object: non_empty(&event.object),
+                text: event.text,
+                scope: scope,
+                accessor: non_empty(&event.accessor),
+                term: int(event.term.0),
+                verb: verb,
+                object_kind: kind_name(target.kind),
+                object_name: non_empty(&target.name),
+                sender_kind: sender_kind(&act.sender),
+                facts: facts,
+            })
+        };
+    }
+    match table {
+        ActTable::Current => insert_into!("INSERT INTO event"),
+        ActTable::Revisions => insert_into!("INSERT INTO event_revision"),
+        ActTable::Undone(run) => insert_into!("INSERT INTO undone_event", undone: run),
+    }?;
     let id = conn.last_insert_rowid();
     save_names(conn, act)?;
     for related in act.related.iter().filter(|_| matches!(table, ActTable::Current)) {
-        conn.run("INSERT OR IGNORE INTO event_link VALUES (?, ?)", params![related.id, idx])?;
+        insert!(conn, "INSERT OR IGNORE INTO event_link", { object: related.id, idx: idx })?;
     }
     Ok(id)
 }
 
 /// Fills the table `name`.
 pub(super) fn save_names(conn: &Connection, act: &Act) -> Result<()> {
-    let save = |kind, namespace: &str, id: &str, name: &str| {
-        conn.run("INSERT OR IGNORE INTO name VALUES (?, ?, ?, ?)", [&kind_name(kind), namespace, id, name]).map(drop)
-    };
+    let save = |kind, namespace: &str, id: &str, name: &str| save_name(conn, kind, namespace, id, name);
     let has_name = |kind| matches!(kind, TargetKind::Node | TargetKind::Object(_));
     let Target { kind, namespace, job, object, name } = act.target();
     if !job.is_empty() && !job.contains("/dispatch-") && !job.contains("/periodic-") {
@@ -164,6 +159,12 @@ pub(super) fn save_names(conn: &Connection, act: &Act) -> Result<()> {
         Sender::Token(owner) => save(TargetKind::TOKEN, "", &owner.accessor, owner.shown()),
         _ => Ok(()),
     }
+}
+
+pub(super) fn save_name(conn: &Connection, kind: TargetKind, namespace: &str, id: &str, name: &str) -> Result<()> {
+    let kind = kind_name(kind);
+    insert!(conn, "INSERT OR IGNORE INTO name", { object_kind: kind, namespace: namespace, object: id, name: name })?;
+    Ok(())
 }
 
 pub(super) fn kind_name(kind: TargetKind) -> String {
@@ -185,18 +186,20 @@ pub(super) fn sender_kind(sender: &Sender) -> Option<&'static str> {
     }
 }
 
-/// What [`read`] needs, in a ledger of this schema.
-pub(super) fn columns(schema: i64) -> String {
-    let newer = match schema {
-        ..migrate::WITH_ACCESSORS => "NULL, (SELECT term FROM entry WHERE entry.idx = event.idx), NULL AS until",
-        migrate::WITH_ACCESSORS => "accessor, term, NULL AS until",
-        _ => "accessor, term, until_idx AS until",
+/// Declares the columns that [`read`] needs. SQLite would search for a name again in every row.
+macro_rules! columns {
+    ($($name:ident),*) => {
+        pub(super) const COLUMNS: &str = stringify!($($name),*);
+
+        /// The position of each of the [`COLUMNS`].
+        #[expect(non_camel_case_types)]
+        enum Column { $($name),* }
     };
-    let facts = match schema {
-        ..migrate::WITH_FACTS => "NULL, NULL, NULL, NULL, NULL, NULL",
-        _ => "verb, object_kind, object_name, sender_kind, facts, known_idx",
-    };
-    format!("idx, time, kind, done_by, namespace, job, object, text, scope, {newer}, {facts}, id")
+}
+
+columns! {
+    id, idx, time, done_by, kind, namespace, job, object, text, scope, accessor, term, until_idx, verb, object_kind,
+    object_name, sender_kind, facts, known_idx
 }
 
 pub(super) struct ActRow {
@@ -207,25 +210,26 @@ pub(super) struct ActRow {
     pub known: Option<Index>,
 }
 
-/// Reads the [`columns`]. Facts that a later release wrote may be unknown here; the text then stands in for them.
+/// Reads the [`COLUMNS`]. Facts that a later release wrote may be unknown here; the text then stands in for them.
 pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
-    let text = |column| row.get::<usize, Option<String>>(column).map(Option::unwrap_or_default);
-    let index_at = |column| row.get::<usize, Option<i64>>(column).map(|idx| idx.map(index));
-    let facts = serde_json::from_str::<StoredFacts>(&text(16)?).ok();
+    let text = |column: Column| row.get::<_, Option<String>>(column as usize).map(Option::unwrap_or_default);
+    let index_at = |column: Column| row.get::<_, Option<i64>>(column as usize).map(|idx| idx.map(index));
+    let facts = serde_json::from_str::<StoredFacts>(&text(Column::facts)?).ok();
     let time_from = facts.as_ref().and_then(|facts| facts.time_from);
     let at = Stamp {
-        index: index(row.get(0)?),
-        term: Term(row.get::<_, Option<i64>>(10)?.unwrap_or_default().unsigned_abs()),
-        time: time_at(row, 1)?.map(|time| EntryTime { time, time_from }),
+        index: index(row.get(Column::idx as usize)?),
+        term: Term(row.get::<_, Option<i64>>(Column::term as usize)?.unwrap_or_default().unsigned_abs()),
+        time: time_at(row, Column::time as usize)?.map(|time| EntryTime { time, time_from }),
     };
-    let kind = kind_of(&text(13)?);
-    let (namespace, job, object, name) = (text(4)?, text(5)?, text(6)?, text(14)?);
+    let kind = kind_of(&text(Column::object_kind)?);
+    let (namespace, job, object, name) =
+        (text(Column::namespace)?, text(Column::job)?, text(Column::object)?, text(Column::object_name)?);
     let target = Target { kind: kind.unwrap_or_default(), namespace, job, object, name };
-    let (by, accessor) = (text(3)?, text(9)?);
-    let verb = text(12)?;
+    let (by, accessor) = (text(Column::done_by)?, text(Column::accessor)?);
+    let verb = text(Column::verb)?;
     let act = match facts.and_then(|mut facts| Some((action(&target, verb, facts.details.take())?, facts))) {
         Some((action, StoredFacts { effect, related, workload, .. })) => {
-            let sender = match (&*text(15)?, workload) {
+            let sender = match (&*text(Column::sender_kind)?, workload) {
                 (_, Some(StoredWorkload { job, task, allocation })) => {
                     Sender::Workload { job, task, alloc: allocation }
                 }
@@ -238,17 +242,22 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
             Act { effect: effect.unwrap_or(Effect::Applied), related, ..Act::new(at, sender, action) }
         }
         None => {
-            let scope = serde_json::from_value(text(8)?.into()).unwrap_or(Scope::Job);
+            let scope = serde_json::from_value(text(Column::scope)?.into()).unwrap_or(Scope::Job);
             let mut event = match kind {
-                Some(_) => ReleasedEvent { target, kind: text(2)?, text: text(7)?, scope },
-                None => ReleasedEvent::new(target, text(2)?, text(7)?, scope),
+                Some(_) => ReleasedEvent { target, kind: text(Column::kind)?, text: text(Column::text)?, scope },
+                None => ReleasedEvent::new(target, text(Column::kind)?, text(Column::text)?, scope),
             };
             let sender = released::sender(&by, &accessor);
             event.note_expiry(&sender);
             Act::new(at, sender, Action::Released(event))
         }
     };
-    Ok(ActRow { id: row.get(18)?, act, until: index_at(11)?, known: index_at(17)? })
+    Ok(ActRow {
+        id: row.get(Column::id as usize)?,
+        act,
+        until: index_at(Column::until_idx)?,
+        known: index_at(Column::known_idx)?,
+    })
 }
 
 fn action(target: &Target, verb: String, details: Option<Value>) -> Option<Action> {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use rusqlite::{Connection, Result};
 use serde::Serialize;
 
-use super::migrate;
+use super::schema;
 use super::sql::{CachedQueries, index, time_at};
 use crate::acts::released::ReleasedEvent;
 use crate::acts::senders::Sender;
@@ -87,12 +87,8 @@ pub struct LedgerInfo {
 
 impl LedgerInfo {
     pub(super) fn read(conn: &Connection, path: String) -> Result<Self> {
-        let schema = migrate::version(conn)?;
         let number = |sql: &str| conn.value::<i64>(sql, []);
-        let count = |rows: &str, since_schema: i64| match schema < since_schema {
-            true => Ok(0),
-            false => number(&format!("SELECT count(*) FROM {rows}")).map(Option::unwrap_or_default),
-        };
+        let count = |rows: &str| number(&format!("SELECT count(*) FROM {rows}")).map(Option::unwrap_or_default);
         let time = |order: &str| {
             let sql = format!("SELECT appended_at FROM entry WHERE appended_at NOT NULL ORDER BY idx {order} LIMIT 1");
             conn.value::<String>(&sql, []).map(|text| text?.parse().ok())
@@ -102,21 +98,21 @@ impl LedgerInfo {
             path,
             store: "ledger",
             size: number("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")?.unwrap_or_default(),
-            ledger_schema: schema,
+            ledger_schema: schema::version(conn)?,
             cluster_id: conn.meta("cluster_id")?,
             rules: conn.meta("rules")?,
             first_index: number("SELECT min(idx) FROM entry")?.map(index),
             last_index: number("SELECT max(idx) FROM entry")?.map(index),
             first_time: time("ASC")?,
             last_time: time("DESC")?,
-            entries: count("entry", 0)?,
-            entries_without_state: count("entry WHERE outcome = 'unknown'", 0)?,
+            entries: count("entry")?,
+            entries_without_state: count("entry WHERE outcome = 'unknown'")?,
             complete: gaps.is_empty(),
             gaps,
             expired_through: number("SELECT value FROM meta WHERE key = 'expired_through'")?.map(index),
-            events: count("event", migrate::WITH_EVENTS)?,
-            specs: count("spec", migrate::WITH_EVENTS)?,
-            problems: count("problem", migrate::WITH_SOURCES)?,
+            events: count("event")?,
+            specs: count("spec")?,
+            problems: count("problem")?,
         })
     }
 }

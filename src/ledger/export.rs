@@ -6,11 +6,11 @@ use std::path::Path;
 use rusqlite::Connection;
 use tempfile::NamedTempFile;
 
-use super::{Ledger, LedgerError, LedgerFile, LedgerProblem, OutputFile, SCHEMA_VERSION, file, migrate};
+use super::{Ledger, LedgerError, LedgerFile, LedgerProblem, OutputFile, SCHEMA_VERSION, file, older, schema};
 use crate::error::Error;
 
 /// Each table with its columns and the order of its rows. Scripts read CSV by position, so columns keep their places.
-const TABLES: [[&str; 3]; 8] = [
+const TABLES: [[&str; 3]; 9] = [
     ["meta", "*", "key"],
     ["entry", "*", "idx"],
     ["count_change", "*", "id"],
@@ -24,6 +24,7 @@ const TABLES: [[&str; 3]; 8] = [
     ["finding", "*", "id"],
     ["term_span", "*", "first_idx"],
     ["snapshot", "id, idx, term, role, differences", "id"],
+    ["health", "*", "id"],
 ];
 
 pub struct ExportTable<'l> {
@@ -49,11 +50,12 @@ impl ExportTable<'_> {
 impl LedgerFile {
     /// Calls `export` with the ledger as it is at one moment. An older schema is migrated in a temporary copy.
     pub fn export<T>(self, export: impl FnOnce(&Ledger) -> T) -> Result<T, LedgerError> {
-        if self.schema == SCHEMA_VERSION {
+        if self.read(|conn| Ok(schema::version(conn)?))? == SCHEMA_VERSION {
             self.read(|conn| Ok(conn.execute_batch("BEGIN")?))?;
             return Ok(export(&Ledger::around(self.conn, &self.name)));
         }
         let copy = self.read(|conn| {
+            older::show_as_stored(conn)?;
             let copy = NamedTempFile::new()?;
             conn.execute("VACUUM INTO ?", [copy.path().as_os_str().to_string_lossy()])?;
             Ok(copy)
@@ -94,9 +96,9 @@ impl Ledger {
 }
 
 fn is_export(conn: &Connection) -> rusqlite::Result<bool> {
-    let sql = match migrate::version(conn)? {
+    let sql = match schema::version(conn)? {
         // Only `--db` saved states to continue from.
-        ..migrate::WITH_EVENTS => "SELECT NOT EXISTS (SELECT 1 FROM image)",
+        ..older::WITH_EVENTS => "SELECT NOT EXISTS (SELECT 1 FROM image)",
         _ => "SELECT EXISTS (SELECT 1 FROM meta WHERE key = 'export')",
     };
     conn.query_row(sql, [], |row| row.get(0))

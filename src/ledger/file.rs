@@ -10,7 +10,7 @@ use tempfile::NamedTempFile;
 
 use super::error::damaged;
 use super::output::OutputFile;
-use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, migrate};
+use super::{APPLICATION_ID, CACHED_STATEMENTS, LedgerProblem, create, export, older, schema};
 
 /// How long readers wait for the commit of a single run, and that commit for readers.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -75,10 +75,10 @@ pub(super) fn open_to_read(path: &Path) -> Result<Option<Connection>, LedgerProb
         return Ok(None);
     }
     let mut conn = connect(path, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    match migrate::version(&conn).err().as_ref().and_then(rusqlite::Error::sqlite_error) {
+    match schema::version(&conn).err().as_ref().and_then(rusqlite::Error::sqlite_error) {
         // A killed run left its journal, and only a connection that may write can restore the file from it.
         Some(error) if error.extended_code == ffi::SQLITE_READONLY_ROLLBACK => {
-            migrate::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
+            schema::version(&connect(path, OpenFlags::SQLITE_OPEN_READ_WRITE)?)?;
         }
         Some(error) if matches!(error.code, ErrorCode::ReadOnly | ErrorCode::CannotOpen) => conn = connect_alone(path)?,
         _ => {}
@@ -141,7 +141,7 @@ fn connect(path: &Path, how: OpenFlags) -> rusqlite::Result<Connection> {
 fn check(conn: &Connection) -> Result<(), LedgerProblem> {
     let pragma = |pragma| conn.pragma_query_value(None, pragma, |row| row.get::<_, i64>(0));
     match (pragma("application_id")?, pragma("user_version")?) {
-        (APPLICATION_ID, version) if migrate::RELEASED.contains(&version) => Ok(()),
+        (APPLICATION_ID, version) if older::READABLE.contains(&version) => Ok(()),
         (APPLICATION_ID, version) => Err(LedgerProblem::OtherVersion(version)),
         _ => Err(LedgerProblem::NotALedger("another program's database")),
     }

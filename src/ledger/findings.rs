@@ -15,7 +15,9 @@ use crate::types::Index;
 /// A table of what lasts from `idx` to `until_idx`.
 struct Lasting {
     table: &'static str,
-    /// Makes a row of the JSON document `f`, whose index is at least `?2`.
+    /// All columns but `id`.
+    columns: &'static str,
+    /// Makes their values of the JSON document `f`, with an index of at least `?2`.
     row: &'static str,
     /// The columns by which another run knows it again.
     subject: &'static [&'static str],
@@ -25,6 +27,8 @@ struct Lasting {
 
 const FAULTS: Lasting = Lasting {
     table: "fault",
+    columns: "namespace, job, idx, term, entry, time, time_from, until_idx, until_entry, until_time, lasts, counters,
+              groups, cause_rule, cause_idx, cause_by, explanation, causes, leader_change",
     row: "f ->> 'namespace', f ->> 'parent', max(f ->> '$.since.index', ?2), f ->> '$.since.term',
           iif(f ->> '$.since.index' < ?2, 'snapshot', f ->> '$.since.entry'),
           strftime('%FT%H:%M:%f000000Z', f ->> '$.since.time'), f ->> '$.since.time_from',
@@ -48,6 +52,10 @@ const FAULTS: Lasting = Lasting {
 
 const FINDINGS: Lasting = Lasting {
     table: "finding",
+    columns: "kind, severity, namespace, parent, job, task_group, counter, value, min_value, stored, recount, final_value,
+              idx, term, entry, until_idx, until_entry, lasts, last_idx, partial, detail, committed, leader_idx,
+              leader_term, cause_rule, cause_idx, cause_term, cause_entry, cause_namespace, cause_job, cause_status,
+              cause_by, cause_detail",
     row: "f ->> 'kind', f ->> 'severity', f ->> 'namespace', f ->> 'parent', f ->> 'job', f ->> 'group', f ->> 'counter',
           f ->> 'value', f ->> 'min_value', f ->> 'stored', f ->> 'recount', f ->> 'final_value', max(f ->> 'index', ?2),
           f ->> 'term', f ->> 'entry', f ->> 'until', f ->> 'until_entry', json_type(f, '$.until') IS 'null',
@@ -101,10 +109,10 @@ pub(super) fn complete(conn: &Connection, faults: &[Fault]) -> Result<()> {
     let mut derived = conn.prepare("SELECT id, idx FROM fault WHERE counters = '{}' AND groups = '{}'")?;
     let derived = derived.query_map([], |row| Ok((row.get(0)?, row.get(1)?)))?.collect::<Result<Vec<(i64, i64)>>>()?;
     let mut fill = conn.prepare(&format!(
-        "INSERT OR REPLACE INTO fault SELECT id, {} FROM fault, (SELECT ?1 AS f)
+        "INSERT OR REPLACE INTO fault (id, {}) SELECT id, {} FROM fault, (SELECT ?1 AS f)
           WHERE id = ?3 AND namespace = f ->> 'namespace' AND job = f ->> 'parent'
             AND (lasts OR until_idx = f ->> '$.until.index')",
-        FAULTS.row
+        FAULTS.columns, FAULTS.row
     ))?;
     for (id, idx) in derived {
         for fault in faults.iter().filter(|fault| int(fault.since.at.index.0) == idx) {
@@ -119,7 +127,7 @@ const GOES_ON: &str = "(lasts = 1 OR (lasts = 0 AND until_idx > ?1))";
 
 impl Lasting {
     fn replace<T: Serialize>(&self, conn: &Connection, rows: impl Iterator<Item = T>, span: AuditedSpan) -> Result<()> {
-        let Lasting { table, row, .. } = self;
+        let Lasting { table, columns, row, .. } = self;
         let AuditedSpan { from, keeps_first, resumes } = span;
         let last = resumes.unwrap_or(i64::MAX);
         if resumes.is_some() {
@@ -132,7 +140,7 @@ impl Lasting {
             format!("DELETE FROM {table} WHERE idx BETWEEN ?1 AND ?2 AND (idx > ?1 OR entry IS 'snapshot' OR NOT ?3)");
         conn.run(&delete, params![from, last, keeps_first])?;
         self.cut(conn, from)?;
-        let insert = format!("INSERT INTO {table} SELECT NULL, {row} FROM (SELECT ?1 AS f)");
+        let insert = format!("INSERT INTO {table} ({columns}) SELECT {row} FROM (SELECT ?1 AS f)");
         for row in rows {
             // Texts and numbers always become JSON.
             conn.run(&insert, params![serde_json::to_string(&row).unwrap_or_default(), from])?;

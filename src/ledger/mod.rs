@@ -1,6 +1,6 @@
 //! The ledger: a SQLite file with what every entry of a log was, what it changed, and what the audit found.
 //!
-//! The `.sql` files declare the tables, [`LedgerWriter`] fills them during a replay, and views answer questions. The
+//! `schema.sql` declares the tables, [`LedgerWriter`] fills them during a replay, and views answer questions. The
 //! file grows from run to run, while the server itself keeps only its last entries. The ledger can tell its own cluster's
 //! log from another one's; it must not know what a command prints.
 
@@ -11,7 +11,7 @@ mod export;
 mod file;
 mod findings;
 mod lock;
-mod migrate;
+mod older;
 mod output;
 pub mod owner;
 #[cfg(feature = "parquet")]
@@ -22,6 +22,7 @@ pub mod parquet;
 mod reader;
 mod retention;
 mod revisions;
+mod schema;
 mod sql;
 mod summary;
 mod unrecorded;
@@ -49,15 +50,10 @@ pub use summary::LedgerSummary;
 pub use writer::LedgerWriter;
 
 /// The version of the schema, kept in `PRAGMA user_version`.
-pub const SCHEMA_VERSION: i64 = 10;
+pub const SCHEMA_VERSION: i64 = 11;
 
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;
-
-const TABLES: &str = include_str!("schema.sql");
-const RECORDING_TABLES: &str = include_str!("recording.sql");
-const FACT_TABLES: &str = include_str!("facts.sql");
-const GAPS: &str = include_str!("gap.sql");
 
 /// More than a writer uses.
 const CACHED_STATEMENTS: usize = 192;
@@ -95,7 +91,7 @@ impl Ledger {
         };
         // A recorder can have started while this run waited for the file.
         let lock = if lock.is_none() { RecorderLock::take_existing(path)? } else { lock };
-        let is_migrating = migrate::to_newest(&conn)?;
+        let is_migrating = older::migrate(&conn)?;
         conn.execute_batch("SAVEPOINT uncommitted")?;
         Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, lock })
     }
@@ -179,20 +175,13 @@ impl Drop for Ledger {
     }
 }
 
-fn create_views(conn: &Connection) -> rusqlite::Result<()> {
-    conn.execute_batch(&format!("{} CREATE VIEW gap AS\n{GAPS}", include_str!("views.sql")))
-}
-
 /// Begins the transaction of a new ledger, which nobody else can see yet.
 fn create(conn: &Connection) -> rusqlite::Result<()> {
     conn.execute_batch(
         "PRAGMA page_size = 16384; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -32000;
          BEGIN",
     )?;
-    conn.execute_batch(TABLES)?;
-    conn.execute_batch(RECORDING_TABLES)?;
-    conn.execute_batch(FACT_TABLES)?;
-    create_views(conn)?;
+    conn.execute_batch(schema::SQL)?;
     conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
     conn.pragma_update(None, "application_id", APPLICATION_ID)?;
     conn.pragma_update(None, "user_version", SCHEMA_VERSION)

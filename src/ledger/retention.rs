@@ -59,7 +59,7 @@ impl Pruner {
 
 /// These turn the rows that hold at `?1` into a new base.
 const REBASE: [&str; 5] = [
-    "INSERT INTO snapshot SELECT NULL, ?1, (SELECT term FROM entry WHERE idx = ?1), 'base', rules, NULL
+    "INSERT INTO snapshot (idx, term, role, rules) SELECT ?1, (SELECT term FROM entry WHERE idx = ?1), 'base', rules
        FROM snapshot WHERE idx <= ?1 ORDER BY idx DESC, id DESC LIMIT 1",
     "DELETE FROM job_row WHERE idx <= ?1 AND (status IS NULL OR id NOT IN (
          SELECT first_value(id) OVER (PARTITION BY namespace, job ORDER BY idx DESC, id DESC)
@@ -75,6 +75,10 @@ const REMOVE: &[&str] = &[
     "DELETE FROM snapshot WHERE idx <= ?1 AND id IS NOT (SELECT max(id) FROM snapshot WHERE idx = ?1)",
     "DELETE FROM job_row WHERE idx < ?1",
     "DELETE FROM count_row WHERE idx < ?1",
+    // An object keeps the row that holds at the start, with the entry since which it has held.
+    "DELETE FROM health WHERE idx <= ?1 AND (condition = 'idle' OR id NOT IN (
+         SELECT first_value(id) OVER (PARTITION BY object_kind, namespace, object ORDER BY idx DESC, id DESC)
+           FROM health WHERE idx <= ?1))",
     "DELETE FROM entry WHERE idx <= ?1",
     "DELETE FROM event WHERE idx <= ?1 AND coalesce(until_idx - 1, idx) <= ?1",
     // A job keeps the specification that it had at the start, if it existed then.

@@ -6,13 +6,15 @@
 -- `idx <= N AND (until_idx IS NULL OR until_idx > N)`.
 --
 -- The Parquet export takes its columns from here too, so a column keeps its name, type and place; add new ones at the end.
+-- Older ledgers are converted in the order of this file, so a table comes after those that its rows are derived from.
 -- Times are RFC 3339 in UTC with nine decimals, so that they sort as text. NULL is unknown, or does not apply.
 
 CREATE TABLE meta (
     key TEXT PRIMARY KEY,      -- raftscope, rules, cluster_id, first_idx, last_idx, base_kind, base_idx, base_term;
                                -- export if `raftscope export` wrote the file and may replace it;
                                -- no_events_through, no_specs_through, no_accessors_through, no_problems_through,
-                               -- no_nodes_through, no_revisions_through: the last entry for which an older schema did not record them;
+                               -- no_nodes_through, no_revisions_through, no_health_through: the last entry for which
+                               -- an older schema did not record them;
                                -- expired_through: the last entry that --retention removed;
                                -- cluster_id_before_N if a restore at index N or later replaced the ID
     value                      -- a text or a number
@@ -44,6 +46,7 @@ CREATE TABLE count_row (
     running INTEGER,
     dead INTEGER
 );
+CREATE INDEX count_row_by_idx ON count_row (idx);
 
 -- Read it as job_change.
 CREATE TABLE job_row (
@@ -64,6 +67,7 @@ CREATE TABLE job_row (
     from_snapshot BOOLEAN NOT NULL, -- 1 if it was restored from a snapshot, not made by the entry
     version_idx INTEGER        -- for a row from a snapshot, the entry that made its version
 );
+CREATE INDEX job_row_by_idx ON job_row (idx);
 
 -- What somebody did: the rows of `raftscope history`.
 CREATE TABLE event (
@@ -80,10 +84,20 @@ CREATE TABLE event (
     accessor TEXT,             -- of the ACL token; schema 7 did not record it
     term INTEGER,
     until_idx INTEGER,         -- for a job restart or a shortfall, which sum up several entries: the first one after it
-    lasts BOOLEAN              -- for those: 1 if a later run may revise it
+    lasts BOOLEAN,             -- for those: 1 if a later run may revise it
+    verb TEXT,                 -- what happened: registered, changed, drain_started, …; the kind if facts is NULL
+    object_kind TEXT,          -- cluster, job, allocation, evaluation, deployment, node, policy, token, variable, …
+    object_name TEXT,          -- of a node or object, unless it is the ID
+    sender_kind TEXT,          -- token, workload, unknown_token, server, client; NULL if the entry does not say
+    facts TEXT,                -- JSON, from which the text is made; NULL if an older schema recorded only the text
+    known_idx INTEGER          -- for a job restart or a shortfall: the entry since which it has had these facts
 );
-
 CREATE INDEX event_by_idx ON event (idx);
+CREATE INDEX event_by_end ON event (until_idx) WHERE until_idx IS NOT NULL;
+CREATE INDEX event_by_job ON event (job, idx) WHERE job IS NOT NULL;
+CREATE INDEX event_by_object ON event (object, idx) WHERE object IS NOT NULL;
+CREATE INDEX event_by_sender ON event (done_by, idx) WHERE done_by IS NOT NULL;
+CREATE INDEX event_by_verb ON event (verb, idx);
 
 -- Each submitted specification, with its secrets; empty without `audit --keep-specs`. Read it with `raftscope spec`.
 CREATE TABLE spec (
@@ -123,6 +137,8 @@ CREATE TABLE fault (
     causes TEXT NOT NULL,      -- JSON: all causes, the oldest first
     leader_change TEXT         -- JSON: the last leader election before it
 );
+CREATE INDEX fault_by_idx ON fault (idx);
+CREATE INDEX fault_by_end ON fault (lasts, until_idx);
 
 -- The wrong counters of faults one by one, and whatever else the audit found.
 CREATE TABLE finding (
@@ -161,6 +177,8 @@ CREATE TABLE finding (
     cause_by TEXT,             -- who sent that entry, if known
     cause_detail TEXT
 );
+CREATE INDEX finding_by_idx ON finding (idx);
+CREATE INDEX finding_by_end ON finding (lasts, until_idx);
 
 -- The states that the history in this ledger continues from.
 CREATE TABLE snapshot (
@@ -176,3 +194,236 @@ CREATE TABLE snapshot (
     rules TEXT NOT NULL,       -- the Nomad version that the entries after it are replayed as
     differences INTEGER        -- how many rows differed
 );
+CREATE INDEX snapshot_by_idx ON snapshot (idx);
+
+-- An unbroken run of entries that one copy of the log contributed. Where several cover an entry, the events are those
+-- of the copy with the lowest base_idx, then the lowest first_idx. The view gap has what none covers.
+CREATE TABLE source (
+    id INTEGER PRIMARY KEY,
+    first_idx INTEGER NOT NULL,
+    last_idx INTEGER NOT NULL, -- first_idx - 1 for a snapshot alone
+    base_idx INTEGER,          -- the copy had a state for the entries after this one
+    kind TEXT NOT NULL,        -- log; restore: indexes that a restore skipped; migrated: an older schema had the entries
+    proven_idx INTEGER         -- the last entry that this copy proves to be committed
+);
+
+-- Each name of each ACL token, also after its deletion.
+CREATE TABLE token (
+    idx INTEGER NOT NULL,      -- the first entry known to have given it this name
+    accessor TEXT NOT NULL,
+    name TEXT NOT NULL,
+    until_idx INTEGER,         -- the entry that deleted the token, or the first snapshot without it
+    secret_hash TEXT NOT NULL, -- SHA-256, to recognise the token in a copy that does not know it; only in SQLite
+    PRIMARY KEY (accessor, name)
+) WITHOUT ROWID;
+CREATE INDEX token_by_secret ON token (secret_hash);
+
+-- Entries whose events name a token that no copy has known yet.
+CREATE TABLE unknown_token (
+    token TEXT NOT NULL,       -- the hash of the sender's secret, or the accessor that the event is about
+    idx INTEGER NOT NULL,
+    PRIMARY KEY (token, idx)
+) WITHOUT ROWID;
+
+-- Each change in the condition of a job or node. A row holds until the next one of the same object.
+CREATE TABLE health (
+    id INTEGER PRIMARY KEY,
+    idx INTEGER NOT NULL,      -- the entry or snapshot since which it holds
+    object_kind TEXT NOT NULL, -- job, node
+    namespace TEXT NOT NULL,   -- empty for a node
+    object TEXT NOT NULL,      -- the ID
+    condition TEXT NOT NULL,   -- healthy, starting, degraded, idle, …
+    working INTEGER,           -- for a service or system job: how many allocations work, and how many it wants
+    wanted INTEGER,
+    facts TEXT NOT NULL        -- JSON, from which `raftscope doctor NAME` makes its verdict
+);
+CREATE INDEX health_by_idx ON health (idx);
+
+-- What `raftscope doctor` found.
+CREATE TABLE problem (
+    id INTEGER PRIMARY KEY,
+    check_name TEXT NOT NULL,  -- crash_loop, node_down, …
+    severity TEXT NOT NULL,    -- error, warning
+    namespace TEXT,
+    object TEXT NOT NULL,      -- a job's ID, a node's name, …
+    idx INTEGER NOT NULL,
+    time TIMESTAMP,
+    until_idx INTEGER,         -- the first entry or snapshot without it; NULL while it lasts
+    until_time TIMESTAMP,
+    lasts BOOLEAN NOT NULL,    -- 1 while it lasts
+    text TEXT NOT NULL,        -- what is wrong, for people, in its latest wording
+    cause_idx INTEGER,         -- the act that led to it
+    cause_by TEXT,
+    cause_text TEXT,
+    found_idx INTEGER NOT NULL, -- later than idx if a run found it already under way
+    json TEXT NOT NULL,        -- its item in `raftscope doctor --json`
+    closed_idx INTEGER         -- the entry at which raftscope knew that it had ended; later than until_idx if the job
+                               -- first had to run steadily; NULL while it lasts
+);
+CREATE INDEX problem_by_object ON problem (object, check_name, until_idx);
+CREATE INDEX problem_by_end ON problem (until_idx);
+
+-- The time in the body of an entry that has none of its own, as before Nomad 1.3.
+CREATE TABLE entry_time (
+    idx INTEGER PRIMARY KEY,
+    time TIMESTAMP NOT NULL
+);
+
+-- An entry with an event that belongs to the history of another object too, as a policy's does to that of its roles.
+CREATE TABLE event_link (
+    object TEXT NOT NULL,
+    idx INTEGER NOT NULL,
+    PRIMARY KEY (object, idx)
+) WITHOUT ROWID;
+
+-- What has a name and a history. Children, allocations, evaluations and deployments are not listed.
+CREATE TABLE name (
+    object_kind TEXT NOT NULL,
+    namespace TEXT NOT NULL,   -- empty for what has none
+    object TEXT NOT NULL,      -- the ID; empty for a token of schema 7
+    name TEXT NOT NULL,        -- empty if it is the ID
+    PRIMARY KEY (object_kind, namespace, object, name)
+) WITHOUT ROWID;
+
+-- What a job restart or a shortfall looked like while it lasted: a row of event that held from known_idx to until_idx.
+CREATE TABLE event_revision AS SELECT * FROM event WHERE 0;
+CREATE INDEX event_revision_by_end ON event_revision (until_idx);
+
+-- What `raftscope doctor` said of a problem after each entry that changed it, in blocks. `doctor --until` reads them.
+CREATE TABLE problem_revision (
+    id INTEGER PRIMARY KEY,
+    check_name TEXT NOT NULL,
+    namespace TEXT,
+    object TEXT NOT NULL,
+    since_idx INTEGER NOT NULL, -- the start of the problem, as far as that run knew
+    idx INTEGER NOT NULL,       -- the entries of the first and the last revision in this block
+    last_idx INTEGER NOT NULL,
+    revisions INTEGER NOT NULL, -- how many
+    block BLOB NOT NULL         -- a JSON array of {"at": entry, "problem": as in problem.json}, compressed with zstd
+);
+CREATE INDEX problem_revision_by_end ON problem_revision (last_idx);
+CREATE INDEX problem_revision_by_object ON problem_revision (object, check_name, idx);
+
+-- A run of entries that the cluster may have committed, and whose indexes it has since used again. All other tables and
+-- views have the current history only.
+CREATE TABLE undone (
+    id INTEGER PRIMARY KEY,
+    after_idx INTEGER NOT NULL, -- it follows this index of the current history
+    reason TEXT NOT NULL        -- restore: the cluster was rebuilt from a backup; replaced: the cause is unknown
+);
+
+-- Its rows, with the columns of entry, event, spec and problem after the ID of the run.
+CREATE TABLE undone_entry AS SELECT 0 AS undone, * FROM entry WHERE 0;
+CREATE TABLE undone_event AS SELECT 0 AS undone, * FROM event WHERE 0;
+CREATE TABLE undone_spec AS SELECT 0 AS undone, * FROM spec WHERE 0;
+CREATE TABLE undone_problem AS SELECT 0 AS undone, * FROM problem WHERE 0;
+CREATE INDEX undone_entry_by_idx ON undone_entry (idx);
+CREATE INDEX undone_event_by_idx ON undone_event (idx);
+
+-- Each move of a parent's children counters.
+CREATE VIEW count_change AS
+SELECT id, idx, lead(idx) OVER (PARTITION BY namespace, parent ORDER BY id) AS until_idx,
+       namespace, parent, child, old_status, new_status, pending, running, dead
+  FROM count_row;
+
+-- Each change of a job. A deletion ends where it begins. in_timeline is 1 if status, children or groups changed.
+CREATE VIEW job_change AS
+SELECT id, idx, CASE WHEN status IS NULL THEN idx ELSE lead(idx) OVER history END AS until_idx,
+       namespace, job, parent, type, version, stop, lag(status) OVER history AS old_status, status,
+       pending, running, dead, groups,
+       lag(status) OVER history IS NOT status OR lag(groups) OVER history IS NOT groups
+           OR lag(pending) OVER history IS NOT pending OR lag(running) OVER history IS NOT running
+           OR lag(dead) OVER history IS NOT dead AS in_timeline,
+       from_snapshot, lag(groups) OVER history IS NOT groups AS regrouped
+  FROM job_row WINDOW history AS (PARTITION BY namespace, job ORDER BY id);
+
+-- The numbers of a job's task groups after each entry that changed any of them.
+CREATE VIEW group_change AS
+SELECT j.idx, j.namespace, j.job, g.key AS task_group, g.value ->> 0 AS queued, g.value ->> 1 AS complete,
+       g.value ->> 2 AS failed, g.value ->> 3 AS running, g.value ->> 4 AS starting, g.value ->> 5 AS lost,
+       g.value ->> 6 AS unknown
+  FROM job_change j, json_each(j.groups) g
+ WHERE j.regrouped;
+
+-- Unbroken runs of entries of one term.
+CREATE VIEW term_span AS
+SELECT min(idx) AS first_idx, max(idx) AS last_idx, term, count(*) AS entries
+  FROM (SELECT idx, term, idx - row_number() OVER (PARTITION BY term ORDER BY idx) AS span FROM entry)
+ GROUP BY term, span;
+
+-- The rows of `raftscope timeline`; groups is JSON. Order by idx, namespace, job.
+CREATE VIEW v_timeline AS
+SELECT j.idx, coalesce(e.term, (SELECT s.term FROM snapshot s WHERE s.idx = j.idx)) AS term,
+       CASE WHEN j.from_snapshot THEN 'snapshot' ELSE e.type END AS entry,
+       j.namespace, j.job, j.status, j.pending, j.running, j.dead,
+       CASE WHEN j.groups IS NOT NULL THEN (
+           SELECT json_group_object(g.key, json_object(
+                      'Queued', g.value -> 0, 'Complete', g.value -> 1, 'Failed', g.value -> 2, 'Running', g.value -> 3,
+                      'Starting', g.value -> 4, 'Lost', g.value -> 5, 'Unknown', g.value -> 6))
+             FROM (SELECT key, value FROM json_each(j.groups) ORDER BY key) g)
+       END AS groups,
+       j.status IS NULL AS deleted
+  FROM job_change j LEFT JOIN entry e ON e.idx = j.idx
+ WHERE j.in_timeline;
+
+-- The numbers of each task group, each row for as long as nothing of its job changes.
+-- queued is NULL if a scheduler run inside a reconcile decided it.
+CREATE VIEW v_groups AS
+SELECT j.namespace, j.job, g.key AS task_group, g.value ->> 0 AS queued, g.value ->> 1 AS complete,
+       g.value ->> 2 AS failed, g.value ->> 3 AS running, g.value ->> 4 AS starting, g.value ->> 5 AS lost,
+       g.value ->> 6 AS unknown, j.idx AS from_idx, j.until_idx
+  FROM job_change j, json_each(j.groups) g
+ WHERE j.until_idx IS NULL OR j.until_idx > j.idx;
+
+-- The children counters of each parent, each row for as long as it holds.
+CREATE VIEW v_children AS
+SELECT namespace, parent, pending, running, dead, idx AS from_idx, until_idx
+  FROM count_change
+ WHERE pending IS NOT NULL AND (until_idx IS NULL OR until_idx > idx);
+
+-- For each parent and counter that ever went below zero, the first time: until_idx is the entry at
+-- which it was zero or more again, or gone.
+CREATE VIEW v_first_negative AS
+WITH settled AS (
+    SELECT * FROM count_change WHERE until_idx IS NULL OR until_idx > idx
+), counter AS (
+    SELECT idx, namespace, parent, child, 'Pending' AS counter, pending AS value FROM settled
+    UNION ALL
+    SELECT idx, namespace, parent, child, 'Running', running FROM settled
+    UNION ALL
+    SELECT idx, namespace, parent, child, 'Dead', dead FROM settled
+), first AS (
+    SELECT namespace, parent, counter, value, child, min(idx) AS idx
+      FROM counter WHERE value < 0 GROUP BY namespace, parent, counter
+)
+SELECT f.namespace, f.parent, f.counter, f.value, f.idx, e.term, e.type AS entry, f.child, min(c.idx) AS until_idx
+  FROM first f
+  LEFT JOIN entry e ON e.idx = f.idx
+  LEFT JOIN counter c ON c.namespace = f.namespace AND c.parent = f.parent AND c.counter = f.counter
+                     AND c.idx > f.idx AND coalesce(c.value, 0) >= 0
+ GROUP BY f.namespace, f.parent, f.counter;
+
+-- What the log is made of: one row for each kind of entry.
+CREATE VIEW v_entry_types AS
+SELECT log_type, type, count(*) AS entries, sum(bytes) AS bytes, max(bytes) AS largest,
+       min(idx) AS first_idx, max(idx) AS last_idx,
+       sum(outcome IN ('refused', 'partially_applied', 'crashed')) AS refused,
+       sum(outcome IN ('undecodable', 'empty', 'unknown_type')) AS undecodable
+  FROM entry GROUP BY log_type, type;
+
+-- Terms, with the leader's clock at the first and last entry that has one.
+CREATE VIEW v_terms AS
+SELECT term, min(idx) AS first_idx, max(idx) AS last_idx, count(*) AS entries,
+       min(appended_at) AS started_at, max(appended_at) AS ended_at
+  FROM entry GROUP BY term;
+
+-- Entries that the ledger lacks, between the first and the last that it knows of.
+CREATE VIEW gap AS
+SELECT first_idx, last_idx, last_idx - first_idx + 1 AS entries,
+       earlier.appended_at AS after_time, later.appended_at AS before_time
+  FROM (SELECT max(last_idx) OVER (ORDER BY first_idx ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) + 1 AS first_idx,
+               first_idx - 1 AS last_idx
+          FROM source)
+  LEFT JOIN entry earlier ON earlier.idx = first_idx - 1
+  LEFT JOIN entry later ON later.idx = last_idx + 1
+ WHERE first_idx <= last_idx;

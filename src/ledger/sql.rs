@@ -58,6 +58,28 @@ impl CachedQueries for Connection {
     }
 }
 
+/// Inserts a row, with each value next to the name of its column: `insert!(conn, "INSERT INTO t", { a: 1, b: 2 })`.
+/// The statement is put together at compile time.
+macro_rules! insert {
+    ($conn:expr, $into:literal, { $first:ident: $first_value:expr $(, $column:ident: $value:expr)* $(,)? }) => {
+        $crate::ledger::sql::CachedQueries::run(
+            $conn,
+            concat!(
+                $into, "(", stringify!($first), $(",", stringify!($column),)*
+                ") VALUES (?", $($crate::ledger::sql::insert!(@parameter $column),)* ")"
+            ),
+            rusqlite::params![$first_value $(, $value)*],
+        )
+    };
+    (@parameter $column:ident) => { ",?" };
+}
+pub(super) use insert;
+
+/// An empty text is stored as NULL.
+pub(super) fn non_empty(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
+}
+
 /// SQLite's integers are signed; no index comes near the limit.
 pub(super) fn int(n: u64) -> i64 {
     i64::try_from(n).unwrap_or(i64::MAX)

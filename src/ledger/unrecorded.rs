@@ -1,9 +1,9 @@
-//! What older schemas did not record, and up to which entry. A migrated ledger keeps this in `meta`.
+//! What older schemas did not record, and up to which entry. The table `meta` has a row for each.
 
 use rusqlite::{Connection, Result, params};
 
-use super::migrate;
-use super::sql::{CachedQueries, int};
+use super::older;
+use super::sql::{CachedQueries, index, int};
 use crate::types::Index;
 
 #[derive(Clone, Copy)]
@@ -15,11 +15,12 @@ pub(super) enum Unrecorded {
     /// Their status changes and registrations. No later run adds them, since migrated events stay as they are.
     Nodes,
     Revisions,
+    Health,
 }
 
 impl Unrecorded {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Events, Self::Specs, Self::Accessors, Self::Problems, Self::Nodes, Self::Revisions];
+    pub(super) const ALL: [Self; 7] =
+        [Self::Events, Self::Specs, Self::Accessors, Self::Problems, Self::Nodes, Self::Revisions, Self::Health];
 
     fn key(self) -> &'static str {
         match self {
@@ -29,31 +30,35 @@ impl Unrecorded {
             Unrecorded::Problems => "no_problems_through",
             Unrecorded::Nodes => "no_nodes_through",
             Unrecorded::Revisions => "no_revisions_through",
+            Unrecorded::Health => "no_health_through",
         }
+    }
+
+    fn is_missing_in(self, version: i64) -> bool {
+        match self {
+            Unrecorded::Events | Unrecorded::Specs => version < older::WITH_EVENTS,
+            Unrecorded::Accessors => (older::WITH_EVENTS..older::WITH_ACCESSORS).contains(&version),
+            Unrecorded::Problems => version < older::WITH_SOURCES,
+            Unrecorded::Nodes | Unrecorded::Revisions => version < older::WITH_FACTS,
+            Unrecorded::Health => version < older::WITH_HEALTH,
+        }
+    }
+
+    /// A query for the rows of `stored`, which is the table `meta` of an older schema, and for one more row for each
+    /// thing that this schema did not record.
+    pub(super) fn meta_rows(version: i64, stored: &str) -> String {
+        let missing = Self::ALL.into_iter().filter(|what| what.is_missing_in(version));
+        let keys = serde_json::Value::from_iter(missing.map(Self::key));
+        format!(
+            "SELECT key, value FROM {stored} WHERE key NOT IN (SELECT value FROM json_each('{keys}'))
+             UNION ALL
+             SELECT value, last FROM json_each('{keys}'), (SELECT max(idx) AS last FROM entry) WHERE last NOT NULL"
+        )
     }
 
     /// The last entry that lacks it.
     pub(super) fn through(self, conn: &Connection) -> Result<Option<Index>> {
-        let version = migrate::version(conn)?;
-        let schema_lacks_it = match self {
-            Unrecorded::Events | Unrecorded::Specs => version < migrate::WITH_EVENTS,
-            Unrecorded::Accessors => (migrate::WITH_EVENTS..migrate::WITH_ACCESSORS).contains(&version),
-            Unrecorded::Problems => version < migrate::WITH_SOURCES,
-            Unrecorded::Nodes | Unrecorded::Revisions => version < migrate::WITH_FACTS,
-        };
-        let sql = "SELECT iif(?, (SELECT max(idx) FROM entry), (SELECT value FROM meta WHERE key = ?))";
-        let last = conn.query_row(sql, params![schema_lacks_it, self.key()], |row| row.get::<_, Option<i64>>(0))?;
-        Ok(last.map(|last| Index(last.unsigned_abs())))
-    }
-
-    /// Call this before the schema changes.
-    pub(super) fn save(conn: &Connection) -> Result<()> {
-        for what in Self::ALL {
-            if let Some(last) = what.through(conn)? {
-                conn.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", params![what.key(), int(last.0)])?;
-            }
-        }
-        Ok(())
+        Ok(conn.value("SELECT value FROM meta WHERE key = ?", [self.key()])?.map(index))
     }
 
     /// Notes that a run has recorded it for the entries after `after`, up to `last`.
@@ -71,6 +76,7 @@ impl Unrecorded {
             Unrecorded::Problems => ("problems", Some("--db")),
             Unrecorded::Nodes => ("the status changes and registrations of nodes", None),
             Unrecorded::Revisions => ("the earlier wordings of problems", Some("--db")),
+            Unrecorded::Health => ("changes in the health of jobs and nodes", Some("--db")),
         };
         let advice =
             options.map(|options| format!("; `raftscope audit {options} FILE` adds those that the log still has"));

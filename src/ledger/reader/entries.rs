@@ -50,7 +50,7 @@ impl LedgerFile {
     /// The acts at one index, undone ones too.
     #[doc(hidden)]
     pub fn acts_at(&self, at: Index) -> Result<Vec<Act>, Error> {
-        let mut acts = self.read_from_schema(crate::ledger::migrate::WITH_FACTS, |_| {
+        let mut acts = self.query(|_| {
             let all = Range::default();
             self.undone_acts(&super::LedgerSpan { entries: Some((Index(0), self.last)), gaps: Vec::new(), range: all })
         })?;
@@ -73,10 +73,8 @@ impl LedgerFile {
         let Event { by, accessor, .. } = events.first().cloned().unwrap_or_default();
         self.read(|conn| {
             let moves = "SELECT namespace, parent, child, coalesce(old_status, ''), new_status, pending, running, dead
-                           FROM count_change WHERE idx = ? AND child NOT NULL ORDER BY id";
-            // The view works out the end of every row.
-            let moves = if self.schema > 4 { moves.replace("count_change", "count_row") } else { moves.to_owned() };
-            let counters = conn.rows(&moves, [int(index.0)], |row| {
+                           FROM count_row WHERE idx = ? AND child NOT NULL ORDER BY id";
+            let counters = conn.rows(moves, [int(index.0)], |row| {
                 let (namespace, parent, child, from, to, pending, running, dead) = row.try_into()?;
                 let after = crate::fsm::row::Children { pending, running, dead };
                 Ok(StoredCountMove { namespace, parent, child, from, to, after })

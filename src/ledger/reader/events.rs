@@ -13,10 +13,10 @@ use crate::acts::{Act, ActStanding, Action, Scope, Stamp, Subject, Target, Targe
 use crate::error::Error;
 use crate::fsm::id::Id;
 use crate::history::{Folding, Wanted};
+use crate::ledger::LedgerError;
 use crate::ledger::act_row::{self, ActRow};
 use crate::ledger::sql::{CachedQueries, index, int, time_at};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, migrate};
 use crate::replay::clock::EntryTime;
 use crate::types::Index;
 use crate::words::{Event, kind};
@@ -59,14 +59,14 @@ impl LedgerFile {
     /// The index of the oldest event. It can precede the first entry, because snapshots show older versions of jobs.
     pub fn first_event(&self) -> Result<Option<Index>, LedgerError> {
         let sql = "SELECT min(idx) FROM (SELECT min(idx) AS idx FROM event UNION ALL SELECT min(idx) FROM spec)";
-        self.read_from_schema(migrate::WITH_EVENTS, |conn| Ok(conn.value(sql, [])?.map(index)))
+        self.query(|conn| Ok(conn.value(sql, [])?.map(index)))
     }
 
     /// The time of the first recorded act.
     pub fn began(&self) -> Result<Option<EntryTime>, LedgerError> {
         let sql = "SELECT time FROM event WHERE kind != ? AND time NOT NULL ORDER BY idx, id LIMIT 1";
         let read = |conn: &Connection| Ok(conn.rows(sql, [kind::OLDER], |row| entry_time(row, 0))?.pop().flatten());
-        self.read_from_schema(migrate::WITH_EVENTS, read)
+        self.query(read)
     }
 
     /// Hands out the events of `span` in order, with a line for each gap. In the history of a job, a restart stands
@@ -90,16 +90,14 @@ impl LedgerFile {
         span: &LedgerSpan,
         take: &mut dyn FnMut(Vec<Act>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let mut more = self.read_from_schema(migrate::WITH_FACTS, |_| self.undone_acts(span))?;
+        let mut more = self.query(|_| self.undone_acts(span))?;
         let Some((from, to)) = span.entries else { return take(more.into_iter().map(|undone| undone.act).collect()) };
         let (subject, folding) = (wanted.subject.as_ref(), Folding::of(wanted, from));
-        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| self.summaries(subject, folding, from, to))?;
+        let summaries = self.query(|_| self.summaries(subject, folding, from, to))?;
         let unproven = self.read(|_| Ok(self.unproven()?))?;
         let others = summaries.listed.acts.iter().cloned().chain(span.gaps.iter().map(|gap| gap.act(to)));
         let silences = match subject {
-            Some(Subject::Node(id, _)) => {
-                self.read_from_schema(migrate::WITH_SOURCES, |conn| older_silences(conn, id))?
-            }
+            Some(Subject::Node(id, _)) => self.query(|conn| older_silences(conn, id))?,
             _ => Vec::new(),
         };
         let others = others.chain(silences).map(|act| PlacedAct { place: act.at.index, act });
@@ -117,9 +115,7 @@ impl LedgerFile {
 
     pub(super) fn acts_where(&self, keep: &mut dyn FnMut(&Act) -> bool) -> Result<Vec<Act>, LedgerError> {
         let (all, mut kept) = (Index(0)..=Index(u64::MAX), Vec::new());
-        let summaries = self.read_from_schema(migrate::WITH_SOURCES, |_| {
-            self.summaries(None, Folding::Restarts, Index(0), self.last)
-        })?;
+        let summaries = self.query(|_| self.summaries(None, Folding::Restarts, Index(0), self.last))?;
         let acts = summaries.listed.acts;
         let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
         self.each_page(None, all, more, &mut |page| {
@@ -138,7 +134,7 @@ impl LedgerFile {
         mut more: Vec<PlacedAct>,
         take: &mut dyn FnMut(Vec<Act>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let specs = self.read_from_schema(migrate::WITH_EVENTS, bare_specs)?.into_iter();
+        let specs = self.query(bare_specs)?.into_iter();
         more.extend(
             specs.filter(|act| entries.contains(&act.at.index)).map(|act| PlacedAct { place: act.at.index, act }),
         );
@@ -152,7 +148,7 @@ impl LedgerFile {
             take(page.into_iter().map(|placed| placed.act).collect())
         };
         let (mut first, end) = entries.into_inner();
-        if let Some(subject) = subject.filter(|_| self.schema >= migrate::WITH_FACTS) {
+        if let Some(subject) = subject {
             let wanted = Vec::from_iter(self.read(|conn| Ok(entries_about(conn, subject, first, end)?))?);
             for page in wanted.chunks(PAGE) {
                 let list = serde_json::Value::from(page).to_string();
@@ -163,15 +159,11 @@ impl LedgerFile {
             return pass(Vec::new(), Index(u64::MAX));
         }
         loop {
-            // Schema 7 has no index to page by.
             let sql = "SELECT idx FROM event WHERE idx >= ? AND idx < ? ORDER BY idx LIMIT 1 OFFSET ?";
             let page_end = |conn: &Connection| conn.value(sql, [int(first.0), int(end.0), int(PAGE as u64)]);
-            let last = self.read_from_schema(migrate::WITH_ACCESSORS, page_end)?.map_or(end, index);
+            let last = self.query(page_end)?.map_or(end, index);
             let stored = |_: &Connection| self.act_rows("event", "idx BETWEEN ? AND ?", [int(first.0), int(last.0)]);
-            pass(
-                self.read_from_schema(migrate::WITH_EVENTS, stored)?,
-                if last == end { Index(u64::MAX) } else { last },
-            )?;
+            pass(self.query(stored)?, if last == end { Index(u64::MAX) } else { last })?;
             if last == end {
                 return Ok(());
             }
@@ -180,9 +172,8 @@ impl LedgerFile {
     }
 
     pub(super) fn act_rows(&self, table: &str, condition: &str, values: impl Params) -> Sqlite<Vec<ActRow>> {
-        let columns = act_row::columns(self.schema);
         self.conn.rows(
-            &format!("SELECT {columns} FROM {table} WHERE {condition} ORDER BY idx, rowid"),
+            &format!("SELECT {} FROM {table} WHERE {condition} ORDER BY idx, rowid", act_row::COLUMNS),
             values,
             act_row::read,
         )

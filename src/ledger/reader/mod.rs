@@ -18,7 +18,7 @@ use rusqlite::Connection;
 use super::coverage::{self, LedgerGap, LedgerInfo};
 use super::sql::{CachedQueries, index};
 use super::unrecorded::Unrecorded;
-use super::{LedgerError, LedgerProblem, file, migrate};
+use super::{LedgerError, LedgerProblem, file, older};
 use crate::error::Error;
 use crate::replay::notes::Notes;
 use crate::replay::range::{LogTimes, Range};
@@ -32,7 +32,6 @@ pub struct LedgerFile {
     pub(super) conn: Connection,
     /// For messages.
     pub(super) name: String,
-    pub(super) schema: i64,
     first: Index,
     last: Index,
     gaps: Vec<LedgerGap>,
@@ -56,12 +55,12 @@ impl LedgerFile {
         let open = || -> Result<_, LedgerProblem> {
             let Some(conn) = file::open_to_read(path)? else { return Ok(None) };
             conn.execute_batch("BEGIN")?;
-            migrate::imitate_coverage(&conn)?;
+            older::show_as_today(&conn)?;
             let last = index(conn.last_idx()?.unwrap_or_default());
             let first = conn.value("SELECT min(first_idx) FROM source", [])?.map_or(last, index).min(last);
-            let (schema, gaps) = (migrate::version(&conn)?, coverage::gaps(&conn)?);
+            let gaps = coverage::gaps(&conn)?;
             conn.execute_batch("COMMIT")?;
-            Ok(Some(LedgerFile { conn, name: name.clone(), schema, first, last, gaps }))
+            Ok(Some(LedgerFile { conn, name: name.clone(), first, last, gaps }))
         };
         open().map_err(|problem| LedgerError { file: name, problem })
     }
@@ -75,7 +74,9 @@ impl LedgerFile {
     pub fn unrecorded(&self) -> Result<Vec<String>, LedgerError> {
         self.read(|conn| {
             // Only the answers that need these warn of their lack.
-            let all = Unrecorded::ALL.iter().filter(|what| !matches!(what, Unrecorded::Nodes | Unrecorded::Revisions));
+            let all = Unrecorded::ALL
+                .iter()
+                .filter(|what| !matches!(what, Unrecorded::Nodes | Unrecorded::Revisions | Unrecorded::Health));
             Ok(all.filter_map(|what| what.warning(conn).transpose()).collect::<Result<_, _>>()?)
         })
     }
@@ -105,13 +106,9 @@ impl LedgerFile {
         Ok(LedgerSpan { entries, gaps, range: asked })
     }
 
-    /// The default if the ledger's schema is older than `oldest`.
-    fn read_from_schema<T: Default>(
-        &self,
-        oldest: i64,
-        read: impl FnOnce(&Connection) -> rusqlite::Result<T>,
-    ) -> Result<T, LedgerError> {
-        if self.schema < oldest { Ok(T::default()) } else { self.read(|conn| Ok(read(conn)?)) }
+    /// As [`LedgerFile::read`], for what can only fail in SQLite.
+    fn query<T>(&self, query: impl FnOnce(&Connection) -> rusqlite::Result<T>) -> Result<T, LedgerError> {
+        self.read(|conn| Ok(query(conn)?))
     }
 
     pub(super) fn read<T>(&self, read: impl FnOnce(&Connection) -> Result<T, LedgerProblem>) -> Result<T, LedgerError> {

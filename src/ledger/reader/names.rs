@@ -8,9 +8,9 @@ use crate::acts::{Act, Action, ClusterAction, Stamp, Subject, Target, TargetKind
 use crate::error::Error;
 use crate::fsm::id::Id;
 use crate::history::search::Search;
+use crate::ledger::LedgerError;
 use crate::ledger::act_row::kind_of;
-use crate::ledger::sql::{CachedQueries, int};
-use crate::ledger::{LedgerError, migrate};
+use crate::ledger::sql::CachedQueries;
 use crate::types::JobKey;
 use crate::words::Event;
 
@@ -52,12 +52,9 @@ impl LedgerFile {
     /// Each node under each of its names.
     #[doc(hidden)]
     pub fn nodes(&self) -> Result<Vec<Subject>, LedgerError> {
-        let mut nodes = self.read_from_schema(migrate::WITH_SOURCES, nodes_of_problems)?;
-        if self.schema < migrate::WITH_FACTS {
-            nodes.extend(self.acts_where(&mut |act| act.target().kind == TargetKind::Node)?.iter().map(Act::target));
-        }
+        let mut nodes = self.query(nodes_of_problems)?;
         let sql = "SELECT object_kind, '', '', object, name FROM name WHERE object_kind = 'node'";
-        nodes.extend(self.read_from_schema(migrate::WITH_FACTS, |conn| conn.rows(sql, [], target))?);
+        nodes.extend(self.query(|conn| conn.rows(sql, [], target))?);
         Ok(nodes.into_iter().map(|node| Subject::Node(Id::new(&node.object), node.name)).collect())
     }
 
@@ -65,11 +62,7 @@ impl LedgerFile {
         let mut search = Search::new(text, namespace);
         // A token need not have done anything, nor a node.
         self.tokens()?.iter().for_each(|owner| search.token(&owner.accessor, &owner.name));
-        self.read_from_schema(migrate::WITH_SOURCES, nodes_of_problems)?.iter().for_each(|node| search.target(node));
-        if self.schema < migrate::WITH_FACTS {
-            self.acts_where(&mut |act| search.learns_from(act))?;
-            return Ok(search);
-        }
+        self.query(nodes_of_problems)?.iter().for_each(|node| search.target(node));
         self.read(|conn| {
             let sql = "SELECT object_kind, namespace, iif(object_kind = 'job', object, ''),
                               iif(object_kind = 'job', '', object), name FROM name
@@ -84,20 +77,13 @@ impl LedgerFile {
     }
 
     fn tokens(&self) -> Result<Vec<TokenOwner>, LedgerError> {
-        self.read_from_schema(migrate::WITH_SOURCES, |conn| conn.rows("SELECT name, accessor FROM token", [], owner))
+        self.query(|conn| conn.rows("SELECT name, accessor FROM token", [], owner))
     }
 
-    /// Among all tokens and the senders in `span`.
-    pub fn namesakes(&self, span: &LedgerSpan) -> Result<Namesakes, LedgerError> {
-        let (from, to) = span.entries.unwrap_or_default();
-        let senders = self.read_from_schema(migrate::WITH_ACCESSORS, |conn| match self.schema {
-            migrate::WITH_FACTS.. => conn.rows("SELECT name, object FROM name WHERE object_kind = 'token'", [], owner),
-            _ => {
-                let sql = "SELECT DISTINCT coalesce(done_by, ''), accessor FROM event
-                            WHERE accessor NOT NULL AND idx BETWEEN ? AND ?";
-                conn.rows(sql, [int(from.0), int(to.0)], owner)
-            }
-        })?;
+    /// Among all tokens and senders, also those outside the span.
+    pub fn namesakes(&self, _span: &LedgerSpan) -> Result<Namesakes, LedgerError> {
+        let sql = "SELECT name, object FROM name WHERE object_kind = 'token'";
+        let senders = self.query(|conn| conn.rows(sql, [], owner))?;
         let mut namesakes = Namesakes::default();
         for owner in senders.iter().chain(&self.tokens()?).filter(|owner| !owner.accessor.is_empty()) {
             namesakes.add(owner.shown(), &owner.accessor);

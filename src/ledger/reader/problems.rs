@@ -7,16 +7,13 @@ use super::LedgerFile;
 use crate::doctor::{Mark, Problem};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerSummary, migrate, revisions, summary};
+use crate::ledger::{LedgerError, LedgerSummary, revisions, summary};
 use crate::types::Index;
 
 impl LedgerFile {
     /// Those that were known by the entry `until`, as they were then. One that an older schema recorded has its latest
     /// wording.
     pub fn problems(&self, until: Index) -> Result<Vec<Problem>, LedgerError> {
-        if self.schema < migrate::WITH_SOURCES {
-            return Ok(Vec::new());
-        }
         let (sql, now) = ("SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id", self.mark(until)?);
         self.read(|conn| {
             let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
@@ -80,7 +77,7 @@ impl LedgerFile {
 
 pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {
     let mut time = conn.value::<String>("SELECT appended_at FROM entry WHERE idx = ?", [int(index.0)])?;
-    if time.is_none() && migrate::version(conn)? >= migrate::WITH_FACTS {
+    if time.is_none() {
         let sql = "SELECT time FROM entry_time WHERE idx <= ?1 AND EXISTS (SELECT 1 FROM entry WHERE idx = ?1)
                     ORDER BY idx DESC LIMIT 1";
         time = conn.value(sql, [int(index.0)])?;

@@ -6,7 +6,7 @@ use super::events::entry_time;
 use super::{LedgerFile, LedgerSpan};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
-use crate::ledger::{LedgerError, LedgerGap, LedgerProblem, migrate};
+use crate::ledger::{LedgerError, LedgerGap, LedgerProblem};
 use crate::questions::spec::{JobFile, JobSpec};
 use crate::types::{Index, JobKey};
 use crate::words::{Event, kind};
@@ -29,8 +29,7 @@ impl LedgerFile {
     }
 
     fn require_specs(&self) -> Result<(), LedgerProblem> {
-        let has_specs = self.schema >= migrate::WITH_EVENTS && self.conn.has("SELECT 1 FROM spec", [])?;
-        if has_specs { Ok(()) } else { Err(LedgerProblem::WithoutSpecs) }
+        if self.conn.has("SELECT 1 FROM spec", [])? { Ok(()) } else { Err(LedgerProblem::WithoutSpecs) }
     }
 
     /// The doubts about a job at the end of `span`.

@@ -7,8 +7,8 @@ use rusqlite::Result as Sqlite;
 use super::events::PlacedAct;
 use super::{LedgerFile, LedgerSpan};
 use crate::acts::ActStanding;
+use crate::ledger::LedgerError;
 use crate::ledger::sql::{CachedQueries, index, int};
-use crate::ledger::{LedgerError, migrate};
 use crate::replay::range::{LogTimes, Range};
 use crate::types::Index;
 
@@ -22,20 +22,17 @@ impl LedgerFile {
     /// A proof counts only within an unbroken run of entries; this one ends at `last`.
     fn proven_up_to(&self, last: Index) -> Sqlite<Index> {
         let by_snapshot = "SELECT max(idx) FROM snapshot WHERE idx <= ? AND role != 'rules'";
-        let mut proven = self.conn.value::<i64>(by_snapshot, [int(last.0)])?;
-        if self.schema >= migrate::WITH_FACTS {
-            let by_copy = "SELECT max(min(proven_idx, last_idx)) FROM source WHERE last_idx <= ?";
-            proven = proven.max(self.conn.value(by_copy, [int(last.0)])?);
-        }
+        let by_copy = "SELECT max(min(proven_idx, last_idx)) FROM source WHERE last_idx <= ?";
+        let proven = self.conn.value::<i64>(by_snapshot, [int(last.0)])?.max(self.conn.value(by_copy, [int(last.0)])?);
         Ok(index(proven.unwrap_or_default()))
     }
 
     /// The last entries before each gap with an election in it.
     pub(super) fn unproven(&self) -> Sqlite<Vec<RangeInclusive<Index>>> {
         let mut before_gaps = Vec::new();
-        // An older schema kept no proofs, and would put nearly everything in doubt.
-        for gap in self.gaps.iter().filter(|_| self.schema >= migrate::WITH_FACTS) {
+        for gap in &self.gaps {
             let last = gap.first_index.prev();
+            // An older schema kept no proofs, and would put nearly everything in doubt.
             let is_in_doubt = "SELECT 1 FROM entry WHERE idx = ?1
                                   AND EXISTS (SELECT 1 FROM source WHERE last_idx = ?1 AND proven_idx NOT NULL)
                                   AND term < coalesce((SELECT term FROM snapshot WHERE idx = ?2),

@@ -8,7 +8,6 @@ use super::LedgerFile;
 use crate::acts::{Act, ActSummary, Action, AllocAction, Horizon, Scope, ShortfallCourse, ShortfallSummary, Subject};
 use crate::history::{Folding, Summaries};
 use crate::ledger::act_row::ActRow;
-use crate::ledger::migrate;
 use crate::ledger::sql::int;
 use crate::types::Index;
 
@@ -47,10 +46,8 @@ impl LedgerFile {
         let of_job = "+idx <= ?2 AND (?3 IS NULL OR (+namespace = ?3 AND +job = ?4))";
         let mut rows = self.act_rows("event", &format!("until_idx > ?1 AND {of_job}"), values)?;
         rows.retain(|row| row.known.is_none_or(|known| known <= last));
-        if self.schema >= migrate::WITH_FACTS {
-            let held = format!("until_idx > max(?1, ?2) AND known_idx <= ?2 AND {of_job}");
-            rows.extend(self.act_rows("event_revision", &held, values)?);
-        }
+        let held = format!("until_idx > max(?1, ?2) AND known_idx <= ?2 AND {of_job}");
+        rows.extend(self.act_rows("event_revision", &held, values)?);
         let mut older_restarts = Vec::new();
         for ActRow { act, until, .. } in &mut rows {
             // The ledger has grown since, and no run saw all of this stretch.

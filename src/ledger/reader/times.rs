@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use rusqlite::{Params, Result as Sqlite};
 
 use super::LedgerFile;
+use crate::ledger::LedgerGap;
 use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
-use crate::ledger::{LedgerGap, migrate};
 use crate::replay::range::{LogTimes, Range};
 use crate::types::Index;
 
@@ -54,19 +54,15 @@ struct TimeSearch<'l> {
 impl TimeSearch<'_> {
     fn choose_tables(&mut self) -> Sqlite<()> {
         self.tables.push("SELECT idx, appended_at AS at FROM entry".into());
-        if self.ledger.schema >= migrate::WITH_FACTS {
-            self.tables.push("SELECT idx, time AS at FROM entry_time".into());
-        }
-        if self.ledger.schema >= migrate::WITH_EVENTS {
-            // Earlier releases kept the time in an entry's body only with its events. An event can also have the time
-            // of an entry before it, so only the first one with each time counts.
-            self.add("1 ORDER BY idx", [])?;
-            let end = self.found.keys().next().map_or(i64::MAX, |first| int(first.0));
-            self.tables.push(format!(
-                "SELECT min(idx) AS idx, time AS at FROM event JOIN entry USING (idx)
-                  WHERE idx < {end} GROUP BY time"
-            ));
-        }
+        self.tables.push("SELECT idx, time AS at FROM entry_time".into());
+        // Earlier releases kept the time in an entry's body only with its events. An event can also have the time
+        // of an entry before it, so only the first one with each time counts.
+        self.add("1 ORDER BY idx", [])?;
+        let end = self.found.keys().next().map_or(i64::MAX, |first| int(first.0));
+        self.tables.push(format!(
+            "SELECT min(idx) AS idx, time AS at FROM event JOIN entry USING (idx)
+              WHERE idx < {end} GROUP BY time"
+        ));
         Ok(())
     }
 

@@ -1,7 +1,5 @@
 //! Compares the log's entries with the table `entry`, and writes those that are new or better known.
 
-use std::borrow::Cow;
-
 use jiff::Timestamp;
 use rusqlite::{Result as Sqlite, params};
 
@@ -13,7 +11,7 @@ use crate::entry::split;
 use crate::evidence::{LogType, Record};
 use crate::fsm::outcome::Outcome;
 use crate::history::why::UNKNOWN_OUTCOME;
-use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::ledger::sql::{CachedQueries, index, insert, int, time_at, time_text};
 use crate::ledger::{LedgerProblem, revisions};
 use crate::replay::clock::EntryTime;
 use crate::replay::{Replayed, committed};
@@ -153,27 +151,39 @@ impl LedgerWriter<'_> {
 
     fn insert_entry(&self, row: &EntryRow, outcome: &str, detail: Option<String>) -> Sqlite<usize> {
         if let Some(time) = row.body_time {
-            self.ledger
-                .conn
-                .run("INSERT OR REPLACE INTO entry_time VALUES (?, ?)", params![row.idx, time_text(time)])?;
+            insert!(&self.ledger.conn, "INSERT OR REPLACE INTO entry_time", { idx: row.idx, time: time_text(time) })?;
         }
-        self.insert_entry_into("entry VALUES (", row, outcome, detail)
+        self.insert_entry_into(None, row, outcome, detail)
     }
 
-    /// `into` is the SQL between `INTO` and the first column of `entry`.
+    /// `undone` is the ID of the undone run that the entry belongs to; `None` for the current history.
     pub(super) fn insert_entry_into(
         &self,
-        into: &str,
+        undone: Option<i64>,
         row: &EntryRow,
         outcome: &str,
         detail: Option<String>,
     ) -> Sqlite<usize> {
-        let name: Option<Cow<'_, str>> = row.command.map(|number| self.types.name(number));
-        let (time, bytes) = (row.appended_at.map(time_text), int(row.bytes as u64));
-        self.ledger.conn.run(
-            &format!("INSERT OR REPLACE INTO {into} ?, ?, ?, ?, ?, ?, ?, ?, ?)"),
-            params![row.idx, row.term, row.kind.name(), name, bytes, time, outcome, detail, row.hash],
-        )
+        macro_rules! insert_into {
+            ($into:literal $(, $column:ident: $value:expr)?) => {
+                insert!(&self.ledger.conn, $into, {
+                    $($column: $value,)?
+                    idx: row.idx,
+                    term: row.term,
+                    log_type: row.kind.name(),
+                    type: row.command.map(|number| self.types.name(number)),
+                    bytes: int(row.bytes as u64),
+                    appended_at: row.appended_at.map(time_text),
+                    outcome: outcome,
+                    detail: detail,
+                    hash: row.hash,
+                })
+            };
+        }
+        match undone {
+            None => insert_into!("INSERT OR REPLACE INTO entry"),
+            Some(run) => insert_into!("INSERT INTO undone_entry", undone: run),
+        }
     }
 
     /// Removes the ledger's entries from here on if this log, which ends in `last_term`, has overwritten them.
@@ -270,6 +280,7 @@ impl LedgerWriter<'_> {
             "entry",
             "count_row",
             "job_row",
+            "health",
             "snapshot",
             "event",
             "spec",

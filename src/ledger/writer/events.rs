@@ -5,7 +5,6 @@ use rusqlite::{Result as Sqlite, params};
 use super::{LedgerWriter, sources};
 use crate::acts::senders::Sender;
 use crate::acts::{Act, ActStanding, Action, ClusterAction, Effect};
-use crate::ledger::SCHEMA_VERSION;
 use crate::ledger::act_row::{self, ActTable, VerbFacts};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -70,7 +69,7 @@ impl LedgerWriter<'_> {
             }
             return Ok(());
         }
-        let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::columns(SCHEMA_VERSION));
+        let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
         let kept = conn.rows(&sql, [idx], act_row::read)?;
         if detail(&acts) > detail(&Vec::from_iter(kept.iter().map(|row| &row.act))) {
             conn.run("DELETE FROM event WHERE idx = ?", [idx])?;

@@ -7,16 +7,14 @@ use crate::acts::TargetKind;
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::ledger::act_row::kind_name;
-use crate::ledger::sql::CachedQueries;
+use crate::ledger::act_row::save_name;
 use crate::rows;
 
 impl LedgerWriter<'_> {
     pub(super) fn write_snapshot_names(&self, state: &State) -> Sqlite<()> {
         let Some(bodies) = self.bodies else { return Ok(()) };
         let save = |kind, namespace: &str, id: &str, name: &str| {
-            let values = [&*kind_name(kind), namespace, id, if name == id { "" } else { name }];
-            self.ledger.conn.run("INSERT OR IGNORE INTO name VALUES (?, ?, ?, ?)", values).map(drop)
+            save_name(&self.ledger.conn, kind, namespace, id, if name == id { "" } else { name })
         };
         // A row that cannot be read keeps only its ID.
         for (id, row) in rows::all(TableName::Nodes, state) {

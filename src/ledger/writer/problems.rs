@@ -192,10 +192,11 @@ impl LedgerWriter<'_> {
                           AND until_idx BETWEEN ?4 AND ?6";
         let time = since.time.map(time_text);
         conn.run(resumed, params![object, check, namespace, int(since.index.0), time, found])?;
-        let sql = "INSERT INTO problem
+        let sql = "INSERT INTO problem (id, check_name, severity, namespace, object, idx, time, until_idx, until_time,
+                                        lasts, text, cause_idx, cause_by, cause_text, found_idx, json, closed_idx)
                    SELECT ?1, p ->> 'check', p ->> 'severity', p ->> 'namespace', p ->> 'object', p ->> '$.since.index', ?2,
                           p ->> '$.until.index', ?3, p ->> 'open', p ->> 'text', p ->> '$.cause.index', p ->> '$.cause.by',
-                          p ->> '$.cause.text', ?4, p
+                          p ->> '$.cause.text', ?4, p, p ->> '$.until.index'
                      FROM (SELECT ?5 AS p)";
         // Texts and numbers always become JSON.
         let json =

@@ -122,7 +122,8 @@ impl RunSources {
 
     pub fn save(&mut self, conn: &Connection) -> Result<()> {
         for run in self.runs.iter_mut().filter(|run| run.is_dirty) {
-            let sql = "INSERT INTO source VALUES (?1, ?2, ?3, ?4, 'log', ?5)
+            let sql = "INSERT INTO source (id, first_idx, last_idx, base_idx, kind, proven_idx)
+                       VALUES (?1, ?2, ?3, ?4, 'log', ?5)
                        ON CONFLICT DO UPDATE SET last_idx = ?3, proven_idx = ?5 RETURNING id";
             run.id = conn.value(sql, params![run.id, run.first, run.last, run.base, run.proven])?;
             run.is_dirty = false;
@@ -137,14 +138,15 @@ pub(super) fn covers(ranges: &[RangeInclusive<i64>], idx: i64) -> bool {
 
 /// Notes the indexes that a restore skipped: they are no gap.
 pub(super) fn add_restore(conn: &Connection, first: i64, last: i64) -> Result<()> {
-    let sql = "INSERT INTO source SELECT NULL, ?1, ?2, NULL, 'restore', NULL
+    let sql = "INSERT INTO source (first_idx, last_idx, kind) SELECT ?1, ?2, 'restore'
                 WHERE NOT EXISTS (SELECT 1 FROM source WHERE kind = 'restore' AND first_idx <= ?1 AND last_idx = ?2)";
     conn.run(sql, [first, last]).map(drop)
 }
 
 pub(super) fn remove(conn: &Connection, first: i64, last: i64) -> Result<()> {
     let steps = [
-        "INSERT INTO source SELECT NULL, ?2 + 1, last_idx, base_idx, kind, proven_idx FROM source
+        "INSERT INTO source (first_idx, last_idx, base_idx, kind, proven_idx)
+         SELECT ?2 + 1, last_idx, base_idx, kind, proven_idx FROM source
           WHERE first_idx <= ?2 AND last_idx > ?2",
         "DELETE FROM source WHERE first_idx > ?1 AND first_idx <= ?2",
         "UPDATE source SET last_idx = ?1 - 1 WHERE first_idx <= ?2 AND last_idx >= ?1",

@@ -45,6 +45,7 @@ impl LedgerWriter<'_> {
         if !self.has_committed {
             // An older copy can add a version that a restore undid before one of the ledger's later snapshots.
             let sql = "INSERT OR IGNORE INTO spec
+                              (idx, namespace, job, version, json, file, format, is_own, has_variables, has_secrets)
                        SELECT j.idx, s.namespace, s.job, s.version, json, file, format, is_own, has_variables, has_secrets
                          FROM job_row j JOIN spec s ON (s.namespace, s.job, s.idx) = (j.namespace, j.job, j.version_idx)
                         WHERE j.idx = (SELECT min(idx) FROM snapshot WHERE idx > ?) AND EXISTS (
@@ -106,7 +107,8 @@ impl LedgerWriter<'_> {
     fn insert_spec(&self, index: Index, key: &JobKey, version: i64, spec: &JobSpec) -> Written {
         let file = spec.file.as_ref();
         self.ledger.conn.run(
-            "INSERT INTO spec VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
+            "INSERT INTO spec (idx, namespace, job, version, json, file, format, is_own, has_variables, has_secrets)
+             VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)
              ON CONFLICT DO UPDATE SET version = max(version, ?4), file = coalesce(file, ?6), format = coalesce(format, ?7),
                                        is_own = coalesce(is_own, ?8), has_variables = coalesce(has_variables, ?9)
               WHERE (version < 0 AND ?4 >= 0) OR (file IS NULL AND ?6 NOT NULL)",

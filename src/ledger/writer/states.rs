@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-use rusqlite::{Result as Sqlite, params};
+use rusqlite::Result as Sqlite;
 
 use super::rules::RulesFit;
 use super::{LedgerWriter, Written, sources};
 use crate::fsm::id::Word;
 use crate::fsm::row::{Children, GroupSummary, Job, Summary};
 use crate::fsm::state::State;
-use crate::ledger::sql::{CachedQueries, int};
+use crate::ledger::sql::{CachedQueries, insert, int, non_empty};
 use crate::replay::{Rebased, Replayed};
 use crate::types::{JobKey, Position};
 
@@ -81,8 +81,13 @@ impl LedgerWriter<'_> {
         let (conn, idx) = (&self.ledger.conn, int(index.0));
         self.first_written.get_or_insert(idx);
         self.first_uncommitted.get_or_insert(idx);
-        let values = params![idx, int(term.0), role, self.rules.name, differences];
-        conn.run("INSERT INTO snapshot VALUES (NULL, ?, ?, ?, ?, ?)", values)?;
+        insert!(conn, "INSERT INTO snapshot", {
+            idx: idx,
+            term: int(term.0),
+            role: role,
+            rules: self.rules.name,
+            differences: differences,
+        })?;
         self.write_snapshot_names(state)?;
         let last_ids = CHANGE_TABLES.map(|table| conn.value(&format!("SELECT max(id) FROM {}", table.name), []));
         let mut keys: Vec<&JobKey> = state.jobs().map(|job| &job.key).collect();
@@ -132,7 +137,7 @@ impl LedgerWriter<'_> {
             }
         }
         // Queries order these rows by their IDs.
-        for table in ["job_row", "count_row", "snapshot"] {
+        for table in ["job_row", "count_row", "health", "snapshot"] {
             self.ledger.conn.execute_batch(&format!(
                 "CREATE TEMP TABLE later AS SELECT * FROM {table} WHERE idx >= {first} ORDER BY idx, id;
                  DELETE FROM {table} WHERE idx >= {first};
@@ -152,6 +157,7 @@ impl LedgerWriter<'_> {
         let begins_section = if idx <= self.last {
             conn.run("DELETE FROM job_row WHERE idx = ?", [idx])?;
             conn.run("DELETE FROM count_row WHERE idx = ?", [idx])?;
+            conn.run("DELETE FROM health WHERE idx = ?", [idx])?;
             let roles =
                 conn.rows("DELETE FROM snapshot WHERE idx = ? RETURNING role", [idx], |row| row.get::<_, String>(0))?;
             self.is_rewriting = roles.is_empty();
@@ -208,45 +214,39 @@ impl LedgerWriter<'_> {
         children: Option<Children>,
     ) -> Sqlite<usize> {
         let [pending, running, dead] = counters(children);
-        self.ledger.conn.run(
-            "INSERT INTO count_row VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            params![
-                idx,
-                parent.namespace,
-                parent.id,
-                moved.map(|(child, ..)| child),
-                moved.map(|(_, old, _)| old.as_str()).filter(|old| !old.is_empty()),
-                moved.map(|(.., new)| new.as_str()),
-                pending,
-                running,
-                dead,
-            ],
-        )
+        insert!(&self.ledger.conn, "INSERT INTO count_row", {
+            idx: idx,
+            namespace: parent.namespace,
+            parent: parent.id,
+            child: moved.map(|(child, ..)| child),
+            old_status: moved.and_then(|(_, old, _)| non_empty(old.as_str())),
+            new_status: moved.map(|(.., new)| new.as_str()),
+            pending: pending,
+            running: running,
+            dead: dead,
+        })
     }
 
     fn insert_job(&self, idx: i64, key: &JobKey, job: &JobPair<'_>, from_snapshot: bool) -> Sqlite<usize> {
         let summary = job.summary.filter(|_| job.job.is_some());
         let [pending, running, dead] = counters(summary.and_then(|summary| summary.children));
         let job = job.job;
-        self.ledger.conn.run(
-            "INSERT INTO job_row VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-            params![
-                idx,
-                key.namespace,
-                key.id,
-                job.map(|job| &*job.parent_id).filter(|parent| !parent.is_empty()),
-                job.map(|job| job.kind.as_str()),
-                job.map(|job| int(job.version)),
-                job.map(|job| job.stop),
-                job.map(|job| job.status.as_str()),
-                pending,
-                running,
-                dead,
-                summary.map(|summary| group_numbers(&summary.groups)),
-                from_snapshot,
-                job.filter(|_| from_snapshot).map(|job| int(job.job_modify_index.0)),
-            ],
-        )
+        insert!(&self.ledger.conn, "INSERT INTO job_row", {
+            idx: idx,
+            namespace: key.namespace,
+            job: key.id,
+            parent: job.and_then(|job| non_empty(&job.parent_id)),
+            type: job.map(|job| job.kind.as_str()),
+            version: job.map(|job| int(job.version)),
+            stop: job.map(|job| job.stop),
+            status: job.map(|job| job.status.as_str()),
+            pending: pending,
+            running: running,
+            dead: dead,
+            groups: summary.map(|summary| group_numbers(&summary.groups)),
+            from_snapshot: from_snapshot,
+            version_idx: job.filter(|_| from_snapshot).map(|job| int(job.job_modify_index.0)),
+        })
     }
 }
 

@@ -15,9 +15,8 @@ use crate::fsm::outcome::RowChange;
 use crate::fsm::row::{Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
-use crate::ledger::SCHEMA_VERSION;
 use crate::ledger::act_row::{self, ActRow};
-use crate::ledger::sql::{CachedQueries, int};
+use crate::ledger::sql::{CachedQueries, insert, int};
 use crate::replay::Replayed;
 use crate::rows::{self, StateRow};
 use crate::words::Event;
@@ -70,7 +69,7 @@ impl LedgerWriter<'_> {
     }
 
     fn write_token(&self, idx: i64, accessor: &str, name: &str, secret: &str) -> Sqlite<()> {
-        let sql = "INSERT INTO token VALUES (?1, ?2, ?3, NULL, ?4)
+        let sql = "INSERT INTO token (idx, accessor, name, secret_hash) VALUES (?1, ?2, ?3, ?4)
                    ON CONFLICT DO UPDATE SET idx = ?1, secret_hash = ?4 WHERE idx > ?1";
         let hash = hash(secret);
         if self.ledger.conn.run(sql, params![idx, accessor, name, hash])? > 0 {
@@ -95,9 +94,8 @@ impl LedgerWriter<'_> {
         let is_unnamed =
             target.kind == TargetKind::TOKEN && target.name.is_empty() && !matches!(act.action, Action::Refused(_));
         for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&target.object)) {
-            self.ledger
-                .conn
-                .run("INSERT OR IGNORE INTO unknown_token VALUES (?, ?)", params![token, int(act.at.index.0)])?;
+            let idx = int(act.at.index.0);
+            insert!(&self.ledger.conn, "INSERT OR IGNORE INTO unknown_token", { token: token, idx: idx })?;
             self.name_token(token)?;
         }
         Ok(())
@@ -115,7 +113,7 @@ impl LedgerWriter<'_> {
             let then =
                 "SELECT nullif(name, '') FROM token WHERE accessor = ?1 ORDER BY idx > ?2, abs(idx - ?2) LIMIT 1";
             let name = conn.value(then, params![accessor, idx])?.unwrap_or_else(|| accessor.clone());
-            let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::columns(SCHEMA_VERSION));
+            let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
             for ActRow { id, mut act, .. } in conn.rows(&sql, [idx], act_row::read)? {
                 let is_about_token = token == accessor && act.target().object == accessor;
                 match &mut act.action {

@@ -14,7 +14,7 @@ use crate::acts::Act;
 use crate::evidence::Log;
 use crate::fsm::state::State;
 use crate::ledger::act_row::{self, ActTable};
-use crate::ledger::sql::{CachedQueries, index, int, time_at, time_text};
+use crate::ledger::sql::{CachedQueries, index, insert, int, time_at, time_text};
 use crate::replay::Replay;
 use crate::rows::StateRow;
 use crate::types::Index;
@@ -225,7 +225,7 @@ impl LedgerWriter<'_> {
         }
         let id = self.divergence.id.map_or_else(|| add_run(conn, self.divergence.after, UndoneReason::Restore), Ok)?;
         self.divergence.id = Some(id);
-        self.insert_entry_into(&format!("undone_entry VALUES ({id},"), row, outcome, None).map(drop)
+        self.insert_entry_into(Some(id), row, outcome, None).map(drop)
     }
 
     pub(super) fn write_undone_acts<'a>(&self, idx: i64, mut acts: impl Iterator<Item = &'a Act>) -> Sqlite<()> {
@@ -241,6 +241,6 @@ impl LedgerWriter<'_> {
 
 fn add_run(conn: &Connection, after: i64, reason: UndoneReason) -> Sqlite<i64> {
     let reason = if reason == UndoneReason::Restore { "restore" } else { "replaced" };
-    conn.run("INSERT INTO undone VALUES (NULL, ?, ?)", params![after, reason])?;
+    insert!(conn, "INSERT INTO undone", { after_idx: after, reason: reason })?;
     Ok(conn.last_insert_rowid())
 }

@@ -22,7 +22,7 @@ fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
     for format in ["csv", "ndjson", "csv", "ndjson"] {
         run_to(0, &args(format));
     }
-    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 16);
+    assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 18);
     assert_eq!(read("term_span.csv"), "first_idx,last_idx,term,entries\n1,1,1,1\n2,111,2,110\n112,303,3,192\n");
     let entries = read("entry.ndjson");
     assert_eq!(entries.lines().count(), 303);

@@ -8,6 +8,7 @@ mod growth;
 #[cfg(unix)]
 mod killed;
 mod large;
+mod migration;
 #[cfg(feature = "parquet")]
 mod parquet;
 mod production;

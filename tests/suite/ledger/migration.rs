@@ -1,0 +1,107 @@
+//! A migrated ledger has the schema of a new one, and all that it had before.
+
+use std::fs;
+
+use raftscope::ledger::Ledger;
+use rusqlite::Connection;
+
+use crate::ledger::file::released;
+use crate::ledger::queries::rows;
+use crate::support::commands::{fixture, refused, run, run_to};
+
+/// The schema and name of every ledger in `fixtures/ledgers`, except the damaged one.
+fn every_ledger() -> Vec<(i64, String)> {
+    let files = fs::read_dir(fixture("ledgers")).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap());
+    let parse = |file: String| {
+        let (schema, name) = file.strip_prefix("schema-")?.strip_suffix(".db.xz")?.split_once('-')?;
+        Some((schema.parse().unwrap(), name.to_owned()))
+    };
+    let ledgers: Vec<_> = files.filter_map(parse).filter(|(_, name)| name != "one-bit").collect();
+    assert!(ledgers.len() >= 19);
+    ledgers
+}
+
+fn ask(db: &str, sql: &str) -> String {
+    rows(&Connection::open(db).unwrap(), sql)
+}
+
+/// Migrates a ledger without adding anything to it.
+fn migrate(db: &str) {
+    Ledger::open(db.as_ref()).unwrap().connection().execute_batch("COMMIT").unwrap();
+}
+
+fn shape(conn: &Connection) -> [String; 2] {
+    let columns = "SELECT t.name, t.wr, c.* FROM pragma_table_list t, pragma_table_info(t.name) c ORDER BY 1, c.cid";
+    [columns, "SELECT name, sql FROM sqlite_schema WHERE type != 'table' ORDER BY 1"].map(|sql| rows(conn, sql))
+}
+
+#[test]
+fn every_migrated_ledger_has_the_tables_columns_indexes_and_views_of_a_new_one() {
+    let new = shape(Ledger::temporary().unwrap().connection());
+    assert!(new[0].contains("closed_idx") && new[1].contains("health_by_idx"));
+    for (schema, name) in every_ledger() {
+        let (_dir, db) = released(schema, &name);
+        assert_eq!(shape(Ledger::open(db.as_ref()).unwrap().connection()), new, "{schema} {name}");
+    }
+}
+
+#[test]
+fn a_migration_keeps_every_stored_value() {
+    // Schema 4 also stored what views now derive. `released.rs` compares those views.
+    let selects = "SELECT format('SELECT %s FROM %s', group_concat('quote(' || c.name || ')'), t.name)
+                     FROM sqlite_schema t, pragma_table_info(t.name) c
+                    WHERE t.type = 'table' AND t.name != 'meta' GROUP BY t.name";
+    for (schema, name) in every_ledger().into_iter().filter(|(schema, _)| *schema > 4) {
+        let (_dir, db) = released(schema, &name);
+        let selects = ask(&db, selects);
+        let values = || Vec::from_iter(selects.lines().map(|sql| ask(&db, &format!("{sql} NOT INDEXED"))));
+        let before = values();
+        migrate(&db);
+        assert!(values() == before, "{schema} {name}");
+        assert_eq!(ask(&db, "SELECT count(*) FROM problem WHERE closed_idx IS NOT until_idx"), "0\n");
+        assert_eq!(ask(&db, "SELECT count(*) FROM undone_problem WHERE closed_idx IS NOT until_idx"), "0\n");
+        let unrecorded = ask(&db, "SELECT value FROM meta WHERE key = 'no_health_through'");
+        assert_eq!(unrecorded, ask(&db, "SELECT max(idx) FROM entry"));
+    }
+}
+
+#[test]
+fn an_older_ledger_answers_alike_before_and_after_its_migration() {
+    for schema in [4, 7, 8, 9, 10] {
+        let (_dir, db) = released(schema, "real-2.0.5-s1");
+        let questions: [&[&str]; 5] =
+            [&["history", "--all"], &["history", "etl"], &["doctor", "--all"], &["why", "162"], &["spec", "web"]];
+        let answers = || {
+            questions.map(|question| {
+                let answer = run(&[question, &[&*db]].concat());
+                (answer.code, answer.stdout, answer.stderr)
+            })
+        };
+        let (bytes, before) = (fs::read(&db).unwrap(), answers());
+        assert!(fs::read(&db).unwrap() == bytes);
+        assert!(before[3].1.contains("162"), "{before:?}");
+        migrate(&db);
+        assert_eq!(answers(), before, "{schema}");
+    }
+}
+
+#[test]
+fn a_migration_keeps_the_indexes_and_triggers_of_users() {
+    let (_dir, db) = released(10, "real-2.0.5-s1");
+    ask(&db, "CREATE INDEX my_index ON problem (severity)");
+    ask(&db, "CREATE TRIGGER my_trigger AFTER INSERT ON problem BEGIN SELECT 1; END");
+    let mine = "SELECT tbl_name, sql FROM sqlite_schema WHERE name GLOB 'my_*' ORDER BY name";
+    let before = ask(&db, mine);
+    migrate(&db);
+    assert_eq!((ask(&db, mine), before.lines().count()), (before.clone(), 2));
+}
+
+#[test]
+fn a_users_table_with_the_name_of_a_new_one_stops_the_migration_but_no_reader() {
+    let (_dir, db) = released(10, "real-2.0.5-s1");
+    ask(&db, "CREATE TABLE health AS SELECT 'good' AS opinion");
+    let before = fs::read(&db).unwrap();
+    run_to(0, &["history", &db]);
+    refused(&["audit", "--db", &db, &fixture("real-2.0.5/s1")], &["table health", "column opinion"]);
+    assert!(fs::read(&db).unwrap() == before);
+}
