@@ -131,18 +131,18 @@ pub(super) fn insert(conn: &Connection, table: ActTable, act: &Act) -> Result<i6
         ActTable::Undone(run) => insert_into!("INSERT INTO undone_event", undone: run),
     }?;
     let id = conn.last_insert_rowid();
-    save_names(conn, act)?;
+    save_names(conn, act, target)?;
     for related in act.related.iter().filter(|_| matches!(table, ActTable::Current)) {
         insert!(conn, "INSERT OR IGNORE INTO event_link", { object: related.id, idx: idx })?;
     }
     Ok(id)
 }
 
-/// Fills the table `name`.
-pub(super) fn save_names(conn: &Connection, act: &Act) -> Result<()> {
+/// Fills the table `name`. `target` is that of the act.
+pub(super) fn save_names(conn: &Connection, act: &Act, target: Target) -> Result<()> {
     let save = |kind, namespace: &str, id: &str, name: &str| save_name(conn, kind, namespace, id, name);
     let has_name = |kind| matches!(kind, TargetKind::Node | TargetKind::Object(_));
-    let Target { kind, namespace, job, object, name } = act.target();
+    let Target { kind, namespace, job, object, name } = target;
     if !job.is_empty() && !job.contains("/dispatch-") && !job.contains("/periodic-") {
         save(TargetKind::Job, &namespace, &job, "")?;
     }

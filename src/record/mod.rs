@@ -64,6 +64,6 @@ pub fn subscribers<'s>(
         audit.fault_observer = recorder.as_deref().map(Recorder::fault_observer);
     }
     let mut all: Vec<&mut dyn Subscriber> = vec![audit];
-    all.extend(recorder.into_iter().flat_map(Recorder::subscribers));
+    all.extend(recorder.map(|recorder| recorder as &mut dyn Subscriber));
     all
 }

@@ -1,21 +1,32 @@
 //! Everything that fills a ledger during one replay.
+//!
+//! The history and the doctor collect what they find. Every few thousand entries, the recorder hands that over to the
+//! writer, inside the open transaction. So memory does not grow with the log, and a killed run still changes nothing.
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
+use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
-use crate::history::ActHistory;
+use crate::history::{ActHistory, SummedUp};
 use crate::ledger::{Ledger, LedgerSummary, LedgerWriter, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
-use crate::replay::{Replay, Subscriber};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
-use crate::types::Index;
+use crate::types::{Index, Term};
+
+const ENTRIES_PER_HANDOVER: usize = 2048;
+
+/// The history looks for final stretches only if a few hundred entries have come since it last did. The commit must
+/// find all of them, so no handover looks for them this close to the end of the replay.
+const UNSETTLED_ENTRIES: u64 = 1024;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LedgerOptions {
@@ -30,11 +41,15 @@ pub struct Recorder<'b> {
     doctor: Doctor<'b>,
     /// The audit's faults at the last commit.
     wrong_counts: Vec<Problem>,
-    /// Each change in their description since then.
+    /// Each change in their description since the last handover.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
     /// The doctor's problems at the last commit, until a diagnosis takes them.
     committed: Option<Vec<Problem>>,
     has_diagnosed: bool,
+    entries_per_handover: usize,
+    entries_since_handover: usize,
+    /// The last entry of the replay, unless the log grows.
+    last_entry: Index,
 }
 
 impl<'b> Recorder<'b> {
@@ -60,7 +75,24 @@ impl<'b> Recorder<'b> {
         let (history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
         doctor.keep_revisions();
         let (wrong_counts, count_revisions, committed) = Default::default();
-        Ok(Recorder { writer, history, doctor, wrong_counts, count_revisions, committed, has_diagnosed: false })
+        Ok(Recorder {
+            writer,
+            history,
+            doctor,
+            wrong_counts,
+            count_revisions,
+            committed,
+            has_diagnosed: false,
+            entries_per_handover: ENTRIES_PER_HANDOVER,
+            entries_since_handover: 0,
+            last_entry: replay.range.1,
+        })
+    }
+
+    /// For tests, which check that the ledger does not depend on this number.
+    #[doc(hidden)]
+    pub fn hand_over_every(&mut self, entries: usize) {
+        self.entries_per_handover = entries;
     }
 
     /// Notes each change in the description of a wrong count.
@@ -75,8 +107,33 @@ impl<'b> Recorder<'b> {
         })
     }
 
-    pub(super) fn subscribers(&mut self) -> [&mut dyn Subscriber; 3] {
+    fn subscribers(&mut self) -> [&mut dyn Subscriber; 3] {
         [&mut self.writer, &mut self.history, &mut self.doctor]
+    }
+
+    /// Counts an entry. True if it is time for a handover.
+    fn is_handover_due(&mut self) -> bool {
+        self.entries_since_handover += 1;
+        self.entries_since_handover >= self.entries_per_handover
+    }
+
+    /// Gives the writer all that has accumulated. This happens after any entry, also one without a state, and before
+    /// each commit.
+    fn hand_over(&mut self) {
+        self.entries_since_handover = 0;
+        self.writer.write_acts_ahead(&mut self.history.acts);
+        let mut revisions = self.doctor.take_revisions();
+        revisions.append(&mut self.count_revisions.borrow_mut());
+        self.writer.write_problem_revisions(revisions);
+    }
+
+    /// Gives the writer the job restarts and shortfalls that have become final, and returns the others.
+    fn settle_stretches(&mut self, state: &State) -> Vec<SummedUp> {
+        let drained = self.history.drain_stretches(state);
+        if let Some(revisions) = &mut self.history.revisions {
+            self.writer.settle_stretches(drained.settled, revisions);
+        }
+        drained.open
     }
 
     /// Marks the findings that the ledger had before this replay.
@@ -95,22 +152,38 @@ impl<'b> Recorder<'b> {
         audited_from: Index,
         notes: impl Notes,
     ) -> Result<(), Error> {
-        let drained = self.history.drain_stretches(state);
+        let problems = self.take_problems(state);
+        self.committed = Some(problems.clone());
+        self.commit_with(problems, state, audited, audited_from, notes)
+    }
+
+    /// The doctor's open problems, and those that have ended since the last commit.
+    fn take_problems(&mut self, state: &State) -> Vec<Problem> {
+        let problems = self.doctor.problems(state);
+        self.doctor.forget_resolved();
+        problems
+    }
+
+    fn commit_with(
+        &mut self,
+        mut problems: Vec<Problem>,
+        state: &State,
+        audited: Option<&mut Audited>,
+        audited_from: Index,
+        notes: impl Notes,
+    ) -> Result<(), Error> {
         self.writer.write_acts(std::mem::take(&mut self.history.acts));
-        if let Some(revisions) = &mut self.history.revisions {
-            self.writer.write_stretches(&drained.settled, &drained.open, revisions);
-            revisions.superseded.clear();
-            drained.settled.iter().for_each(|stretch| revisions.forget(&stretch.act));
+        self.hand_over();
+        let open = self.settle_stretches(state);
+        if let Some(revisions) = &self.history.revisions {
+            self.writer.write_stretches(open, revisions);
         }
         if let Some(audited) = audited {
             self.writer.write_findings(audited, audited_from);
             self.wrong_counts = audited.faults.iter().map(wrong_count::problem).collect();
         }
-        let mut revisions = self.doctor.take_revisions();
-        revisions.append(&mut self.count_revisions.borrow_mut());
-        let problems = self.committed.insert(self.doctor.problems(state));
-        self.writer.write_problems([&problems[..], &self.wrong_counts].concat(), revisions);
-        self.doctor.forget_resolved();
+        problems.extend_from_slice(&self.wrong_counts);
+        self.writer.write_problems(problems);
         Ok(self.writer.commit(state, notes)?)
     }
 
@@ -135,12 +208,60 @@ impl<'b> Recorder<'b> {
 
     /// Saves a whole replay.
     pub fn finish(mut self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
-        self.commit(state, Some(audited), Index(0), notes)?;
+        let problems = self.take_problems(state);
+        self.commit_with(problems, state, Some(audited), Index(0), notes)?;
         self.into_ledger()
     }
 
     /// Drops what was not committed.
     pub fn into_ledger(self) -> Result<Ledger, Error> {
         Ok(self.writer.into_ledger()?)
+    }
+}
+
+impl Subscriber for Recorder<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        true
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.unreplayed(record));
+        if self.is_handover_due() {
+            self.hand_over();
+        }
+    }
+
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.base(state, index, term));
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.entry(entry));
+        if self.is_handover_due() {
+            self.hand_over();
+            if entry.record.index.0.abs_diff(self.last_entry.0) > UNSETTLED_ENTRIES {
+                self.settle_stretches(entry.state);
+            }
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.rebase(rebased));
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.restore(restored));
+    }
+
+    fn damage(&mut self, damage: &Damage) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.damage(damage));
+    }
+
+    fn refreshed(&mut self, evidence: &Arc<Evidence>) {
+        self.subscribers().into_iter().for_each(|subscriber| subscriber.refreshed(evidence));
+    }
+
+    fn is_done(&self) -> bool {
+        self.writer.is_done()
     }
 }

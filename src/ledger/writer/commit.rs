@@ -111,6 +111,7 @@ impl LedgerWriter<'_> {
 
     fn try_commit(&mut self, state: &State, mut notes: impl Notes) -> Written {
         self.check_cluster(state)?;
+        self.indexes.build(&self.ledger.conn)?;
         self.finish_specs()?;
         self.sources.save(&self.ledger.conn)?;
         self.join_later_states()?;

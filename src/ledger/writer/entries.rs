@@ -107,7 +107,7 @@ impl LedgerWriter<'_> {
             Match::New | Match::Variant | Match::Same { is_replayed: false } => true,
         };
         self.end = idx;
-        self.sources.reach(&self.ledger.conn, idx, idx - 1)?;
+        self.sources.reach(&self.ledger.conn, idx, Some(idx - 1))?;
         self.sources.prove(committed::proves(entry.record, entry.message, || None).map_or(0, |last| int(last.0)));
         let is_trusted = self.rules.fit != RulesFit::Other && !self.is_damaged;
         if is_news || ((is_trusted || self.ledger.is_migrating) && self.sources.knows_better(idx, true)) {
@@ -123,6 +123,8 @@ impl LedgerWriter<'_> {
 
     /// Writes the entries without a state. `next_state` is the index of the snapshot after them.
     pub(super) fn write_waiting(&mut self, next_state: Option<i64>) -> Written {
+        self.last_unreplayed = None;
+        self.sources.lead_to(next_state.unwrap_or(i64::MAX));
         let (undone, waiting): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.waiting).into_iter().partition(|row| self.is_undone(row.idx));
         undone.iter().try_for_each(|row| self.write_undone_entry(row, UNKNOWN_OUTCOME))?;
@@ -136,7 +138,7 @@ impl LedgerWriter<'_> {
                     self.stale.push(row.idx..=last.idx);
                     break;
                 }
-                self.sources.reach(&self.ledger.conn, row.idx, next_state.unwrap_or(i64::MAX))?;
+                self.sources.reach(&self.ledger.conn, row.idx, Some(next_state.unwrap_or(i64::MAX)))?;
                 self.sources.prove(row.proves);
                 if found == Match::New {
                     self.insert_entry(row, UNKNOWN_OUTCOME, None)?;
@@ -145,6 +147,24 @@ impl LedgerWriter<'_> {
                     self.take_over_events(row.idx)?;
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Whether all that this run has seen can be saved now. Where the ledger has entries of its own, only the next
+    /// state shows whose account of them is the better one, and whether the cluster was rebuilt.
+    pub(super) fn can_write_ahead(&self) -> bool {
+        let is_new = |row: &EntryRow| row.idx > self.last && !self.is_undone(row.idx);
+        (self.has_base || self.last < 0) && self.waiting.iter().all(is_new)
+    }
+
+    /// Writes the entries without a state before the next state is known. It needs [`Self::can_write_ahead`].
+    pub(super) fn write_waiting_ahead(&mut self) -> Sqlite<()> {
+        for row in std::mem::take(&mut self.waiting) {
+            self.sources.reach(&self.ledger.conn, row.idx, None)?;
+            self.sources.prove(row.proves);
+            self.sources.win(row.idx);
+            self.insert_entry(&row, UNKNOWN_OUTCOME, None)?;
         }
         Ok(())
     }

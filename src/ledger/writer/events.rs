@@ -16,16 +16,36 @@ impl LedgerWriter<'_> {
         self.write_acts(events.iter().cloned().map(Act::of_event).collect());
     }
 
-    pub(crate) fn write_acts(&mut self, mut acts: Vec<Act>) {
-        // Readers work out the standing, which a later copy can change.
-        acts.iter_mut().for_each(|act| act.standing = ActStanding::Current);
+    /// Saves the last acts before a commit.
+    pub(crate) fn write_acts(&mut self, acts: Vec<Act>) {
         self.attempt(|writer| {
             writer.write_waiting(None)?;
-            acts.chunk_by(|a, b| a.at.index == b.at.index).try_for_each(|acts| writer.write_acts_at(acts))?;
+            writer.merge_acts(acts)?;
             let (conn, end) = (&writer.ledger.conn, index(writer.end));
             Unrecorded::Events.filled(conn, index(writer.before_log), end)?;
             Ok(Unrecorded::Accessors.filled(conn, index(writer.base), end)?)
         });
+    }
+
+    /// Saves acts while the replay goes on. Those that depend on later entries stay in `acts`.
+    pub(crate) fn write_acts_ahead(&mut self, acts: &mut Vec<Act>) {
+        if !self.can_write_ahead() {
+            return;
+        }
+        // The acts at one index are saved together, and the last index can get more.
+        let last = acts.last().map(Act::index);
+        let complete = acts.iter().rposition(|act| Some(act.index()) != last).map_or(0, |position| position + 1);
+        self.attempt(|writer| {
+            writer.write_waiting_ahead()?;
+            let later = acts.split_off(complete);
+            Ok(writer.merge_acts(std::mem::replace(acts, later))?)
+        });
+    }
+
+    fn merge_acts(&mut self, mut acts: Vec<Act>) -> Sqlite<()> {
+        // Readers work out the standing, which a later copy can change.
+        acts.iter_mut().for_each(|act| act.standing = ActStanding::Current);
+        acts.chunk_by(|a, b| a.at.index == b.at.index).try_for_each(|acts| self.write_acts_at(acts))
     }
 
     /// This run's acts replace those that the ledger has of an entry.

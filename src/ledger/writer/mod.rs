@@ -7,6 +7,7 @@ mod cluster;
 mod commit;
 mod entries;
 mod events;
+mod indexes;
 mod names;
 mod problems;
 mod rules;
@@ -34,7 +35,8 @@ use crate::rows::Bodies;
 use crate::types::{Index, IndexSpan, Term};
 use cluster::ClusterProof;
 use entries::EntryRow;
-use problems::SavedProblems;
+use indexes::PostponedIndexes;
+use problems::{PendingRevisions, SavedProblems};
 use rules::RunRules;
 use sources::RunSources;
 use stretches::SavedStretches;
@@ -49,6 +51,8 @@ pub struct LedgerWriter<'b> {
     sources: RunSources,
     stretches: SavedStretches,
     problems: Option<SavedProblems>,
+    revisions: PendingRevisions,
+    indexes: PostponedIndexes,
     /// Those of the log; without them, no tokens are saved.
     bodies: Option<&'b dyn Bodies>,
     evidence: Option<Arc<Evidence>>,
@@ -74,7 +78,9 @@ pub struct LedgerWriter<'b> {
     stale: Vec<RangeInclusive<i64>>,
     /// Entries without a state wait here for the next one.
     waiting: Vec<EntryRow>,
-    /// The specifications in those entries.
+    /// The last unbroken run of entries without a state, until the next state comes.
+    last_unreplayed: Option<RangeInclusive<i64>>,
+    /// The specifications in the entries without a state.
     pasts: JobPasts,
     /// Entries of the ledger that this log has overwritten since the last commit.
     replaced: IndexSpan,
@@ -96,6 +102,8 @@ impl Ledger {
     pub fn writer<'b>(self, rules: String, types: MessageTypes) -> Result<LedgerWriter<'b>, LedgerError> {
         let read = || Ok((RunRules::new(&self.conn, rules)?, self.conn.last_idx()?, coverage::gaps(&self.conn)?));
         let (rules, last, gaps) = read().map_err(|problem| self.failed(problem))?;
+        let indexes = if last.is_none() { PostponedIndexes::remove(&self.conn) } else { Ok(Default::default()) };
+        let indexes = indexes.map_err(|error| self.failed(error.into()))?;
         Ok(LedgerWriter {
             types,
             rules,
@@ -103,6 +111,8 @@ impl Ledger {
             sources: RunSources::default(),
             stretches: SavedStretches::default(),
             problems: None,
+            revisions: PendingRevisions::default(),
+            indexes,
             bodies: None,
             evidence: None,
             keeps_specs: false,
@@ -118,6 +128,7 @@ impl Ledger {
             is_damaged: false,
             stale: Vec::new(),
             waiting: Vec::new(),
+            last_unreplayed: None,
             pasts: JobPasts::default(),
             replaced: None,
             divergence: Divergence::default(),
@@ -187,8 +198,11 @@ impl Subscriber for LedgerWriter<'_> {
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         let proves = committed::proves(record, decode(record).map(Ok).as_ref(), || None);
-        self.waiting.push(EntryRow::of(record, EntryTime::of_record(record)));
-        self.waiting.last_mut().into_iter().for_each(|row| row.proves = proves.map_or(0, |last| int(last.0)));
+        let mut row = EntryRow::of(record, EntryTime::of_record(record));
+        row.proves = proves.map_or(0, |last| int(last.0));
+        let continued = self.last_unreplayed.take().filter(|run| *run.end() == row.idx - 1);
+        self.last_unreplayed = Some(continued.map_or(row.idx, |run| *run.start())..=row.idx);
+        self.waiting.push(row);
         self.attempt(|writer| Ok(writer.write_requested_tokens(record)?));
         if self.keeps_specs && !self.is_undone(int(record.index.0)) {
             self.pasts.unreplayed(record);
@@ -206,8 +220,8 @@ impl Subscriber for LedgerWriter<'_> {
             });
         }
         (self.base, self.has_base) = (int(index.0), true);
-        let step_back = |before: i64, row: &EntryRow| before - i64::from(row.idx == before);
-        self.before_log = self.waiting.iter().rev().fold(self.base, step_back);
+        let up_to_base = self.last_unreplayed.as_ref().filter(|run| *run.end() == self.base);
+        self.before_log = up_to_base.map_or(self.base, |run| run.start() - 1);
         self.attempt(|writer| {
             writer.recognise_base(state)?;
             writer.follow_rebuild(state, writer.base)?;

@@ -17,6 +17,15 @@ pub(super) struct SavedProblems {
     problems: Vec<Problem>,
 }
 
+/// The revisions of problems since the last commit.
+#[derive(Default)]
+pub(super) struct PendingRevisions {
+    /// Those that are not saved yet.
+    list: Vec<ProblemRevision>,
+    /// This run's revisions have replaced the ledger's up to this entry.
+    replaced_through: Option<i64>,
+}
+
 #[derive(Clone, PartialEq)]
 struct ProblemRow {
     id: Option<i64>,
@@ -101,24 +110,18 @@ impl Accounts {
 
 impl LedgerWriter<'_> {
     /// `problems` are the open ones, and at least those that ended since the last call.
-    pub(crate) fn write_problems(&mut self, mut problems: Vec<Problem>, revisions: Vec<ProblemRevision>) {
+    pub(crate) fn write_problems(&mut self, mut problems: Vec<Problem>) {
         if !self.has_base {
             return;
         }
-        let first = self.sources.first_won_after(self.base).map(|first| first - 1);
-        let lacks = |what: Unrecorded| {
-            what.through(&self.ledger.conn).is_ok_and(|last| last.is_some_and(|last| int(last.0) > self.base))
-        };
-        let lacks_problems = self.ledger.is_migrating && lacks(Unrecorded::Problems);
-        let from_state = (self.first_written == Some(self.base) || lacks_problems).then_some(self.base);
-        let is_whole =
-            self.problems.is_none() && (from_state.is_some() || (lacks(Unrecorded::Revisions) && self.has_changes()));
-        let saved = self.problems.take();
-        let from = saved.as_ref().map(|saved| saved.end).or(from_state).or(first.filter(|first| *first < self.end));
-        if let Some(first) = if is_whole { Some(self.base) } else { from.map(|from| from + 1) } {
-            self.attempt(|writer| Ok(writer.write_problem_revisions(revisions, first)?));
+        self.write_problem_revisions(Vec::new());
+        if self.first_revised() == Some(self.base) {
+            let (base, end) = (index(self.base), index(self.end));
+            self.attempt(|writer| Ok(Unrecorded::Revisions.filled(&writer.ledger.conn, base, end)?));
         }
-        let Some(from) = from else { return };
+        self.revisions = PendingRevisions::default();
+        let Some(from) = self.problems_from() else { return };
+        let saved = self.problems.take();
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
@@ -129,16 +132,50 @@ impl LedgerWriter<'_> {
         self.problems = Some(SavedProblems { end: self.end, problems });
     }
 
-    /// This run's revisions replace the ledger's from the entry `replaced` to this run's last.
-    fn write_problem_revisions(&self, list: Vec<ProblemRevision>, replaced: i64) -> Sqlite<()> {
-        let conn = &self.ledger.conn;
-        revisions::remove(conn, replaced, self.end)?;
-        revisions::add(conn, list.into_iter().filter(|revision| (replaced..=self.end).contains(&int(revision.at.0))))?;
-        if replaced == self.base {
-            Unrecorded::Revisions.filled(conn, index(self.base), index(self.end))
-        } else {
-            Ok(())
+    /// Whether an older schema left this out for entries after the base.
+    fn lacks(&self, what: Unrecorded) -> bool {
+        what.through(&self.ledger.conn).is_ok_and(|last| last.is_some_and(|last| int(last.0) > self.base))
+    }
+
+    /// Whether the ledger has no account of the problems in this run's first state.
+    fn is_base_news(&self) -> bool {
+        self.first_written == Some(self.base) || (self.ledger.is_migrating && self.lacks(Unrecorded::Problems))
+    }
+
+    /// The entry after which the next commit replaces the ledger's problems; `None` if this run knows no better so far.
+    fn problems_from(&self) -> Option<i64> {
+        match &self.problems {
+            Some(saved) => Some(saved.end),
+            None if self.is_base_news() => Some(self.base),
+            None => self.sources.first_won_after(self.base).map(|first| first - 1).filter(|from| *from < self.end),
         }
+    }
+
+    /// The first entry whose revisions the next commit replaces.
+    fn first_revised(&self) -> Option<i64> {
+        let is_whole = self.problems.is_none()
+            && (self.is_base_news() || (self.lacks(Unrecorded::Revisions) && self.has_changes()));
+        if is_whole { Some(self.base) } else { self.problems_from().map(|from| from + 1) }
+    }
+
+    /// Takes the revisions since the last call, at any point of the replay. They replace the ledger's wherever this run
+    /// knows better.
+    pub(crate) fn write_problem_revisions(&mut self, revisions: Vec<ProblemRevision>) {
+        self.revisions.list.extend(revisions);
+        let first = self.first_revised();
+        // If the ledger lacks revisions, any later change makes this run save all of its own.
+        if !self.has_base || (first.is_none() && self.lacks(Unrecorded::Revisions)) {
+            return;
+        }
+        let end = self.end;
+        let reached = Vec::from_iter(self.revisions.list.extract_if(.., |revision| int(revision.at.0) <= end));
+        let Some(first) = first else { return };
+        let unreplaced = self.revisions.replaced_through.replace(end).map_or(first, |through| through + 1);
+        self.attempt(|writer| {
+            let conn = &writer.ledger.conn;
+            revisions::remove(conn, unreplaced, end)?;
+            Ok(revisions::add(conn, reached.into_iter().filter(|revision| int(revision.at.0) >= first))?)
+        });
     }
 
     fn merge_problems(&self, problems: &[Problem], from: i64) -> Sqlite<()> {

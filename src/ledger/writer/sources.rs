@@ -29,7 +29,8 @@ struct Run {
     id: Option<i64>,
     first: i64,
     last: i64,
-    base: i64,
+    /// `None` until the run has come to a state, or to its end.
+    base: Option<i64>,
     /// The last entry that is proven to be committed.
     proven: i64,
     /// It has added something since it was last saved.
@@ -38,7 +39,7 @@ struct Run {
 
 impl RunSources {
     /// Moves on to an entry. If it does not follow the last one, it begins a run whose state is known from `base` on.
-    pub fn reach(&mut self, conn: &Connection, idx: i64, base: i64) -> Result<()> {
+    pub fn reach(&mut self, conn: &Connection, idx: i64, base: Option<i64>) -> Result<()> {
         match self.runs.last_mut() {
             Some(run) if run.last == idx - 1 => {
                 run.last = idx;
@@ -48,12 +49,19 @@ impl RunSources {
         }
     }
 
+    /// Gives the state at `base` to the runs that began before it was known.
+    pub fn lead_to(&mut self, base: i64) {
+        for run in self.runs.iter_mut().filter(|run| run.base.is_none()) {
+            run.base = Some(base);
+        }
+    }
+
     pub fn reach_state(&mut self, conn: &Connection, idx: i64) -> Result<()> {
         match self.runs.last() {
             Some(run) if run.last == idx => Ok(()),
             _ => self.begin(
                 conn,
-                Run { id: None, first: idx.saturating_add(1), last: idx, base: idx, proven: 0, is_dirty: false },
+                Run { id: None, first: idx.saturating_add(1), last: idx, base: Some(idx), proven: 0, is_dirty: false },
             ),
         }
     }
@@ -63,7 +71,7 @@ impl RunSources {
         // Retention moves the start of a row, which must not cost it its rank.
         let better = "SELECT first_idx, last_idx FROM source
                        WHERE last_idx >= ?1 AND (base_idx < ?2 OR (base_idx = ?2 AND (first_idx <= ?1 OR first_idx > ?2 + 1)))";
-        self.rivals = conn.rows(better, [run.first, run.base], entries)?;
+        self.rivals = conn.rows(better, params![run.first, run.base], entries)?;
         let migrated =
             "SELECT max(first_idx, coalesce((SELECT value + 1 FROM meta WHERE key = 'no_events_through'), 0)),
                                last_idx

@@ -1,8 +1,9 @@
 //! The statuses and counts of jobs: all of them at a snapshot, and then what each entry changes.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use foldhash::HashMap;
 use rusqlite::Result as Sqlite;
 
 use super::rules::RulesFit;
@@ -177,7 +178,7 @@ impl LedgerWriter<'_> {
         if net.jobs.is_empty() && net.summaries.is_empty() {
             return Ok(());
         }
-        let mut moved: HashMap<&JobKey, Children> = HashMap::new();
+        let mut moved: HashMap<&JobKey, Children> = HashMap::default();
         for step in &entry.step.moves {
             self.insert_count(idx, &step.parent, Some((&step.child.id, &step.old, &step.new)), Some(step.after))?;
             moved.insert(&step.parent, step.after);
@@ -279,13 +280,16 @@ fn counters(children: Option<Children>) -> [Option<i64>; 3] {
     children.map_or([None; 3], |children| children.as_array().map(Some))
 }
 
-/// The numbers of a job's task groups, as `groups` has them.
+/// The numbers of a job's task groups, as `groups` has them: by name, in alphabetical order.
 fn group_numbers(groups: &[(Arc<str>, GroupSummary)]) -> String {
-    let numbers = |group: &GroupSummary| {
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_key(|(name, _)| &**name);
+    let numbers = groups.into_iter().map(|(name, group)| {
         let GroupSummary { queued, complete, failed, running, starting, lost, unknown } = *group;
-        (queued, complete, failed, running, starting, lost, unknown)
-    };
-    let groups: BTreeMap<&str, _> = groups.iter().map(|(name, group)| (&**name, numbers(group))).collect();
+        (&**name, (queued, complete, failed, running, starting, lost, unknown))
+    });
+    let mut json = Vec::with_capacity(128);
     // Texts and numbers always become JSON.
-    serde_json::to_string(&groups).unwrap_or_default()
+    let _ = serde::Serializer::collect_map(&mut serde_json::Serializer::new(&mut json), numbers);
+    String::from_utf8(json).unwrap_or_default()
 }

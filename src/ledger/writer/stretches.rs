@@ -7,9 +7,10 @@ use rusqlite::{Result as Sqlite, params};
 use super::LedgerWriter;
 use crate::acts::Act;
 use crate::history::SummedUp;
-use crate::history::revisions::SummaryRevisions;
+use crate::history::revisions::{SummaryRevision, SummaryRevisions};
 use crate::ledger::act_row::{self, ActTable};
 use crate::ledger::sql::{CachedQueries, int};
+use crate::types::Index;
 use crate::words::Event;
 
 #[derive(Default)]
@@ -18,6 +19,15 @@ pub(super) struct SavedStretches {
     earlier: Option<Vec<StretchRow>>,
     /// Those of this run that can still change, by their first index.
     open: HashMap<i64, Vec<OpenStretch>>,
+    /// Those that have become final since the last commit. Which of the ledger's rows they replace shows only then.
+    settled: Vec<FoundStretch>,
+}
+
+struct FoundStretch {
+    stretch: SummedUp,
+    /// The entry since which it has had these facts.
+    known: Option<Index>,
+    lasts: bool,
 }
 
 struct OpenStretch {
@@ -44,21 +54,42 @@ impl StretchRow {
 }
 
 impl LedgerWriter<'_> {
-    /// `settled` are final and come once. `open` replace those of the last call.
-    pub(crate) fn write_stretches(&mut self, settled: &[SummedUp], open: &[SummedUp], revisions: &SummaryRevisions) {
-        if self.has_changes() {
-            self.attempt(|writer| Ok(writer.merge_stretches(settled, open, revisions)?));
+    /// Takes the stretches that have become final, each once, and saves and removes the superseded `revisions`.
+    pub(crate) fn settle_stretches(&mut self, settled: Vec<SummedUp>, revisions: &mut SummaryRevisions) {
+        for stretch in settled {
+            let known = revisions.known_since(&stretch.act);
+            revisions.forget(&stretch.act);
+            self.stretches.settled.push(FoundStretch { stretch, known, lasts: false });
+        }
+        let mut superseded = std::mem::take(&mut revisions.superseded);
+        superseded.retain(|revision| self.sources.has_won(int(revision.superseded.0)));
+        if !superseded.is_empty() {
+            self.attempt(|writer| Ok(writer.insert_superseded(&superseded)?));
         }
     }
 
-    fn merge_stretches(&mut self, settled: &[SummedUp], open: &[SummedUp], revisions: &SummaryRevisions) -> Sqlite<()> {
-        let SavedStretches { earlier, open: mut before } = std::mem::take(&mut self.stretches);
+    /// Saves the stretches before a commit. `open` replace those of the last call.
+    pub(crate) fn write_stretches(&mut self, open: Vec<SummedUp>, revisions: &SummaryRevisions) {
+        let mut all = std::mem::take(&mut self.stretches.settled);
+        for stretch in open {
+            all.push(FoundStretch { known: revisions.known_since(&stretch.act), stretch, lasts: true });
+        }
+        all.retain(|found| int(found.stretch.last.0) <= self.end && !self.is_undone(int(found.stretch.last.0)));
+        // The IDs of the rows must not depend on when each stretch was settled.
+        all.sort_by_cached_key(|FoundStretch { stretch, .. }| {
+            let target = stretch.act.target();
+            (stretch.act.at.index, stretch.last, target.namespace, target.job)
+        });
+        if self.has_changes() {
+            self.attempt(|writer| Ok(writer.merge_stretches(&all)?));
+        }
+    }
+
+    fn merge_stretches(&mut self, all: &[FoundStretch]) -> Sqlite<()> {
+        let SavedStretches { earlier, open: mut before, .. } = std::mem::take(&mut self.stretches);
         let mut earlier = earlier.map_or_else(|| self.earlier_stretches(), Ok)?;
-        let all = settled.iter().map(|stretch| (stretch, false)).chain(open.iter().map(|stretch| (stretch, true)));
-        let all = all.filter(|(stretch, _)| int(stretch.last.0) <= self.end && !self.is_undone(int(stretch.last.0)));
-        let all: Vec<_> = all.collect();
         let old: Vec<&SummedUp> =
-            all.iter().map(|(stretch, _)| *stretch).filter(|s| int(s.act.at.index.0) <= self.last).collect();
+            all.iter().map(|found| &found.stretch).filter(|s| int(s.act.at.index.0) <= self.last).collect();
         // Only a run that saw all of a stretch can revise it.
         let is_revised = |row: &mut StretchRow| {
             let is_outdated = || row.lasts && old.iter().any(|stretch| row.overlaps(&stretch.act, int(stretch.last.0)));
@@ -67,7 +98,7 @@ impl LedgerWriter<'_> {
         for row in earlier.extract_if(.., is_revised) {
             self.delete_stretch(row.id, row.first)?;
         }
-        for (stretch, lasts) in all {
+        for &FoundStretch { ref stretch, known, lasts } in all {
             let (act, first) = (&stretch.act, int(stretch.act.at.index.0));
             if earlier
                 .iter()
@@ -79,7 +110,7 @@ impl LedgerWriter<'_> {
             let id = saved.as_ref().map_or_else(|| self.insert_act(act), |saved| Ok(saved.id))?;
             if !lasts || saved.is_none_or(|saved| saved.stretch.last != stretch.last) {
                 let sql = "UPDATE event SET until_idx = ? + 1, lasts = ?, known_idx = ? WHERE id = ? AND idx = ?";
-                let known = revisions.known_since(act).map(|known| int(known.0));
+                let known = known.map(|known| int(known.0));
                 self.ledger.conn.run(sql, params![int(stretch.last.0), lasts, known, id, first])?;
             }
             if lasts {
@@ -89,16 +120,25 @@ impl LedgerWriter<'_> {
         for (first, revised) in before {
             revised.iter().try_for_each(|saved| self.delete_stretch(saved.id, first))?;
         }
-        for revision in &revisions.superseded {
+        self.stretches.earlier = Some(earlier);
+        Ok(())
+    }
+
+    fn insert_superseded(&self, revisions: &[SummaryRevision]) -> Sqlite<()> {
+        // The rest of this run can still remove rows, so they are not kept in memory before the first commit.
+        let earlier = match &self.stretches.earlier {
+            Some(earlier) => earlier,
+            None => &self.earlier_stretches()?,
+        };
+        for revision in revisions {
             let (act, superseded) = (&revision.act, int(revision.superseded.0));
             let is_known_longer = |row: &StretchRow| row.first <= self.base && row.overlaps(act, superseded);
-            if self.sources.has_won(superseded) && !earlier.iter().any(is_known_longer) {
+            if !earlier.iter().any(is_known_longer) {
                 let id = act_row::insert(&self.ledger.conn, ActTable::Revisions, act)?;
                 let sql = "UPDATE event_revision SET known_idx = ?, until_idx = ? WHERE rowid = ?";
                 self.ledger.conn.run(sql, [int(revision.known.0), superseded, id])?;
             }
         }
-        self.stretches.earlier = Some(earlier);
         Ok(())
     }
 

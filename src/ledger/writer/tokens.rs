@@ -86,13 +86,16 @@ impl LedgerWriter<'_> {
 
     /// Completes a saved event that lacks the name of a token: now, or when a later run brings the token.
     pub(super) fn name_tokens_of(&self, act: &Act) -> Sqlite<()> {
+        let can_be_about_token = matches!(act.action, Action::Object(..) | Action::Released(_));
+        if act.sender != Sender::UnknownToken && !can_be_about_token {
+            return Ok(());
+        }
         let secret = || {
             senders::token(&self.bodies?.body(Origin { source: Source::Entry(act.at.index), offset: 0 }).ok()?.bytes)
         };
         let sender = (act.sender == Sender::UnknownToken).then(secret).flatten();
         let target = act.target();
-        let is_unnamed =
-            target.kind == TargetKind::TOKEN && target.name.is_empty() && !matches!(act.action, Action::Refused(_));
+        let is_unnamed = can_be_about_token && target.kind == TargetKind::TOKEN && target.name.is_empty();
         for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&target.object)) {
             let idx = int(act.at.index.0);
             insert!(&self.ledger.conn, "INSERT OR IGNORE INTO unknown_token", { token: token, idx: idx })?;
@@ -129,7 +132,7 @@ impl LedgerWriter<'_> {
                     "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
                                             object_name = nullif(?, '') WHERE id = ?";
                 conn.run(sql, params![by, accessor, text, sender, act.target().name, id])?;
-                act_row::save_names(conn, &act)?;
+                act_row::save_names(conn, &act, act.target())?;
             }
         }
         Ok(())

@@ -146,6 +146,9 @@ impl LedgerWriter<'_> {
     /// Moves aside what the ledger has after the backup that this log goes on from. `state` is the log's first state
     /// of the current history, at `idx`.
     pub(super) fn follow_rebuild(&mut self, state: &State, idx: i64) -> Sqlite<()> {
+        if self.last < 0 {
+            return Ok(());
+        }
         let Some(restore) = self.divergence.restore.take() else { return self.follow_unseen_restore(state, idx) };
         let conn = &self.ledger.conn;
         let mut after = restore - 1;

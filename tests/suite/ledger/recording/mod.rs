@@ -4,6 +4,7 @@
 mod any_order;
 mod following;
 mod gaps;
+mod handovers;
 mod merging;
 mod problems;
 mod rebuilds;

@@ -46,6 +46,22 @@ fn a_fault_that_lasts_outlives_the_period() {
 }
 
 #[test]
+fn each_object_keeps_the_health_that_it_had_at_the_start_unless_it_was_idle() {
+    let ledger = TestLedger::new();
+    ledger.add(&[&fixture("horizontal_hey")]);
+    ledger.ask(
+        "INSERT INTO health (idx, object_kind, namespace, object, condition, facts)
+         SELECT column1, column2, '', column3, column4, '{}'
+           FROM (VALUES (1, 'job', 'mine-1', 'starting'), (2, 'job', 'mine-1', 'healthy'),
+                        (3, 'node', 'mine-1', 'degraded'), (4, 'job', 'mine-2', 'healthy'), (5, 'job', 'mine-2', 'idle'),
+                        (3045, 'job', 'mine-1', 'idle'))",
+    );
+    ledger.add(&["--retention", "10min", &fixture("horizontal_hey")]);
+    let kept = ledger.ask("SELECT idx, condition FROM health WHERE object GLOB 'mine-*' ORDER BY id");
+    assert_eq!(kept, "2|healthy\n3|degraded\n3045|idle\n");
+}
+
+#[test]
 fn an_unclear_period_is_refused() {
     for period in ["6m", "0s", "90", "5d ago"] {
         refused(&["audit", "--db", &TestLedger::new().path, "--retention", period, &copy("small")], &["try 90d"]);
