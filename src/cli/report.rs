@@ -21,11 +21,11 @@ use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
-use raftscope::history::{ActHistory, Wanted};
 use raftscope::ledger::{LedgerFile, OutputFile};
 use raftscope::record::AuditOptions;
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay};
+use raftscope::report::acts::PersonActReader;
 use raftscope::report::postmortem::PostMortem;
 use raftscope::report::track::Tracks;
 use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html, markdown};
@@ -174,11 +174,12 @@ impl ReportCommand {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut doctor = Doctor::new(replay, &bodies);
-        let mut history = ActHistory::answering(&Wanted::default(), replay, &bodies);
+        let mut history = PersonActReader::new(replay, &bodies);
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
         let options = AuditOptions { prove: self.prove, ..Default::default() };
         let mut report = audit::audit_replay(&plan, replay, options, &mut [&mut doctor, &mut history], reporter)?;
         let mut diagnosis = doctor::report(&doctor, &report, replay, path);
+        drop(doctor);
         let open = |diagnosis: &DoctorReport| diagnosis.problems.iter().filter(|problem| problem.open).count();
         let all_open = open(&diagnosis) + report.wrong_outside_filter.len();
         diagnosis.filter(filter, Some(replay))?;
@@ -195,7 +196,7 @@ impl ReportCommand {
             None => None,
         };
         let unlisted = all_open - open(&diagnosis);
-        Ok((report, PostMortem::of_acts(diagnosis, unlisted, &history.finish(), start)))
+        Ok((report, PostMortem::of_person_acts(diagnosis, unlisted, history.finish(), start)))
     }
 
     /// The second replay: the charts, and the entries that the page links to.
@@ -207,8 +208,9 @@ impl ReportCommand {
         reporter: &Reporter,
     ) -> Result<ReportPage, Error> {
         let Selection { filter, types, .. } = &self.query.rows;
-        let mut tracks = Tracks::new(types.clone()).since(replay.since().unwrap_or_default());
+        let mut tracks = Tracks::new(types.clone()).since(replay.since().unwrap_or_default()).thinned_for(&report);
         let entries = self.explained(&report, mortem, replay, &mut tracks, reporter)?;
+        let left_out = Vec::from_iter(tracks.finish_thinning());
         self.charts.check(&tracks)?;
         let first = replay.since().unwrap_or(replay.base.index().max(Index(1)));
         let events = events(&report, &tracks, replay);
@@ -237,9 +239,10 @@ impl ReportCommand {
             let is_asked_for = self.charts.wants(&parent) || filter.is_empty() || filter.matches(&facts, first);
             is_asked_for.then_some(Chart { parent: Some(parent), changes, findings: Vec::new() })
         };
-        let mut others: Vec<Chart> = tracks.parents.into_iter().filter_map(is_asked_for).collect();
+        let mut others: Vec<Chart> = std::mem::take(&mut tracks.parents).into_iter().filter_map(is_asked_for).collect();
         let is_named = |chart: &Chart| chart.parent.as_ref().is_some_and(|parent| self.charts.names(parent));
-        others.sort_by_key(|chart| Reverse((is_named(chart), chart.changes.len())));
+        let changes = |chart: &Chart| chart.changes.len() + tracks.dropped_changes(chart.parent.as_ref());
+        others.sort_by_cached_key(|chart| Reverse((is_named(chart), changes(chart))));
         let mut types: Vec<_> = tracks.types.into_iter().map(|(name, tally)| (name.to_string(), tally)).collect();
         types.sort_by_key(|(_, tally)| Reverse(tally.bytes));
         let mut jobs: Vec<_> = tracks.jobs.iter().map(|(job, tally)| (words::job_name(job), *tally)).collect();
@@ -258,7 +261,7 @@ impl ReportCommand {
             entries,
         };
         let (is_filtered, secrets_shown) = (!filter.is_empty(), self.unsafe_show_secrets);
-        Ok(ReportPage { is_filtered, secrets_shown, ..ReportPage::new(report, log) })
+        Ok(ReportPage { is_filtered, secrets_shown, left_out, ..ReportPage::new(report, log) })
     }
 
     /// Replays again for the tracks, and stops at each entry behind a finding to explain it.

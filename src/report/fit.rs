@@ -10,6 +10,9 @@ use crate::audit::report::AuditReport;
 use crate::evidence::window::TermSpan;
 use crate::types::Index;
 
+pub(super) const SIMPLIFIED: &str = "Charts with more changes, elections or marks than fit are simplified; the lowest and \
+                                     highest counts are always drawn. `raftscope timeline` prints every change.";
+
 /// The page with at most so much of everything as a page has room for, divided by `parts`. It says what it leaves out.
 pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     let room = |most: usize| (most / parts).max(1);
@@ -27,7 +30,7 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     // A parent with findings has two charts.
     let charts = 2 * found.len() + others.len() + 1;
     let marks = (room(400) / found.len().max(1)).max(2);
-    let mut is_simpler = false;
+    let mut is_simpler = full.left_out.iter().any(|sentence| sentence == SIMPLIFIED);
     let mut fitted = |chart: &Chart, most: usize| fitted_chart(chart, log.range.0, most, marks, &mut is_simpler);
     let most = (room(8_000) / (found.len() + 1)).clamp(8, room(4_000));
     let found: Vec<Chart> = found.iter().map(|chart| fitted(chart, most)).collect();
@@ -37,11 +40,7 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     let bands = bands(&log.terms, (room(800) / charts).max(3));
     let events: Vec<_> = log.events.iter().take((room(600) / charts).max(2)).copied().collect();
     if is_simpler || bands.len() < log.terms.len() || events.len() < log.events.len() {
-        left_out.push(
-            "Charts with more changes, elections or marks than fit are simplified; the lowest and highest counts are \
-             always drawn. `raftscope timeline` prints every change."
-                .into(),
-        );
+        left_out.push(SIMPLIFIED.into());
     }
     let log = LogView {
         found,
@@ -93,13 +92,13 @@ fn fitted_chart(chart: &Chart, from: Index, most: usize, marks: usize, is_simple
 }
 
 /// Where a finding begins and ends, and its cause.
-fn ends(finding: &Finding) -> impl Iterator<Item = Index> {
+pub(super) fn ends(finding: &Finding) -> impl Iterator<Item = Index> {
     [Some(finding.at.index), finding.end(), finding.cause.as_ref().map(|cause| cause.at.index)].into_iter().flatten()
 }
 
 /// About `most` of the changes. Those at the indexes of `keep` stay, and the ones before them; of each stretch of the log
 /// the first, the last, and the lowest and highest of each counter.
-fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usize) -> Vec<CountChange> {
+pub(super) fn thinned(changes: &[CountChange], keep: &BTreeSet<Index>, most: usize) -> Vec<CountChange> {
     /// Two for each of three counters, and the first and last.
     const OF_A_STRETCH: usize = 8;
     let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Vec::new() };

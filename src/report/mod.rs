@@ -12,6 +12,8 @@ use crate::evidence::window::TermSpan;
 use crate::types::{Index, JobKey};
 use crate::words::times::TimeStyle;
 
+#[doc(hidden)]
+pub mod acts;
 mod axis;
 pub mod fit;
 pub mod html;
@@ -21,6 +23,7 @@ mod lanes;
 pub mod markdown;
 pub mod postmortem;
 pub mod sarif;
+mod thinning;
 pub mod track;
 
 use track::{CountChange, EntryTally};

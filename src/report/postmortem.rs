@@ -1,12 +1,13 @@
 //! The first half of the page: the doctor's problems, and what people did around them.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use super::acts::PersonActs;
 use crate::acts::object::ObjectKind;
-use crate::acts::senders::{Namesakes, Sender};
-use crate::acts::{Act, ActStanding, Target, TargetKind};
+use crate::acts::{Act, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
 use crate::types::{Index, JobKey};
 use crate::words::Event;
@@ -27,9 +28,9 @@ pub struct PostMortem {
 pub(super) struct PersonAct {
     pub at: Mark,
     /// Empty if the entry does not say.
-    pub by: String,
+    pub by: Arc<str>,
     /// With the sender.
-    pub text: String,
+    pub text: Box<str>,
     pub target: LaneKey,
 }
 
@@ -52,7 +53,7 @@ impl LaneKey {
         }
     }
 
-    fn of_target(Target { kind, namespace, job, object, .. }: Target) -> Self {
+    pub fn of_target(Target { kind, namespace, job, object, .. }: Target) -> Self {
         match kind {
             TargetKind::Object(ObjectKind::SchedulerConfig) => LaneKey::Scheduler,
             _ if job.is_empty() || kind == TargetKind::Object(ObjectKind::Service) => {
@@ -72,22 +73,14 @@ impl PostMortem {
 
     #[doc(hidden)]
     pub fn of_acts(doctor: DoctorReport, unlisted: usize, history: &[Act], start: Option<Mark>) -> Self {
-        let namesakes = Namesakes::among(&Vec::from_iter(history.iter().map(Event::from)));
-        let person_act = |act: &Act| {
-            let event = Event::from(act);
-            let by = namesakes.distinct(&event.by, &event.accessor);
-            let text = format!("{}: {}", if by.is_empty() { "sender unknown" } else { &by }, event.sentence());
-            let at = mark(event.index, event.time.map(|at| at.time));
-            PersonAct { at, by, text, target: LaneKey::of_target(act.target()) }
-        };
-        // The timeline is in order of index, so it has room for one history only.
-        let is_listed = |act: &&Act| {
-            !matches!(act.sender, Sender::Server | Sender::Client)
-                && !act.is_gap()
-                && act.standing <= ActStanding::Unproven
-                && act.at.index <= doctor.at.index
-        };
-        let mut acts: Vec<PersonAct> = history.iter().filter(is_listed).map(person_act).collect();
+        let mut acts = PersonActs::default();
+        history.iter().for_each(|act| acts.add(act));
+        PostMortem::of_person_acts(doctor, unlisted, acts, start)
+    }
+
+    #[doc(hidden)]
+    pub fn of_person_acts(doctor: DoctorReport, unlisted: usize, acts: PersonActs, start: Option<Mark>) -> Self {
+        let mut acts = acts.finish(doctor.at.index);
         // A snapshot can show a cause that the history lacks.
         let mut known: HashSet<Index> = acts.iter().map(|act| act.at.index).collect();
         for problem in &doctor.problems {
@@ -95,7 +88,12 @@ impl PostMortem {
                 && let Some(by) = cause.by.clone()
                 && known.insert(cause.index)
             {
-                acts.push(PersonAct { at: cause.at(), by, text: cause.text.clone(), target: LaneKey::of(problem) });
+                acts.push(PersonAct {
+                    at: cause.at(),
+                    by: by.into(),
+                    text: cause.text.as_str().into(),
+                    target: LaneKey::of(problem),
+                });
             }
         }
         acts.sort_by_key(|act| act.at.index);

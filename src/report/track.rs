@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use super::fit::SIMPLIFIED;
+use super::thinning::Thinning;
+use crate::audit::report::AuditReport;
 use crate::audit::restore;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
@@ -39,6 +42,8 @@ pub struct Tracks {
     names: MessageTypes,
     /// Earlier entries are not tallied.
     since: Index,
+    /// Without it, every change is kept.
+    thinning: Option<Thinning>,
     pub parents: BTreeMap<JobKey, Vec<CountChange>>,
     /// Jobs that are not dead, allocations that run, and evaluations that wait.
     pub cluster: Vec<CountChange>,
@@ -72,9 +77,13 @@ fn family(job: &JobKey) -> JobKey {
     parent.map_or_else(|| job.clone(), |parent| JobKey::new(job.namespace.clone(), parent))
 }
 
-fn note(track: &mut Vec<CountChange>, change: CountChange) {
+/// `parent` is `None` for the track of the whole cluster.
+fn note(track: &mut Vec<CountChange>, change: CountChange, parent: Option<&JobKey>, thinning: &mut Option<Thinning>) {
     if track.last().map(|last| last.counts) != Some(change.counts) {
         track.push(change);
+        if let Some(thinning) = thinning {
+            thinning.limit(parent, track);
+        }
     }
 }
 
@@ -89,9 +98,31 @@ impl Tracks {
         Tracks { since, ..self }
     }
 
+    /// Thins long tracks as they grow, but keeps the changes at the findings of `report`. Call [`Tracks::since`] first,
+    /// and [`Tracks::finish_thinning`] after the replay.
+    #[doc(hidden)]
+    pub fn thinned_for(self, report: &AuditReport) -> Self {
+        Tracks { thinning: Some(Thinning::new(report, self.since)), ..self }
+    }
+
+    /// Returns the sentence for a page whose charts lack changes.
+    #[doc(hidden)]
+    pub fn finish_thinning(&mut self) -> Option<String> {
+        let thinning = self.thinning.as_mut()?;
+        self.parents.iter_mut().for_each(|(key, track)| thinning.even_out(Some(key), track));
+        thinning.even_out(None, &mut self.cluster);
+        thinning.has_dropped_changes().then(|| SIMPLIFIED.to_owned())
+    }
+
+    /// How many changes of a parent's counters were dropped from its track.
+    #[doc(hidden)]
+    pub fn dropped_changes(&self, parent: Option<&JobKey>) -> usize {
+        self.thinning.as_ref().map_or(0, |thinning| thinning.dropped(parent))
+    }
+
     fn note_parent(&mut self, key: &JobKey, change: CountChange, state: &State) {
         match self.parents.get_mut(key) {
-            Some(track) => note(track, change),
+            Some(track) => note(track, change, Some(key), &mut self.thinning),
             None if change.counts.is_some() && state.job(key).is_some_and(|job| job.is_parent()) => {
                 self.parents.insert(key.clone(), vec![change]);
             }
@@ -102,7 +133,10 @@ impl Tracks {
     /// No count is known from an index on.
     fn interrupt(&mut self, index: Index) {
         let change = CountChange { index, entry: "missing".into(), child: None, counts: None };
-        self.parents.values_mut().chain([&mut self.cluster]).for_each(|track| note(track, change.clone()));
+        for (key, track) in &mut self.parents {
+            note(track, change.clone(), Some(key), &mut self.thinning);
+        }
+        note(&mut self.cluster, change, None, &mut self.thinning);
     }
 
     /// Takes the counters from a snapshot.
@@ -121,7 +155,7 @@ impl Tracks {
         let jobs = state.jobs().filter(|job| is_live(job)).count();
         let allocs = state.allocs().filter(|alloc| runs(alloc)).count();
         let evals = state.evals().filter(|eval| waits(eval)).count();
-        note(&mut self.cluster, change(Some([jobs as i64, allocs as i64, evals as i64])));
+        note(&mut self.cluster, change(Some([jobs as i64, allocs as i64, evals as i64])), None, &mut self.thinning);
     }
 
     fn extend_terms(&mut self, index: Index, term: Term) {
@@ -168,7 +202,10 @@ impl Subscriber for Tracks {
         if let Some(EntryTime { time, .. }) = EntryTime::of(&entry)
             && self.times.last().is_none_or(|(_, last)| last.as_second() != time.as_second())
         {
-            self.times.push((index, time));
+            match &mut self.thinning {
+                Some(thinning) => thinning.add_time(&mut self.times, (index, time)),
+                None => self.times.push((index, time)),
+            }
         }
         if matches!(entry.message, Some(Ok(Message::ReconcileJobSummaries(_)))) {
             self.reconciles.push(index);
@@ -188,7 +225,7 @@ impl Subscriber for Tracks {
         let [jobs, allocs, evals] = self.cluster.last().and_then(|last| last.counts).unwrap_or_default();
         let counts =
             [jobs + more(&net.jobs, is_live), allocs + more(&net.allocs, runs), evals + more(&net.evals, waits)];
-        note(&mut self.cluster, change(None, Some(counts)));
+        note(&mut self.cluster, change(None, Some(counts)), None, &mut self.thinning);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {

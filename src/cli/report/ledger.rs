@@ -6,6 +6,7 @@ use raftscope::doctor::DoctorReport;
 use raftscope::error::Error;
 use raftscope::history::Wanted;
 use raftscope::ledger::LedgerFile;
+use raftscope::report::acts::PersonActs;
 use raftscope::report::html::{self, LedgerEvidence};
 use raftscope::report::markdown::{self, ReportSource};
 use raftscope::report::postmortem::PostMortem;
@@ -28,13 +29,13 @@ impl ReportCommand {
         report.filter(&rows.filter, None)?;
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
         report.problems.truncate(rows.limit.unwrap_or(usize::MAX));
-        let (wanted, mut acts) = (Wanted::default(), Vec::new());
+        let (wanted, mut acts) = (Wanted::default(), PersonActs::default());
         ledger.acts(&wanted, &span, &mut |page| {
-            acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
+            page.iter().filter(|act| wanted.takes_act(act)).for_each(|act| acts.add(act));
             Ok(())
         })?;
         let (unlisted, complete) = (all_open - open(&report), report.complete);
-        let mortem = PostMortem::of_acts(report, unlisted, &acts, Some(ledger.mark(first)?));
+        let mortem = PostMortem::of_person_acts(report, unlisted, acts, Some(ledger.mark(first)?));
         let (path, is_filtered) = (path.display().to_string(), !rows.filter.is_empty());
         let text = if self.is_markdown() {
             let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));

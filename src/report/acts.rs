@@ -1,0 +1,166 @@
+//! Gathers what people did for a post-mortem. Of each act, it keeps only the sentence and what places it on the timeline.
+
+use std::collections::HashSet;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use super::postmortem::{LaneKey, PersonAct, mark};
+use crate::acts::senders::{Namesakes, Sender};
+use crate::acts::{Act, ActStanding, Action};
+use crate::doctor::Mark;
+use crate::evidence::Record;
+use crate::fsm::state::State;
+use crate::history::{ActHistory, Folding, Summaries, Wanted};
+use crate::replay::{Rebased, Replay, Replayed, Subscriber};
+use crate::rows::Bodies;
+use crate::types::{Index, Term};
+use crate::words::Event;
+
+/// The history is emptied after so many entries.
+const ENTRIES_PER_DRAIN: u64 = 4096;
+
+/// The acts of people and their tools.
+#[derive(Default)]
+pub struct PersonActs {
+    acts: Vec<UnsignedAct>,
+    namesakes: Namesakes,
+    /// The acts share one copy of each sender and each target.
+    senders: HashSet<Arc<SenderName>>,
+    targets: HashSet<LaneKey>,
+}
+
+/// An act before it is known whether its sender's name needs an accessor to be distinct.
+struct UnsignedAct {
+    at: Mark,
+    sender: Arc<SenderName>,
+    sentence: String,
+    target: LaneKey,
+}
+
+#[derive(PartialEq, Eq, Hash)]
+struct SenderName {
+    by: String,
+    accessor: String,
+}
+
+/// Returns the copy of `value` in `known`, after adding it if necessary.
+fn shared<T: Clone + Eq + Hash>(known: &mut HashSet<T>, value: T) -> T {
+    known.get(&value).cloned().unwrap_or_else(|| {
+        known.insert(value.clone());
+        value
+    })
+}
+
+impl PersonActs {
+    /// Acts at one index stay in the order in which they are added.
+    pub fn add(&mut self, act: &Act) {
+        if matches!(act.sender, Sender::Server | Sender::Client) {
+            return;
+        }
+        let event = Event::from(act);
+        if !event.accessor.is_empty() {
+            self.namesakes.add(&event.by, &event.accessor);
+        }
+        // The timeline is in order of index, so it has room for one history only.
+        if act.is_gap() || act.standing > ActStanding::Unproven {
+            return;
+        }
+        self.acts.push(UnsignedAct {
+            at: mark(event.index, event.time.map(|at| at.time)),
+            sentence: event.sentence(),
+            sender: shared(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
+            target: shared(&mut self.targets, LaneKey::of_target(act.target())),
+        });
+    }
+
+    /// The acts up to the entry `last`, each with its sender.
+    pub(super) fn finish(self, last: Index) -> Vec<PersonAct> {
+        let mut names = HashSet::new();
+        let signed = |UnsignedAct { at, sender, sentence, target }| {
+            let by: Arc<str> = shared(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());
+            let text = [if by.is_empty() { "sender unknown" } else { &by }, ": ", &sentence].concat().into();
+            PersonAct { at, by, text, target }
+        };
+        self.acts.into_iter().filter(|act| act.at.index <= last).map(signed).collect()
+    }
+}
+
+/// Reads the history of the cluster from a replay, without keeping all of it in memory.
+pub struct PersonActReader<'b> {
+    history: ActHistory<'b>,
+    folding: Folding,
+    acts: PersonActs,
+    /// The acts for which a run of `nomad-restart` may stand.
+    possible_steps: Vec<Act>,
+    /// The runs that have ended.
+    runs: Vec<Act>,
+    entries: u64,
+}
+
+impl<'b> PersonActReader<'b> {
+    /// For a replay that has not run yet.
+    pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+        let wanted = Wanted::default();
+        PersonActReader {
+            history: ActHistory::answering(&wanted, replay, bodies),
+            folding: Folding::of(&wanted, replay.since().unwrap_or_default()),
+            acts: PersonActs::default(),
+            possible_steps: Vec::new(),
+            runs: Vec::new(),
+            entries: 0,
+        }
+    }
+
+    pub fn finish(mut self) -> PersonActs {
+        self.runs.extend(self.history.stretches(None).into_iter().map(|run| run.act));
+        let runs = Summaries::new(self.runs, self.folding);
+        for act in self.possible_steps.iter().chain(&self.history.acts).filter(|act| !runs.stand_for(act)) {
+            self.acts.add(act);
+        }
+        runs.acts.iter().for_each(|run| self.acts.add(run));
+        self.acts
+    }
+
+    fn drain(&mut self, state: &State) {
+        let has_runs = self.history.may_revise();
+        let can_be_step = |act: &Act| matches!(act.action, Action::Alloc(..) | Action::Object(..));
+        for of_entry in std::mem::take(&mut self.history.acts).chunk_by(|a, b| a.index() == b.index()) {
+            if has_runs && of_entry.iter().any(can_be_step) {
+                self.possible_steps.extend_from_slice(of_entry);
+            } else {
+                of_entry.iter().for_each(|act| self.acts.add(act));
+            }
+        }
+        self.runs.extend(self.history.drain_stretches(state).settled.into_iter().map(|run| run.act));
+    }
+}
+
+impl Subscriber for PersonActReader<'_> {
+    fn wants_unreplayed(&self) -> bool {
+        self.history.wants_unreplayed()
+    }
+
+    fn unreplayed(&mut self, record: &Record<'_>) {
+        self.history.unreplayed(record);
+    }
+
+    fn base(&mut self, state: &State, index: Index, term: Term) {
+        self.history.base(state, index, term);
+    }
+
+    fn entry(&mut self, entry: Replayed<'_>) {
+        self.history.entry(entry);
+        self.entries += 1;
+        if self.entries.is_multiple_of(ENTRIES_PER_DRAIN) {
+            self.drain(entry.state);
+        }
+    }
+
+    fn rebase(&mut self, rebased: Rebased<'_>) {
+        self.history.rebase(rebased);
+    }
+
+    fn restore(&mut self, restored: Rebased<'_>) {
+        self.history.restore(restored);
+    }
+}

@@ -1,0 +1,126 @@
+//! Bounds the memory of the tracks of a long log. They keep more than a page has room for, but not every change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::fit::{ends, thinned};
+use super::track::CountChange;
+use crate::audit::report::AuditReport;
+use crate::types::{Index, JobKey};
+
+/// A track is thinned when it has so many changes, and keeps at most about half of them.
+const MAX_CHANGES: usize = 16_384;
+
+/// With so many times, every second one is dropped.
+const MAX_TIMES: usize = 65_536;
+
+pub(super) struct Thinning {
+    /// The entries that the charts mark.
+    marked: BTreeSet<Index>,
+    /// The first entry of the charts.
+    since: Index,
+    /// How many changes each thinned track has lost, by its parent; `None` is the whole cluster.
+    dropped: BTreeMap<Option<JobKey>, usize>,
+    /// How many times were offered, and one in how many of them is kept.
+    times: usize,
+    time_step: usize,
+}
+
+impl Thinning {
+    pub fn new(report: &AuditReport, since: Index) -> Self {
+        let marked = report.faults.iter().flat_map(|fault| &fault.findings).flat_map(ends).collect();
+        Thinning { marked, since, dropped: BTreeMap::new(), times: 0, time_step: 1 }
+    }
+
+    /// Call this after each new change of a track.
+    pub fn limit(&mut self, parent: Option<&JobKey>, track: &mut Vec<CountChange>) {
+        // A track that thinning cannot shorten is tried again only at twice its length.
+        if track.len() >= MAX_CHANGES && track.len().is_power_of_two() {
+            self.thin(parent, track);
+        }
+    }
+
+    /// Thins the latest changes of a track as much as its earlier ones.
+    pub fn even_out(&mut self, parent: Option<&JobKey>, track: &mut Vec<CountChange>) {
+        if self.dropped(parent) > 0 {
+            self.thin(parent, track);
+        }
+    }
+
+    fn thin(&mut self, parent: Option<&JobKey>, track: &mut Vec<CountChange>) {
+        // The last change before the charts holds at their start, so it must end a part.
+        let (before, within) = track.split_at(track.partition_point(|change| change.index <= self.since));
+        let mut kept = thinned(before, &self.marked, MAX_CHANGES / 64);
+        kept.extend(thinned(within, &self.marked, MAX_CHANGES / 2));
+        *self.dropped.entry(parent.cloned()).or_default() += track.len() - kept.len();
+        track.clear();
+        track.append(&mut kept);
+    }
+
+    pub fn dropped(&self, parent: Option<&JobKey>) -> usize {
+        self.dropped.get(&parent.cloned()).copied().unwrap_or_default()
+    }
+
+    pub fn has_dropped_changes(&self) -> bool {
+        self.dropped.values().any(|dropped| *dropped > 0)
+    }
+
+    /// Adds the entry with which a new second begins. The latest such entry is always the last of `times`.
+    pub fn add_time(&mut self, times: &mut Vec<(Index, Timestamp)>, time: (Index, Timestamp)) {
+        if times.last().is_some_and(|(index, _)| *index < self.since) {
+            times.clear();
+            self.times = 0;
+        }
+        if self.times > 0 && !(self.times - 1).is_multiple_of(self.time_step) {
+            times.pop();
+        }
+        if times.len() == MAX_TIMES {
+            *times = times.iter().step_by(2).copied().collect();
+            self.time_step *= 2;
+        }
+        times.push(time);
+        self.times += 1;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn thinning(marked: u64, since: u64) -> Thinning {
+        let marked = BTreeSet::from([Index(marked)]);
+        Thinning { marked, since: Index(since), dropped: BTreeMap::new(), times: 0, time_step: 1 }
+    }
+
+    #[test]
+    fn a_long_track_keeps_its_ends_its_extremes_and_the_marked_entries() {
+        let (mut thinning, mut track) = (thinning(33_333, 20_001), Vec::new());
+        for index in 1..=100_000 {
+            let running = if index == 44_444 { -7 } else { index as i64 % 5 };
+            track.push(CountChange {
+                index: Index(index),
+                entry: "".into(),
+                child: None,
+                counts: Some([0, running, 0]),
+            });
+            thinning.limit(None, &mut track);
+            assert!(track.len() < MAX_CHANGES);
+        }
+        thinning.even_out(None, &mut track);
+        assert_eq!(track.len() + thinning.dropped(None), 100_000);
+        for index in [1, 20_001, 33_332, 33_333, 44_444, 100_000] {
+            assert!(track.iter().any(|change| change.index == Index(index)), "{index}");
+        }
+    }
+
+    #[test]
+    fn many_times_are_spaced_evenly_from_the_first_to_the_last() {
+        let (mut thinning, mut times) = (thinning(0, 100), Vec::new());
+        for second in 1..=300_001 {
+            thinning.add_time(&mut times, (Index(second), Timestamp::from_second(second as i64).unwrap()));
+        }
+        let indexes = Vec::from_iter(times.iter().map(|(index, _)| index.0));
+        assert_eq!(indexes, Vec::from_iter((100..300_001).step_by(8).chain([300_001])));
+    }
+}
