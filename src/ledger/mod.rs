@@ -178,7 +178,7 @@ impl Drop for Ledger {
 /// Begins the transaction of a new ledger, which nobody else can see yet.
 fn create(conn: &Connection) -> rusqlite::Result<()> {
     conn.execute_batch(
-        "PRAGMA page_size = 16384; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -32000;
+        "PRAGMA page_size = 16384; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -16000;
          BEGIN",
     )?;
     conn.execute_batch(schema::SQL)?;

@@ -32,8 +32,13 @@ impl BlockKey {
     }
 }
 
-/// Adds revisions, which are in order, at entries that have none.
-pub(super) fn add(conn: &Connection, revisions: impl IntoIterator<Item = ProblemRevision>) -> Result<()> {
+/// Adds revisions, which are in order, at entries that have none. With `fills_blocks`, they first fill up each
+/// problem's last block, which must be decoded and written again.
+pub(super) fn add(
+    conn: &Connection,
+    revisions: impl IntoIterator<Item = ProblemRevision>,
+    fills_blocks: bool,
+) -> Result<()> {
     let mut by_problem: BTreeMap<BlockKey, Vec<ProblemRevision>> = BTreeMap::new();
     revisions.into_iter().for_each(|one| by_problem.entry(BlockKey::of(&one.problem)).or_default().push(one));
     for (key, mut list) in by_problem {
@@ -44,7 +49,9 @@ pub(super) fn add(conn: &Connection, revisions: impl IntoIterator<Item = Problem
                          RETURNING block";
         let first = list.first().map(|first| int(first.at.0));
         let values = params![key.object, key.check, key.namespace, key.since, int(PER_BLOCK as u64), first];
-        list.splice(0..0, conn.rows(take_last, values, block)?.into_iter().flatten());
+        if fills_blocks {
+            list.splice(0..0, conn.rows(take_last, values, block)?.into_iter().flatten());
+        }
         list.chunks(PER_BLOCK).try_for_each(|revisions| insert(conn, revisions))?;
     }
     Ok(())

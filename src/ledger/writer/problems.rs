@@ -170,11 +170,13 @@ impl LedgerWriter<'_> {
         let end = self.end;
         let reached = Vec::from_iter(self.revisions.list.extract_if(.., |revision| int(revision.at.0) <= end));
         let Some(first) = first else { return };
-        let unreplaced = self.revisions.replaced_through.replace(end).map_or(first, |through| through + 1);
+        let replaced = self.revisions.replaced_through.replace(end);
         self.attempt(|writer| {
             let conn = &writer.ledger.conn;
-            revisions::remove(conn, unreplaced, end)?;
-            Ok(revisions::add(conn, reached.into_iter().filter(|revision| int(revision.at.0) >= first))?)
+            revisions::remove(conn, replaced.map_or(first, |through| through + 1), end)?;
+            // Frequent commits would leave many tiny blocks, but the handovers between two commits are far apart.
+            let fills_blocks = replaced.is_none();
+            Ok(revisions::add(conn, reached.into_iter().filter(|revision| int(revision.at.0) >= first), fills_blocks)?)
         });
     }
 
