@@ -26,15 +26,15 @@ pub struct PersonActs {
     namesakes: Namesakes,
     /// The acts share one copy of each sender and each target.
     senders: HashSet<Arc<SenderName>>,
-    targets: HashSet<LaneKey>,
+    targets: HashSet<Arc<LaneKey>>,
 }
 
 /// An act before it is known whether its sender's name needs an accessor to be distinct.
 struct UnsignedAct {
     at: Mark,
     sender: Arc<SenderName>,
-    sentence: String,
-    target: LaneKey,
+    sentence: Box<str>,
+    target: Arc<LaneKey>,
 }
 
 #[derive(PartialEq, Eq, Hash)]
@@ -67,9 +67,9 @@ impl PersonActs {
         }
         self.acts.push(UnsignedAct {
             at: mark(event.index, event.time.map(|at| at.time)),
-            sentence: event.sentence(),
+            sentence: event.sentence().as_str().into(),
             sender: shared(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
-            target: shared(&mut self.targets, LaneKey::of_target(act.target())),
+            target: shared(&mut self.targets, Arc::new(LaneKey::of_target(act.target()))),
         });
     }
 

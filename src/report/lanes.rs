@@ -56,7 +56,7 @@ pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
 /// The acts on objects without a lane.
 pub(super) fn other_marks<'p>(lanes: &[TimelineLane<'_>], mortem: &'p PostMortem) -> Vec<ActMark<'p>> {
     let targets: HashSet<&LaneKey> = lanes.iter().map(|lane| &lane.target).collect();
-    marks(mortem.acts.iter().filter(|act| !targets.contains(&act.target)), &BTreeSet::new())
+    marks(mortem.acts.iter().filter(|act| !targets.contains(&*act.target)), &BTreeSet::new())
 }
 
 fn marks<'p>(acts: impl IntoIterator<Item = &'p PersonAct>, causes: &BTreeSet<Index>) -> Vec<ActMark<'p>> {

@@ -31,7 +31,7 @@ pub(super) struct PersonAct {
     pub by: Arc<str>,
     /// With the sender.
     pub text: Box<str>,
-    pub target: LaneKey,
+    pub target: Arc<LaneKey>,
 }
 
 /// The object that a problem and an act can have in common.
@@ -92,7 +92,7 @@ impl PostMortem {
                     at: cause.at(),
                     by: by.into(),
                     text: cause.text.as_str().into(),
-                    target: LaneKey::of(problem),
+                    target: Arc::new(LaneKey::of(problem)),
                 });
             }
         }

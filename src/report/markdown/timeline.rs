@@ -135,13 +135,13 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
 /// Routine work, such as that of an autoscaler, would bury the rest.
 fn folded(acts: &[&PersonAct], affected: &HashSet<LaneKey>, clock: ReportClock) -> Vec<TimelineRow> {
     let mut other_objects = HashMap::<&str, HashSet<&LaneKey>>::new();
-    for act in acts.iter().filter(|act| !affected.contains(&act.target)) {
+    for act in acts.iter().filter(|act| !affected.contains(&*act.target)) {
         other_objects.entry(&act.by).or_default().insert(&act.target);
     }
     let is_busy = |by: &str| !by.is_empty() && other_objects.get(by).is_some_and(|all| all.len() > OTHER_OBJECTS);
     let mut series = HashMap::<_, Vec<&PersonAct>>::new();
     for act in acts {
-        let target = Some(&act.target).filter(|target| affected.contains(target) || !is_busy(&act.by));
+        let target = Some(&*act.target).filter(|target| affected.contains(target) || !is_busy(&act.by));
         series.entry((&act.by, target)).or_default().push(act);
     }
     let rows = series.into_iter().flat_map(|((_, target), acts)| {
