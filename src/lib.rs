@@ -36,6 +36,8 @@
 // Only the command line prints.
 #![warn(clippy::print_stdout, clippy::print_stderr, clippy::dbg_macro)]
 
+#[doc(hidden)]
+pub use acts::schedule::launches_after;
 pub use moved::engine::{entry, evidence, fsm};
 pub use moved::root::*;
 pub use raftscope_engine::{error, replay, rows, types};

@@ -209,6 +209,10 @@ pub(crate) enum JobAction {
     Evaluated,
     Launched,
     LaunchForced,
+    /// The leader launched it so many seconds after the schedule was last due.
+    LaunchedLate {
+        seconds: i64,
+    },
     Dispatched,
     /// An allocation of a periodic or dispatched job ended. `nanos` is how long it ran.
     RunEnded {
@@ -582,6 +586,7 @@ impl Act {
             // The request has an act of its own.
             Action::Alloc(_, A::TaskRestart(TaskRestart { reason: Some(RestartReason::Request), .. })) => Scope::Object,
             Action::Summary(_, ActSummary::Shortfall(_))
+            | Action::Job(_, J::LaunchedLate { .. })
             | Action::Job(_, J::Launched | J::LaunchForced | J::RunEnded { .. } | J::ScalingEvent(_))
             | Action::Job(_, J::Collected | J::Restored { .. } | J::LostAllocs { .. } | J::BackOnNode { .. })
             | Action::Alloc(_, A::TaskTrouble(_) | A::TimedOut | A::Ended { .. })

@@ -1,87 +1,171 @@
-//! When a periodic job is due.
+//! When a periodic job is due. A real server judges this module in `tests/live/schedules.rs`.
 
-use std::cmp::Ordering;
+mod cron;
 
-use croner::parser::CronParser;
-use croner::{CivilDate, CivilDateTime, CivilTime, Cron, CronDateTime, CronError, Resolution, Weekday};
-use jiff::civil::DateTime;
+use jiff::civil::Time;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::rows::Row;
+use cron::Cron;
 
-/// None if the schedule or its time zone cannot be read.
-pub(crate) fn launches_after(periodic: &Row, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
-    let texts = periodic.list("Specs").iter().chain([&periodic["Spec"]]).filter_map(Row::as_text);
-    let schedules: Vec<Cron> = texts.filter_map(schedule).collect();
-    let zone = match periodic.text("TimeZone") {
-        "" | "UTC" => Some(TimeZone::UTC),
-        name => TimeZone::get(name).ok(),
-    };
-    let times = std::iter::successors(zone.as_ref().map(|zone| WallClock(zone.to_datetime(start))), move |last| {
-        schedules.iter().filter_map(|cron| cron.find_next_occurrence(last, false).ok()).min()
-    });
-    // When clocks change, the later reading never calls a launch overdue that is not.
-    times.skip(1).map_while(move |time| zone.as_ref()?.to_ambiguous_timestamp(time.0).later().ok())
+const SECOND: SignedDuration = SignedDuration::from_secs(1);
+
+/// No change of a zone's clocks is as large as this.
+const TWO_DAYS: SignedDuration = SignedDuration::from_hours(48);
+
+/// A zone is judged by its next few changes of the clocks after the start of 2023.
+const ZONES_JUDGED_FROM: Timestamp = Timestamp::constant(1_672_531_200, 0);
+const CHANGES_JUDGED: usize = 20;
+
+/// The launches that Nomad makes after `start`, in order. An unreadable schedule has none.
+pub fn launches_after(periodic: &Row, start: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
+    let schedule = PeriodicSchedule::of(periodic);
+    std::iter::successors(Some(start), move |last| schedule.as_ref()?.next(*last)).skip(1)
 }
 
-/// croner supports another major version of jiff than the one in our public types.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct WallClock(DateTime);
+/// False if one of the specifications or the time zone cannot be read exactly.
+pub(crate) fn is_readable(periodic: &Row) -> bool {
+    PeriodicSchedule::of(periodic).is_some()
+}
 
-impl CronDateTime for WallClock {
-    fn to_civil(&self) -> CivilDateTime {
-        let at = self.0;
-        let [month, day, hour, minute, second] =
-            [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(|part| part.unsigned_abs().into());
-        let date = CivilDate::from_parts_unchecked(at.year().into(), month, day);
-        CivilDateTime::new(date, CivilTime::from_parts_unchecked(hour, minute, second))
+/// How long before `launched` the schedule was last due, if it was due after `previous`, the launch before it.
+/// `None` if the launch is on schedule. A forced launch can be off schedule too, so the caller must rule that out.
+pub(crate) fn late_by(periodic: &Row, previous: Timestamp, launched: Timestamp) -> Option<SignedDuration> {
+    let schedule = PeriodicSchedule::of(periodic)?;
+    let due_after = |second| schedule.next(Timestamp::from_second(second).ok()?).filter(|due| *due <= launched);
+    // Bisect, because a long outage can miss millions of launches. Nothing is due after `end`.
+    let mut due = due_after(previous.as_second())?.as_second();
+    let mut end = launched.as_second();
+    while due < end {
+        let middle = due + (end - due) / 2;
+        match due_after(middle) {
+            Some(later) => due = later.as_second(),
+            None => end = middle,
+        }
+    }
+    Some(SignedDuration::from_secs(launched.as_second() - due)).filter(SignedDuration::is_positive)
+}
+
+struct PeriodicSchedule {
+    specs: Vec<Cron>,
+    zone: TimeZone,
+}
+
+impl PeriodicSchedule {
+    fn of(periodic: &Row) -> Option<Self> {
+        let specs = match periodic.text("Spec") {
+            "" => periodic.list("Specs").iter().map(|spec| Cron::parse(spec.as_text()?)).collect::<Option<_>>()?,
+            spec => vec![Cron::parse(spec)?],
+        };
+        let zone = match periodic.text("TimeZone") {
+            "" | "UTC" => TimeZone::UTC,
+            // These mean the leader's own zone, which is not in the log.
+            "Local" | "localtime" => return None,
+            name => TimeZone::get(name).ok().filter(is_regular)?,
+        };
+        (!specs.is_empty()).then_some(PeriodicSchedule { specs, zone })
     }
 
-    fn civil_weekday(&self) -> Weekday {
-        Weekday::from_days_from_sunday(self.0.weekday().to_sunday_zero_offset().unsigned_abs().into())
+    fn next(&self, after: Timestamp) -> Option<Timestamp> {
+        // In Nomad, a specification that is never due again also cancels those that are listed before it.
+        self.specs.iter().rev().map_while(|spec| self.next_of(spec, after)).min()
     }
 
-    fn resolve_civil(&self, at: CivilDateTime) -> Result<Resolution<Self>, CronError> {
-        let [month, day, hour, minute, second] =
-            [at.month(), at.day(), at.hour(), at.minute(), at.second()].map(|part| part as i8);
-        let time = DateTime::new(at.year().try_into().unwrap_or(i16::MAX), month, day, hour, minute, second, 0);
-        time.map(|time| Resolution::Single(WallClock(time))).map_err(|_| CronError::InvalidDate)
-    }
-
-    fn checked_add_seconds(&self, seconds: i64) -> Option<Self> {
-        self.0.checked_add(SignedDuration::from_secs(seconds)).ok().map(WallClock)
-    }
-
-    fn cmp_instant(&self, other: &Self) -> Ordering {
-        self.cmp(other)
+    /// A job is due whenever the wall clock matches: never in a skipped hour, and twice in a repeated one. So this
+    /// searches each period between two changes of the clocks on its own.
+    fn next_of(&self, spec: &Cron, after: Timestamp) -> Option<Timestamp> {
+        let mut start = Timestamp::from_second(after.as_second()).ok()?.checked_add(SECOND).ok()?;
+        loop {
+            let offset = self.zone.to_offset(start);
+            let due = spec.first_from(offset.to_datetime(start)).and_then(|due| offset.to_timestamp(due).ok());
+            let Some(change) = self.zone.following(start).next().map(|change| change.timestamp()) else { return due };
+            if due.is_some_and(|due| due < change) {
+                return due;
+            }
+            // Only a change that comes soon can repeat a time that the search has not covered.
+            let is_soon = change.duration_since(start) < TWO_DAYS;
+            start = if is_soon { change } else { change.max(due?.checked_sub(TWO_DAYS).ok()?) };
+        }
     }
 }
 
-/// In Nomad, the sixth of six fields is the year. Only seven fields begin with the second.
-fn schedule(text: &str) -> Option<Cron> {
-    let seconds = if text.split_whitespace().count() == 6 { "0 " } else { "" };
-    CronParser::builder().sloppy_ranges(true).build().parse(&format!("{seconds}{text}")).ok()
+/// Nomad can miss a launch if clocks change by part of an hour or in the middle of one, or if they go back to midnight
+/// in a zone that is not behind UTC.
+fn is_regular(zone: &TimeZone) -> bool {
+    zone.following(ZONES_JUDGED_FROM).take(CHANGES_JUDGED).all(|change| {
+        let (at, offset) = (change.timestamp(), change.offset());
+        let shift = offset.seconds() - zone.to_offset(at.checked_sub(SECOND).unwrap_or(at)).seconds();
+        let new_time = offset.to_datetime(at).time();
+        let repeats_midnight = shift < 0 && new_time == Time::midnight();
+        // The zone database also lists changes that leave the clocks alone.
+        shift == 0 || (shift % 3600 == 0 && new_time.minute() == 0 && (!repeats_midnight || offset.is_negative()))
+    })
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
 
+    fn time(text: &str) -> Timestamp {
+        text.parse().unwrap()
+    }
+
     #[test]
-    fn schedules_of_five_six_and_seven_fields() {
-        let first_two = |periodic| {
-            launches_after(&Row::from(periodic), Timestamp::UNIX_EPOCH)
-                .take(2)
-                .map(Timestamp::as_second)
-                .collect::<Vec<_>>()
+    fn the_next_launch_is_the_one_that_nomad_planned() {
+        let recorded = include_str!("../../fixtures/schedules.ndjson");
+        for line in recorded.lines() {
+            let plan: Value = serde_json::from_str(line).unwrap();
+            let periodic = Row::from(plan["periodic"].clone());
+            let next = launches_after(&periodic, time(plan["now"].as_str().unwrap())).next();
+            assert!(is_readable(&periodic), "{line}");
+            assert_eq!(next, plan["next"].as_str().map(time), "{line}");
+        }
+        assert!(recorded.lines().count() > 100);
+    }
+
+    #[test]
+    fn a_repeated_hour_has_two_launches() {
+        let periodic = Row::from(json!({"Spec": "30 2 31 10 * 2027", "TimeZone": "Europe/Berlin"}));
+        let launches = Vec::from_iter(launches_after(&periodic, time("2027-01-01T00:00Z")));
+        assert_eq!(launches, [time("2027-10-31T02:30+02:00"), time("2027-10-31T02:30+01:00")]);
+    }
+
+    #[test]
+    fn a_zone_whose_clocks_never_change_is_readable() {
+        assert!(is_readable(&Row::from(json!({"Spec": "@daily", "TimeZone": "Asia/Kathmandu"}))));
+    }
+
+    #[test]
+    fn an_unreadable_schedule_has_no_launches() {
+        for periodic in [
+            json!({}),
+            json!({"Spec": "never"}),
+            json!({"Spec": "*/0 * * * *"}),
+            json!({"Specs": ["@daily", "0 0 1 NOV-FEB *"]}),
+            json!({"Spec": "@daily", "TimeZone": "Local"}),
+            json!({"Spec": "@daily", "TimeZone": "Mars/Olympus"}),
+            json!({"Spec": "@daily", "TimeZone": "Australia/Lord_Howe"}),
+            json!({"Spec": "@daily", "TimeZone": "Pacific/Chatham"}),
+        ] {
+            let periodic = Row::from(periodic);
+            assert!(!is_readable(&periodic), "{periodic:?}");
+            assert_eq!(launches_after(&periodic, Timestamp::UNIX_EPOCH).next(), None);
+        }
+    }
+
+    #[test]
+    fn lateness_counts_from_the_last_missed_launch() {
+        let periodic = Row::from(json!({"Spec": "*/15 * * * * * *"}));
+        let late = |previous, launched| {
+            let [previous, launched] = [previous, launched].map(|second| Timestamp::from_second(second).unwrap());
+            late_by(&periodic, previous, launched).map(|late| late.as_secs())
         };
-        assert_eq!(first_two(json!({"Spec": "*/5 * * * *"})), [300, 600]);
-        assert_eq!(first_two(json!({"Spec": "*/5 * * * * *"})), [300, 600]);
-        assert_eq!(first_two(json!({"Spec": "*/5 * * * * * *"})), [5, 10]);
-        assert_eq!(first_two(json!({"Specs": ["@daily", "0 1 * * *"]})), [3600, 86_400]);
-        assert!(first_two(json!({"Spec": "never"})).is_empty());
+        assert_eq!(late(15, 84), Some(9));
+        assert_eq!(late(15, 1_500_000_001), Some(1));
+        assert_eq!(late(75, 84), None);
+        assert_eq!(late(15, 90), None);
     }
 }

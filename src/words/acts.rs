@@ -25,6 +25,11 @@ impl From<&Act> for Event {
             Action::Job(target, action @ JobAction::LaunchForced) => {
                 line("launched", "by force").after(&job(action).with_child(target).text)
             }
+            Action::Job(target, action @ JobAction::LaunchedLate { seconds }) => {
+                let delay = time_span(seconds.saturating_mul(1_000_000_000));
+                line("launched", format!("late, {delay} after it was last due"))
+                    .after(&job(action).with_child(target).text)
+            }
             Action::Job(target, action) => job(action).with_child(target),
             Action::Alloc(part, action) => alloc(action).after(&format!("allocation {}", short(&part.id))),
             Action::Eval(part, action) => eval(action).after(&format!("evaluation {}", short(&part.id))),
@@ -143,7 +148,7 @@ fn job(action: &JobAction) -> Event {
         JobAction::ScalingEvent(event) => scaling_event(event),
         JobAction::Resubmitted => line("submitted", "submitted again without a change"),
         JobAction::Evaluated => line("evaluated", "evaluated by request"),
-        JobAction::Launched | JobAction::LaunchForced => line("launched", "launched"),
+        JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. } => line("launched", "launched"),
         JobAction::Dispatched => line("dispatched", "dispatched"),
         JobAction::RunEnded { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
         JobAction::Stopped => line("stopped", "stopped"),

@@ -26,7 +26,8 @@ impl ActReader<'_> {
             None => parent_by_name(&key),
         };
         // The leader launches children, also when somebody forces it.
-        let is_launch = matches!(action, JobAction::Launched | JobAction::LaunchForced);
+        let is_launch =
+            matches!(action, JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. });
         let sender = if is_launch { Sender::Server } else { self.sender(request) };
         self.add(sender, Action::Job(JobTarget { key, parent }, action));
     }

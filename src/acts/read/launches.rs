@@ -1,18 +1,24 @@
-//! Tells a forced launch of a periodic job from a scheduled one. Their entries look alike, but for the time.
+//! Tells the punctual, late and forced launches of a periodic job apart. Their entries look alike, but for the time.
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::requests::Request;
 use super::{ActReader, jobs};
 use crate::acts::JobAction;
-use crate::acts::schedule::launches_after;
+use crate::acts::schedule::{is_readable, late_by, launches_after};
 use crate::entry::body::job::JobBody;
+use crate::fsm::outcome::RowChange;
+use crate::fsm::table::TableName;
 use crate::replay::clock::EntryTime;
+use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
-/// A launch that is submitted less than this many nanoseconds after the second in its ID counts as scheduled, even if
-/// our reading of the schedule disagrees.
-const PUNCTUAL: i64 = 10_000_000;
+/// A launch that is submitted this soon after the second in its ID counts as scheduled, unless the leader is new. This
+/// saves reading the schedule for nearly all launches.
+const PUNCTUAL: SignedDuration = SignedDuration::from_millis(10);
+
+/// A scheduled launch is late if the leader submits it this long after its time.
+const LATE: SignedDuration = SignedDuration::from_secs(5);
 
 /// A new leader makes up for missed launches within `CATCH_UP`. In a log without exact times, the limit is
 /// `CATCH_UP_ENTRIES` entries.
@@ -20,24 +26,63 @@ const CATCH_UP: SignedDuration = SignedDuration::from_secs(10);
 const CATCH_UP_ENTRIES: u64 = 100;
 
 impl ActReader<'_> {
-    pub(super) fn launch(&self, child: &JobKey, body: &JobBody<'_>, request: &Request<'_>) -> JobAction {
-        if self.is_forced(child, body, request) == Some(true) { JobAction::LaunchForced } else { JobAction::Launched }
+    pub(super) fn launch(&mut self, child: &JobKey, body: &JobBody<'_>, request: &Request<'_>) -> JobAction {
+        // The ID of a child ends with the second that it is for. A forced launch is for the second of the request.
+        let second = child.id.rsplit_once('-').and_then(|(_, second)| second.parse().ok());
+        let Some((parent, second)) = jobs::parent_by_name(child).zip(second) else { return JobAction::Launched };
+        let action = self.unusual_launch(&parent, second, body, request);
+        if request.replayed.is_none() {
+            self.recall.launches.insert(parent, second);
+        }
+        action.unwrap_or(JobAction::Launched)
     }
 
-    /// `None` if the schedule is unknown.
-    fn is_forced(&self, child: &JobKey, body: &JobBody<'_>, request: &Request<'_>) -> Option<bool> {
-        // The ID of a child ends with the second that it is for. A forced launch is submitted in that second.
-        let second: i64 = child.id.rsplit_once('-')?.1.parse().ok()?;
-        if !(PUNCTUAL..1_000_000_000).contains(&body.submit_time.checked_sub(second.checked_mul(1_000_000_000)?)?) {
-            return Some(false);
-        }
-        let parent = jobs::parent_by_name(child)?;
+    /// `None` if the launch is punctual, or if the evidence does not show what it is.
+    fn unusual_launch(
+        &self,
+        parent: &JobKey,
+        second: i64,
+        body: &JobBody<'_>,
+        request: &Request<'_>,
+    ) -> Option<JobAction> {
         let (spec, submitted) = match request.state() {
-            Some(state) => state.job(&parent).map(|job| (Some(job.origin), job.job_modify_index))?,
-            None => self.recall.jobs.get(&parent)?.value().map(|job| (job.spec, job.at))?,
+            Some(state) => state.job(parent).map(|job| (Some(job.origin), job.job_modify_index))?,
+            None => self.recall.jobs.get(parent)?.value().map(|job| (job.spec, job.at))?,
         };
-        let mut due = launches_after(&self.job_row(spec)?["Periodic"], Timestamp::from_second(second - 1).ok()?);
-        Some(due.next()?.as_second() != second && !self.can_catch_up(submitted))
+        let time = Timestamp::from_second(second).ok()?;
+        let delay = Timestamp::from_nanosecond(body.submit_time.into()).ok()?.duration_since(time);
+        let can_catch_up = self.can_catch_up(submitted);
+        if delay < PUNCTUAL && !can_catch_up {
+            return None;
+        }
+        let job = self.job_row(spec)?;
+        let periodic = &job["Periodic"];
+        if launches_after(periodic, Timestamp::from_second(second - 1).ok()?).next() == Some(time) {
+            return (delay >= LATE).then_some(JobAction::LaunchedLate { seconds: delay.as_secs() });
+        }
+        if !can_catch_up {
+            return (delay.as_secs() == 0 && is_readable(periodic)).then_some(JobAction::LaunchForced);
+        }
+        // A new leader launches once for all that was missed. Somebody can force a launch at that time too, but then
+        // nothing is missing, or an earlier run keeps the leader from launching.
+        if periodic["ProhibitOverlap"] == Row::Bool(true) && !runs_alone(parent, request) {
+            return None;
+        }
+        let updated = Timestamp::from_nanosecond(job.int("SubmitTime").into()).ok()?;
+        let previous = self.previous_launch(parent, request).map_or(updated, |previous| previous.max(updated));
+        Some(JobAction::LaunchedLate { seconds: late_by(periodic, previous, time)?.as_secs() })
+    }
+
+    /// `None` if the job has not been launched since the state or the log began to know it.
+    fn previous_launch(&self, parent: &JobKey, request: &Request<'_>) -> Option<Timestamp> {
+        let Some(entry) = request.replayed else {
+            return Timestamp::from_second(*self.recall.launches.get(parent)?).ok();
+        };
+        let time = entry.step.changes.iter().find_map(|change| match change {
+            RowChange::Row { table: TableName::PeriodicLaunches, before, .. } => *before.as_ref()?.launch()?,
+            _ => None,
+        })?;
+        Timestamp::from_nanosecond(time.unix_nanos().into()).ok()
     }
 
     /// Whether the leader is new, and has taken over a job that was submitted at this entry.
@@ -50,4 +95,9 @@ impl ActReader<'_> {
             }
         })
     }
+}
+
+/// Whether the state shows that all earlier launches of the job have ended.
+fn runs_alone(parent: &JobKey, request: &Request<'_>) -> bool {
+    request.state().is_some_and(|state| state.children(parent).filter(|child| child.status != "dead").count() <= 1)
 }

@@ -82,6 +82,8 @@ pub(super) struct Recall {
     /// The time of the first entry since the last gap, in unix nanoseconds.
     pub began: Option<i128>,
     pub jobs: HashMap<JobKey, Prior<RecalledJob>>,
+    /// The second of each periodic job's last launch.
+    pub launches: HashMap<JobKey, i64>,
     /// The last registration of each node.
     pub nodes: HashMap<Id, Origin>,
     objects: HashMap<ObjectId, Prior<ObjectWrite>>,

@@ -105,6 +105,13 @@ fn the_cluster_has_forced_launches_and_expired_tokens() {
 }
 
 #[test]
+fn a_launch_that_a_new_leader_makes_up_for_is_late() {
+    let all = of(&["--all"], "reports/periodic-missed/raft.tar.gz");
+    let late = Vec::from_iter(all.iter().filter(|line| line.contains(" late, ")));
+    assert_eq!(late, ["39 | export | launched periodic-1798223064 late, 9 s after it was last due | server"]);
+}
+
+#[test]
 fn a_job_has_the_reason_of_a_failed_evaluation_without_credentials() {
     let mut log = RestartLog::new("web", 1, 1);
     let eval = json!({"ID": "abcdef01-0000-0000-0000-000000000000", "Namespace": "default", "JobID": "web", "Type": "service",
