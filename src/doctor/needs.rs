@@ -1,10 +1,13 @@
 //! What a job needs of a node, whatever room it takes, and when its allocations count as started.
 
-use super::constraints::{Constraint, is_glob_match};
+mod networks;
+
+use super::constraints::{Constraint, DistinctProperty, is_glob_match};
 use super::tracker::nodes::TrackedNode;
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
-use crate::entry::body::details::{GroupDetails, JobDetails};
+use crate::entry::body::details::{GroupDetails, JobDetails, RequestedVolume};
 use crate::words::Tense;
+use networks::NetworkNeeds;
 
 #[derive(Debug, Default)]
 pub(super) struct JobNeeds {
@@ -19,9 +22,11 @@ pub(super) struct GroupNeeds {
     pub datacenters: Vec<String>,
     pub pool: String,
     constraints: Vec<Constraint>,
+    pub distinct: Vec<DistinctProperty>,
     pub tasks: Vec<TaskNeeds>,
-    /// The host networks and the modes that not every node has.
-    networks: Vec<String>,
+    networks: NetworkNeeds,
+    /// Nomad judges a group without a network by the network of the group that it happened to place before.
+    borrowed_networks: NetworkNeeds,
     pub host_volumes: Vec<VolumeNeed>,
     pub csi_volumes: Vec<VolumeNeed>,
     /// The names of the services that it registers.
@@ -52,6 +57,7 @@ pub(super) enum TaskStage {
 pub(super) struct VolumeNeed {
     pub source: String,
     is_per_alloc: bool,
+    is_read_only: bool,
 }
 
 /// One reason for which a node does not fit a group.
@@ -93,6 +99,9 @@ impl Objection<'_> {
             }
             Objection::Driver(name) => format!("{} no working driver {name}", tense.has()),
             Objection::Network(name) => format!("{} no network {name}", tense.has()),
+            Objection::HostVolume(need) if need.offers(node).next().is_some() => {
+                format!("{} no writable host volume {}", tense.has(), need.source)
+            }
             Objection::HostVolume(need) => format!("{} no host volume {}", tense.has(), need.source),
         }
     }
@@ -102,6 +111,15 @@ impl VolumeNeed {
     pub fn is_met_by(&self, name: &str) -> bool {
         name.strip_prefix(&*self.source)
             .is_some_and(|rest| if self.is_per_alloc { rest.starts_with('[') } else { rest.is_empty() })
+    }
+
+    /// The name and ID of each host volume of the node that has the right name.
+    fn offers<'s>(&'s self, node: &'s TrackedNode) -> impl Iterator<Item = (&'s str, &'s str)> {
+        node.host_volumes.iter().map(|(name, id)| (&**name, &**id)).filter(|(name, _)| self.is_met_by(name))
+    }
+
+    fn is_met_on(&self, node: &TrackedNode) -> bool {
+        self.offers(node).any(|(name, _)| self.is_read_only || !node.read_only_volumes.iter().any(|own| own == name))
     }
 }
 
@@ -121,28 +139,31 @@ impl GroupNeeds {
         let [host_volumes, csi_volumes] = [false, true].map(|is_csi| {
             let volumes =
                 group.volumes.0.iter().map(|(_, volume)| volume).filter(|volume| (volume.kind == "csi") == is_csi);
-            let need = |source: &str, is_per_alloc| VolumeNeed { source: source.to_owned(), is_per_alloc };
-            let mut needs = Vec::from_iter(volumes.map(|volume| need(&volume.source, volume.is_per_alloc)));
+            let need = |volume: &RequestedVolume<'_>| VolumeNeed {
+                source: volume.source.to_string(),
+                is_per_alloc: volume.is_per_alloc,
+                is_read_only: volume.is_read_only,
+            };
+            let mut needs = Vec::from_iter(volumes.map(need));
             needs.sort_by(|a, b| a.source.cmp(&b.source));
             needs
         });
-        let ports = group.networks.iter().flat_map(|network| network.static_ports.iter().chain(&network.dynamic_ports));
-        let names = group.networks.iter().map(|network| &network.mode).chain(ports.map(|port| &port.host_network));
-        let names = names.filter(|name| !["", "host", "none", "default"].contains(&&***name)).map(ToString::to_string);
-        let (interpolated, networks): (Vec<_>, _) = names.partition(|name| name.contains("${"));
+        let lenders = job.groups.iter().filter(|_| group.networks.is_empty());
+        let for_job = job.constraints.iter().filter_map(|details| DistinctProperty::of(details, true));
+        let for_group = group.constraints.iter().filter_map(|details| DistinctProperty::of(details, false));
         GroupNeeds {
             name: group.name.to_string(),
             datacenters: job.datacenters.iter().map(ToString::to_string).collect(),
             pool: job.pool.to_string(),
             constraints: job.constraints.iter().chain(&group.constraints).chain(of_tasks).map(Constraint::of).collect(),
+            distinct: for_job.chain(for_group).collect(),
             tasks: tasks.collect(),
             services: services.map(|service| service.name.to_string()).collect(),
             min_healthy_time: group.update.min_healthy_time,
             has_manual_health: group.update.health_check == "manual",
-            has_other_needs: !csi_volumes.is_empty()
-                || !interpolated.is_empty()
-                || group.tasks.iter().any(|task| task.resources.devices.0),
-            networks,
+            has_other_needs: !csi_volumes.is_empty() || group.tasks.iter().any(|task| task.resources.devices.0),
+            networks: NetworkNeeds::of(group.networks.iter()),
+            borrowed_networks: NetworkNeeds::of(lenders.flat_map(|other| &other.networks)),
             host_volumes,
             csi_volumes,
         }
@@ -172,19 +193,22 @@ impl GroupNeeds {
         let datacenter = (!self.has_datacenter(&node.datacenter)).then_some(Objection::Datacenter);
         let constraints = self.constraints.iter().filter(|c| c.admits(|name| node.property(name)) == Some(false));
         let drivers = self.tasks.iter().map(|task| &*task.driver).filter(|driver| !node.can_run(driver));
-        let volumes =
-            self.host_volumes.iter().filter(|need| !node.host_volumes.iter().any(|(name, _)| need.is_met_by(name)));
+        let volumes = self.host_volumes.iter().filter(|need| !need.is_met_on(node));
         (pool.into_iter().chain(datacenter).chain(constraints.map(Objection::Constraint)))
             .chain(drivers.map(Objection::Driver))
             .chain(volumes.map(Objection::HostVolume))
-            .chain(
-                self.networks.iter().filter(|name| !node.networks.contains(name)).map(|name| Objection::Network(name)),
-            )
+            .chain(self.networks.missing_on(node).map(Objection::Network))
     }
 
-    /// Whether a node without objections certainly fits.
+    /// Whether a node without objections certainly fits, as long as `distinct_property` has room.
     pub fn is_decidable(&self, node: &TrackedNode) -> bool {
-        !self.has_other_needs && self.has_known_constraints(node)
+        // Only a dynamic host volume has an ID. Whether it fits also depends on its state and its other users.
+        let has_dynamic_volume =
+            self.host_volumes.iter().flat_map(|need| need.offers(node)).any(|(_, id)| !id.is_empty());
+        !self.has_other_needs
+            && !has_dynamic_volume
+            && self.borrowed_networks.missing_on(node).next().is_none()
+            && self.has_known_constraints(node)
     }
 
     /// False if only Nomad can judge one of them.

@@ -282,6 +282,7 @@ impl JobAllocs {
     }
 
     /// Notes whether a group of a system job should run on a node, and does. Returns whether that has changed.
+    /// `node` is `None` if it is gone, or if the caller cannot tell that Nomad would choose it.
     pub(super) fn cover(&mut self, needs: &GroupNeeds, id: &Id, node: Option<&TrackedNode>, now: Mark) -> bool {
         let Some(group) = self.groups.iter_mut().find(|group| *group.name == *needs.name) else { return false };
         let slot = self.slots.get(&SlotKey::Node { group: group.name.clone(), node: id.clone() });
@@ -292,7 +293,6 @@ impl JobAllocs {
                 is_known || node.lacks_every_driver() || node.driver(name).is_some_and(|driver| driver.is_detected)
             };
             node.takes_work
-                && (is_known || needs.is_decidable(node))
                 && needs
                     .objections(node)
                     .all(|objection| matches!(objection, Objection::Driver(name) if is_broken(name)))

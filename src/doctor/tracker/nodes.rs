@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::acts::node_changes::shown_meta;
 use crate::acts::{message, short};
 use crate::doctor::Mark;
+use crate::doctor::constraints::resolve;
 use crate::doctor::stored::StoredValues;
 use crate::entry::body::details::{NodeDetails, NodeEventDetails};
 use crate::fsm::row::{Node, NodeEvent};
@@ -23,8 +24,10 @@ pub struct TrackedNode {
     pub drivers: Vec<NodeDriver>,
     /// The name and ID of each.
     pub host_volumes: Arc<[(Arc<str>, Arc<str>)]>,
-    /// The names of its host networks, and its network modes.
-    pub networks: Vec<String>,
+    pub read_only_volumes: Vec<String>,
+    /// Such as `bridge` and `cni/blue`.
+    pub network_modes: Vec<String>,
+    pub host_networks: Vec<String>,
     /// Such as `22,8000-8100`.
     reserved_ports: String,
     /// Oldest first.
@@ -80,7 +83,7 @@ impl TrackedNode {
         let value = stored.value(node.origin);
         let details: NodeDetails<'_> = value.read();
         let (traits, drivers) = (traits(node, &details), drivers(node.indexes.modify, &details));
-        let NodeDetails { name, datacenter, class, attributes, meta, reserved, resources, .. } = details;
+        let NodeDetails { name, datacenter, class, attributes, meta, reserved, resources, host_volumes, .. } = details;
         let own = [
             ("unique.id", node.id.to_string().into()),
             ("unique.name", name.clone()),
@@ -94,6 +97,8 @@ impl TrackedNode {
             properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
         }
         properties.sort();
+        let read_only = host_volumes.0.iter().filter(|(_, volume)| volume.is_read_only);
+        let addresses = resources.networks.iter().flat_map(|network| &network.addresses);
         TrackedNode {
             name: if name.is_empty() { short(&node.id) } else { name.into() },
             datacenter: datacenter.into(),
@@ -103,12 +108,9 @@ impl TrackedNode {
             traits,
             drivers,
             host_volumes: node.host_volumes.clone(),
-            networks: resources
-                .networks
-                .iter()
-                .flat_map(|network| network.addresses.iter().map(|address| &address.alias).chain([&network.mode]))
-                .map(ToString::to_string)
-                .collect(),
+            read_only_volumes: read_only.map(|(name, _)| name.to_string()).collect(),
+            network_modes: resources.modes.iter().map(|network| network.mode.to_string()).collect(),
+            host_networks: addresses.map(|address| address.alias.to_string()).collect(),
             reserved_ports: reserved.networks.ports.into(),
             turns: node.events.iter().filter_map(|event| turn(node, event, stored)).collect(),
         }
@@ -117,6 +119,11 @@ impl TrackedNode {
     pub fn property(&self, name: &str) -> Option<&str> {
         let at = self.properties.binary_search_by(|(key, _)| (**key).cmp(name)).ok()?;
         self.properties.get(at).map(|(_, value)| &**value)
+    }
+
+    /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.
+    pub fn resolve<'s>(&'s self, text: &'s str) -> Option<&'s str> {
+        resolve(text, |name| self.property(name))
     }
 
     pub fn driver(&self, name: &str) -> Option<&NodeDriver> {

@@ -1,5 +1,7 @@
 //! Keeps the counts of each job up to date as its allocations, its version and its nodes change.
 
+mod coverage;
+
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -65,10 +67,7 @@ impl Tracker {
         }
         if job.kind == "system" && !job.stop {
             self.system_jobs.insert(job.key.clone());
-            let known = self.job(&job.key).allocs.groups.iter().flat_map(|group| &group.nodes);
-            for node in Vec::from_iter(self.nodes.keys().chain(known).cloned()) {
-                self.cover(job, &node);
-            }
+            self.cover_all(job);
         } else if self.system_jobs.remove(&job.key) {
             let groups = self.job_mut(&job.key).allocs.groups.iter_mut();
             groups.for_each(|group| (group.nodes, group.lacking) = Default::default());
@@ -119,16 +118,6 @@ impl Tracker {
             return true;
         }
         tracked.allocs.misplaced.remove(&row.id).is_some()
-    }
-
-    fn cover(&mut self, job: &Job, node: &Id) -> bool {
-        let Some(tracked) = self.jobs.get_mut(&job.key) else { return false };
-        let mut has_changed = false;
-        for needs in tracked.needs.iter().flat_map(|needs| needs.groups()) {
-            let is_on = job.groups.iter().any(|group| *group.name == *needs.name && group.count > 0);
-            has_changed |= tracked.allocs.cover(needs, node, self.nodes.get(node).filter(|_| is_on), self.now);
-        }
-        has_changed
     }
 
     /// Finds the jobs that now should run on the node, or should not.

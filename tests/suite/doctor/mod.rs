@@ -3,6 +3,7 @@
 mod causes;
 mod checks;
 mod command;
+mod coverage;
 mod incidents;
 mod long_night;
 mod nights;

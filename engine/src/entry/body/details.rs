@@ -55,10 +55,18 @@ wire_struct! {
         drivers: Pairs<WireText<'a>, DriverDetails<'a>> = "Drivers",
         reserved: ReservedDetails<'a> = "ReservedResources",
         resources: NodeResourceDetails<'a> = "NodeResources",
+        #[doc(hidden)]
+        host_volumes: Pairs<WireText<'a>, OfferedVolume<'a>> = "HostVolumes",
+    }
+    #[doc(hidden)]
+    OfferedVolume {
+        is_read_only: bool = "ReadOnly",
     }
     #[doc(hidden)]
     NodeResourceDetails {
         networks: Vec<NodeNetwork<'a>> = "NodeNetworks",
+        /// The scheduler reads the modes here. `networks` has one entry for each device, and so lacks some.
+        modes: Vec<NodeNetwork<'a>> = "Networks",
     }
     #[doc(hidden)]
     NodeNetwork {
@@ -137,6 +145,7 @@ wire_struct! {
         source: WireText<'a> = "Source",
         /// The source is followed by the allocation's number, as in `data[0]`.
         is_per_alloc: bool = "PerAlloc",
+        is_read_only: bool = "ReadOnly",
     }
     #[doc(hidden)]
     RequestedNetwork {
