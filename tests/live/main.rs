@@ -19,10 +19,12 @@ mod http;
 mod identities;
 mod process;
 mod recorder;
+mod schedules;
 mod script;
 mod secrets;
 #[path = "../suite/support/served_ui.rs"]
 mod served_ui;
+mod system_jobs;
 #[path = "../suite/support/table_judge.rs"]
 mod table_judge;
 mod tables;
