@@ -90,16 +90,18 @@ impl PeriodicSchedule {
     }
 }
 
-/// Nomad can miss a launch if clocks change by part of an hour or in the middle of one, or if they go back to midnight
-/// in a zone that is not behind UTC.
+/// Nomad can miss or add a launch if clocks change by part of an hour or in the middle of one, or if they skip or
+/// repeat midnight in a zone that is not behind UTC.
 fn is_regular(zone: &TimeZone) -> bool {
     zone.following(ZONES_JUDGED_FROM).take(CHANGES_JUDGED).all(|change| {
-        let (at, offset) = (change.timestamp(), change.offset());
-        let shift = offset.seconds() - zone.to_offset(at.checked_sub(SECOND).unwrap_or(at)).seconds();
-        let new_time = offset.to_datetime(at).time();
-        let repeats_midnight = shift < 0 && new_time == Time::midnight();
+        let at = change.timestamp();
+        let (old, new) = (zone.to_offset(at.checked_sub(SECOND).unwrap_or(at)), change.offset());
+        let shift = new.seconds() - old.seconds();
+        // The skipped or repeated period begins at this time.
+        let start = old.min(new).to_datetime(at).time();
+        let moves_midnight = start == Time::midnight() && !old.min(new).is_negative();
         // The zone database also lists changes that leave the clocks alone.
-        shift == 0 || (shift % 3600 == 0 && new_time.minute() == 0 && (!repeats_midnight || offset.is_negative()))
+        shift == 0 || (shift % 3600 == 0 && start.minute() == 0 && !moves_midnight)
     })
 }
 
@@ -149,6 +151,7 @@ mod tests {
             json!({"Spec": "@daily", "TimeZone": "Mars/Olympus"}),
             json!({"Spec": "@daily", "TimeZone": "Australia/Lord_Howe"}),
             json!({"Spec": "@daily", "TimeZone": "Pacific/Chatham"}),
+            json!({"Spec": "@daily", "TimeZone": "Africa/Cairo"}),
         ] {
             let periodic = Row::from(periodic);
             assert!(!is_readable(&periodic), "{periodic:?}");

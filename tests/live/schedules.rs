@@ -20,7 +20,7 @@ const CHANGING_ZONES: [&str; 9] = [
     "America/St_Johns",
     "Atlantic/Azores",
     "Australia/Sydney",
-    "Africa/Cairo",
+    "America/Nuuk",
     "Antarctica/Troll",
 ];
 const STEADY_ZONES: [&str; 5] = ["", "UTC", "Asia/Kathmandu", "Pacific/Kiritimati", "Etc/GMT+12"];
@@ -74,11 +74,12 @@ impl Generator {
         self.spell(number, field)
     }
 
-    /// One range in eight is reversed, except in the time of day, where the server would search for minutes.
+    /// One range in eight is reversed. In the time of day, that would keep the server searching for minutes, and in
+    /// the month it would make the schedule unreadable.
     fn range(&mut self, field: &Field) -> String {
         let mut ends = [self.number(field), self.number(field)];
         ends.sort();
-        if self.dice.below(8) == 0 && ![MINUTE.last, HOUR.last].contains(&field.last) {
+        if self.dice.below(8) == 0 && ![MINUTE.last, HOUR.last, MONTH.last].contains(&field.last) {
             ends.reverse();
         }
         ends.map(|end| self.spell(end, field)).join("-")
