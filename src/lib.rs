@@ -47,11 +47,14 @@ mod acts;
 pub mod api;
 pub mod audit;
 pub mod compare;
+#[doc(hidden)]
+pub mod diagnosis;
 pub mod doctor;
 #[doc(hidden)]
 pub mod feed;
 pub mod filter;
 pub mod follow;
+mod health;
 pub mod history;
 pub mod jq;
 pub mod ledger;

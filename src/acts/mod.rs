@@ -37,7 +37,7 @@ pub use act::{Act, ActStanding, Scope};
 pub use facts::{EntryType, Facts, JobFact};
 pub(crate) use message::message;
 pub(crate) use names::{job_key, job_name, parent_by_name, short};
-pub(crate) use read::{ActReader, carried_evals, decode, is_placement};
+pub(crate) use read::{ActReader, carried_evals, decode, is_launch, is_placement};
 pub use subject::Subject;
 pub(crate) use summary::*;
 pub(crate) use target::{ObjectRef, Target, TargetKind};

@@ -91,6 +91,12 @@ pub(crate) struct ShortfallSummary {
     /// If the job has several.
     pub group: Option<String>,
     pub least: RunningCount,
+    /// `least` leaves out allocations that Nomad called running, because some of their tasks did not run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_working: bool,
+    /// More than `least` ran for a part of the time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_varied: bool,
     /// How often it happened in a row.
     pub times: usize,
     pub course: ShortfallCourse,

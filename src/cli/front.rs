@@ -7,14 +7,14 @@ mod ledger;
 
 use clap::Parser;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
-use raftscope::doctor::{Doctor, Problem};
+use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::doctor::Problem;
 use raftscope::error::Error;
 use raftscope::history::{ActHistory, Wanted};
 use raftscope::ledger::LedgerFile;
-use raftscope::record::AuditOptions;
 use raftscope::render::Format;
 use raftscope::replay::clock::EntryTime;
-use raftscope::replay::{Purpose, Subscriber};
+use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::shell;
 use raftscope::words::times;
@@ -73,12 +73,13 @@ impl FrontPage {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut history = ActHistory::answering(&Wanted::default(), &replay, &bodies);
-        let mut doctor = Doctor::new(&replay, &bodies);
-        let also: &mut [&mut dyn Subscriber] = &mut [&mut history, &mut doctor];
-        let report = audit::audit_replay(&plan, &mut replay, AuditOptions::default(), also, &reporter.quieter())?;
-        let mut found = super::doctor::report(&doctor, &report, &replay, &path);
+        let quieter = &reporter.quieter();
+        let run =
+            &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| quieter.run_with(replay, own, &mut history);
+        let source = DiagnosisSource::Log { replay: &mut replay, plan: &plan, prove: false, run };
+        let diagnosis = diagnose(source, &DiagnosisQuestion::about_problems(&rows.filter, &path), quieter)?;
+        let (mut found, report) = (diagnosis.report, diagnosis.audit.map_or_else(|| audit::of_nothing(&path), Ok)?);
         found.problems.retain(|problem| problem.open);
-        found.filter(&rows.filter, Some(&replay))?;
         if self.output.style.format != Format::Table {
             self.output.document(&FrontDocument {
                 report: &report,

@@ -1,8 +1,5 @@
 //! What commands share when they answer from a ledger, and `info LEDGER`.
 
-use std::path::Path;
-
-use raftscope::doctor::DoctorReport;
 use raftscope::error::Error;
 use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo, LedgerSpan};
 use raftscope::render::Format;
@@ -34,14 +31,6 @@ pub fn unless_in_gap(error: Error, gaps: &[LedgerGap], flags: &ReplayFlags, repo
     }
 }
 
-/// The problems in a range of a ledger.
-pub struct StoredDiagnosis {
-    pub report: DoctorReport,
-    pub span: LedgerSpan,
-    /// What the ledger lacks apart from its gaps, a sentence each.
-    pub doubts: Vec<String>,
-}
-
 /// With `--committed-only`, the range ends at the last entry that is proven.
 pub fn committed(ledger: &LedgerFile, range: Range, flags: &ReplayFlags, reporter: &Reporter) -> Result<Range, Error> {
     if !flags.committed_only {
@@ -53,24 +42,11 @@ pub fn committed(ledger: &LedgerFile, range: Range, flags: &ReplayFlags, reporte
     Ok(Range { until: Some(LogMoment::AtMost(proven.0)), ..range })
 }
 
-/// Warns of what the ledger lacks. `has_ended_too` says that the problems that ended matter.
-pub fn diagnosis(
-    ledger: &LedgerFile,
-    path: &Path,
-    query: &Query,
-    has_ended_too: bool,
-    reporter: &Reporter,
-) -> Result<StoredDiagnosis, Error> {
+/// The range of a ledger that a query asks about. Warns of the gaps in it.
+pub fn asked_span(ledger: &LedgerFile, query: &Query, reporter: &Reporter) -> Result<LedgerSpan, Error> {
     let span = ledger.span(&committed(ledger, query.range.get(), &query.replay, reporter)?, reporter)?;
     judge(&span.gaps, &query.replay, reporter);
-    let (first, last) = span.entries.unwrap_or_default();
-    // What is open depends on the last state alone.
-    let unexamined = ledger.unexamined(if has_ended_too { first } else { last }, last)?;
-    let complete = span.entries.is_some() && span.gaps.is_empty() && unexamined.is_none();
-    let doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
-    doubts.iter().for_each(|doubt| reporter.warn(doubt.as_str()));
-    let report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, path);
-    Ok(StoredDiagnosis { report, span, doubts })
+    Ok(span)
 }
 
 pub fn info(ledger: &LedgerFile, output: &Output, reporter: &Reporter) -> Result<Exit, Error> {

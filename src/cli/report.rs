@@ -16,15 +16,15 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use raftscope::audit::report::{AuditPlan, AuditReport, FailOn};
 use raftscope::audit::words;
-use raftscope::doctor::{Doctor, DoctorReport, Mark};
+use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::doctor::{DoctorReport, Mark};
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
 use raftscope::ledger::{LedgerFile, OutputFile};
-use raftscope::record::AuditOptions;
 use raftscope::replay::clock::EntryTime;
-use raftscope::replay::{Purpose, Replay};
+use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::report::acts::PersonActReader;
 use raftscope::report::postmortem::PostMortem;
 use raftscope::report::track::Tracks;
@@ -40,7 +40,7 @@ use super::flags::{Query, Selection};
 use super::legacy::db::LedgerFlag;
 use super::legacy::report::ChartFlags;
 use super::terminal::Reporter;
-use super::{audit, doctor, print};
+use super::{audit, print};
 
 /// Of a page, in bytes, so that it can be sent around.
 const LARGEST: usize = 2_000_000;
@@ -173,16 +173,16 @@ impl ReportCommand {
         let Selection { filter, types, limit, .. } = &self.query.rows;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut doctor = Doctor::new(replay, &bodies);
         let mut history = PersonActReader::new(replay, &bodies);
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
-        let options = AuditOptions { prove: self.prove, ..Default::default() };
-        let mut report = audit::audit_replay(&plan, replay, options, &mut [&mut doctor, &mut history], reporter)?;
-        let mut diagnosis = doctor::report(&doctor, &report, replay, path);
-        drop(doctor);
+        let run =
+            &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run_with(replay, own, &mut history);
+        let source = DiagnosisSource::Log { replay, plan: &plan, prove: self.prove, run };
+        let ClusterDiagnosis { report: mut diagnosis, unlisted, audit, .. } =
+            diagnose(source, &DiagnosisQuestion::about_problems(filter, path), reporter)?;
+        let mut report = audit.map_or_else(|| audit::of_nothing(path), Ok)?;
         let open = |diagnosis: &DoctorReport| diagnosis.problems.iter().filter(|problem| problem.open).count();
-        let all_open = open(&diagnosis) + report.wrong_outside_filter.len();
-        diagnosis.filter(filter, Some(replay))?;
+        let all_open = unlisted + open(&diagnosis) + report.wrong_outside_filter.len();
         diagnosis.problems.retain(|problem| problem.until.is_none_or(|until| Some(until.index) >= replay.since()));
         let limit = limit.unwrap_or(usize::MAX);
         diagnosis.problems.truncate(limit);

@@ -155,6 +155,18 @@ impl Reporter {
         Ok(())
     }
 
+    /// Runs the replay with one more subscriber than the library has asked for.
+    pub fn run_with(
+        &self,
+        replay: &mut Replay,
+        own: &mut [&mut dyn Subscriber],
+        more: &mut dyn Subscriber,
+    ) -> Result<(), Error> {
+        let mut all = Vec::from_iter(own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
+        all.push(more);
+        self.run(replay, &mut all)
+    }
+
     /// Replays up to and with `to`, with the progress shown; a further run goes on from there.
     pub fn run_to(&self, replay: &mut Replay, to: Index, subscribers: &mut [&mut dyn Subscriber]) -> Result<(), Error> {
         let mut progress = self.progress("replaying", replay.reached.index.next(), to);

@@ -5,19 +5,19 @@ use std::rc::Rc;
 
 use super::Mark;
 use super::failures::FailingTask;
-use super::needs::JobNeeds;
-use super::problem::{MINUTE, SECOND};
-use super::tracker::allocs::TrackedAlloc;
-use super::tracker::counts::{AllocPhase, PhaseCounts, Slot};
-use super::tracker::jobs::TrackedJob;
+use super::results::OpenProblems;
 use super::view::ClusterView;
 use crate::acts::tasks::TaskWait;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
+use crate::health::allocs::TrackedAlloc;
+use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
+use crate::health::jobs::TrackedJob;
+use crate::health::needs::JobNeeds;
+use crate::health::outages::Recovery;
+use crate::health::recount::belongs_to;
+use crate::health::thresholds::{FAIL_AFTER, WARN_AFTER};
 use crate::rows::Row;
-
-/// A difference between what a job wants and what works is a warning after this time, and an error after the next.
-pub const TO_WARN: i64 = 90 * SECOND;
-pub const TO_FAIL: i64 = 5 * MINUTE;
+use crate::types::Index;
 
 pub(super) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,
@@ -27,8 +27,7 @@ pub(super) struct CheckedJob<'e> {
     pub unsettled: Vec<CheckedAlloc<'e>>,
     /// An earlier check has said why the job lacks allocations.
     pub is_explained: Cell<bool>,
-    /// A problem of the job's allocations is open.
-    pub was_short: bool,
+    pub open: OpenProblems,
     pub(super) failing: OnceCell<Vec<FailingTask<'e>>>,
 }
 
@@ -58,14 +57,14 @@ impl CheckedAlloc<'_> {
 }
 
 fn oldest_first<'e>(rows: impl Iterator<Item = &'e Alloc>, cluster: &'e ClusterView<'e>) -> Vec<CheckedAlloc<'e>> {
-    let mut allocs: Vec<_> = rows.map(|row| CheckedAlloc { row, tracked: cluster.tracker.alloc(&row.id) }).collect();
+    let mut allocs: Vec<_> = rows.map(|row| CheckedAlloc { row, tracked: cluster.health.alloc(&row.id) }).collect();
     allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.tracked.name, &alloc.row.id));
     allocs
 }
 
 impl<'e> CheckedJob<'e> {
     pub fn new(cluster: &'e ClusterView<'e>, row: &'e Job) -> Self {
-        let tracked = cluster.tracker.job(&row.key);
+        let tracked = cluster.health.job(&row.key);
         let unsettled = tracked.allocs.unsettled.iter().filter_map(|id| cluster.state.alloc(id)).map(|alloc| &**alloc);
         let unsettled = oldest_first(unsettled, cluster);
         CheckedJob {
@@ -74,15 +73,15 @@ impl<'e> CheckedJob<'e> {
             tracked,
             unsettled,
             is_explained: Cell::new(false),
-            was_short: false,
+            open: OpenProblems::default(),
             failing: OnceCell::new(),
         }
     }
 
     /// In no order, without those of a purged job of the same name.
     pub fn rows(&self) -> impl Iterator<Item = &'e Alloc> + use<'e> {
-        let (all, created) = (self.cluster.state.allocs_of(&self.row.key), self.row.indexes.create);
-        all.map(|alloc| &**alloc).filter(move |alloc| alloc.indexes.create >= created)
+        let job = self.row;
+        self.cluster.state.allocs_of(&job.key).map(|alloc| &**alloc).filter(move |alloc| belongs_to(alloc, job))
     }
 
     /// All of a group, oldest first. This takes time in a large job, so it is for the search for a cause.
@@ -130,11 +129,32 @@ impl<'e> CheckedJob<'e> {
 
     /// Since when less has worked than the job asks for.
     pub fn short_since(&self) -> Option<Mark> {
-        let groups = self.tracked.allocs.groups.iter();
-        groups
-            .flat_map(|group| group.short_since.iter().chain(group.lacking.values()))
-            .min_by_key(|at| (at.time, at.index))
-            .copied()
+        self.tracked.allocs.short_since()
+    }
+
+    /// Whether a service or a system job has everything that it wants working steadily.
+    pub fn is_whole(&self) -> bool {
+        let recovery = self.tracked.allocs.outage.as_ref().map(|outage| outage.recovery);
+        let is_over = |recovery: Recovery| {
+            recovery.probation.is_zero() || self.cluster.has_passed(recovery.probation, recovery.at)
+        };
+        recovery.is_none_or(|recovery| recovery.is_some_and(is_over)) && self.failing_tasks().is_empty()
+    }
+
+    /// Whether the leader launches this job on a schedule.
+    pub fn is_scheduled(&self) -> bool {
+        self.row.periodic == Some(true) && !self.row.stop && self.row.parameterized_block == self.row.dispatched
+    }
+
+    /// What the client said when it began to stop the allocation, without secrets.
+    pub fn kill_message(&self, alloc: CheckedAlloc<'_>) -> Option<String> {
+        let message = alloc.tracked.kill_message()?.without_secrets_of(&*self.spec_of(alloc)?);
+        Some(message).filter(|message| !message.is_empty())
+    }
+
+    /// Whether the job lacks an allocation that it asks for, or one has failed and has no replacement.
+    pub fn is_short(&self) -> bool {
+        self.short_since().is_some() || self.unsettled.iter().any(|alloc| self.is_left_failed(*alloc))
     }
 
     /// A group that has fewer allocations, started or not, than it should.
@@ -153,9 +173,10 @@ impl<'e> CheckedJob<'e> {
 
     /// Whether the job has been short for so long that no normal start or rollout explains it.
     pub fn is_overdue(&self) -> bool {
-        let is_rolling_out =
-            || self.active_deployment().is_some() && !self.cluster.has_passed(TO_WARN, self.tracked.rollout.progressed);
-        self.short_since().is_some_and(|since| self.cluster.has_passed(TO_FAIL, since)) && !is_rolling_out()
+        let is_rolling_out = || {
+            self.active_deployment().is_some() && !self.cluster.has_passed(WARN_AFTER, self.tracked.rollout.progressed)
+        };
+        self.short_since().is_some_and(|since| self.cluster.has_passed(FAIL_AFTER, since)) && !is_rolling_out()
     }
 
     /// Whether a group of a service, or a whole system job, has nothing that works steadily.
@@ -220,6 +241,26 @@ impl<'e> CheckedJob<'e> {
         let mut own: Vec<_> = all.filter(|d| !self.row.stop && d.indexes.create >= self.row.indexes.create).collect();
         own.sort_by_key(|deployment| deployment.indexes.create);
         own
+    }
+
+    /// Whether the deployment of the job's current version has failed.
+    pub fn has_failed_deployment(&self) -> bool {
+        self.deployments().pop().is_some_and(|last| last.status == "failed" && last.job_version == self.row.version)
+    }
+
+    /// The entry at which the job's last failed deployment failed.
+    pub fn deployment_failure(&self) -> Option<Index> {
+        let failed = self.deployments().into_iter().rfind(|deployment| deployment.status == "failed")?;
+        Some(self.cluster.status_change(failed).at.index)
+    }
+
+    /// Whether a deployment failed during an outage that is not over. The failure and its rollback are then its stages.
+    pub fn has_failed_deployment_in_outage(&self) -> bool {
+        let outage = self.tracked.allocs.outage.as_deref().filter(|_| !self.open.has_deployment_problem);
+        outage.zip(self.deployment_failure()).is_some_and(|(outage, failure)| {
+            let is_unsteady = |Recovery { at, probation }| !self.cluster.has_passed(probation, at);
+            (outage.since.index <= failure || outage.since.or_earlier) && outage.recovery.is_none_or(is_unsteady)
+        })
     }
 
     pub fn active_deployment(&self) -> Option<&'e Deployment> {

@@ -1,7 +1,6 @@
 //! What a check answers.
 
-use std::collections::BTreeSet;
-
+use super::checks::Symptom;
 use super::links::{NeededObject, Place, SharedError};
 use super::{Mark, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::acts::short;
@@ -9,27 +8,24 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
 use crate::shell;
 use crate::types::JobKey;
-use crate::words::{Tense, first_of};
 
 /// The `object` of the scheduler's problems.
 pub(super) const SCHEDULER: &str = "scheduler";
 
-/// A check found something. Putting it into words takes longer, so that waits until somebody needs them.
-pub(super) type Symptom<'e> = Box<dyn FnOnce() -> Diagnosis<'e> + 'e>;
+/// A check found its symptom. Gathering the facts takes longer, so that waits until somebody needs them.
+pub(super) type LazyDiagnosis<'e> = Box<dyn FnOnce() -> Diagnosis<'e> + 'e>;
 
-pub(super) fn symptom<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option<Symptom<'e>> {
+pub(super) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option<LazyDiagnosis<'e>> {
     Some(Box::new(describe))
 }
 
-/// `since` and `cause` count only when the problem opens.
+/// `since` and `cause` count only when the symptom is new.
 pub(super) struct Diagnosis<'e> {
     pub severity: ProblemSeverity,
     pub since: Mark,
-    /// What follows the name of the object.
-    pub text: Box<dyn Fn(Tense) -> String + 'e>,
-    /// Which allocations have it, and what will happen to them next. Each is empty, or begins with its separator.
-    pub scope: String,
-    pub outlook: String,
+    pub symptom: Symptom,
+    /// The last event of a series. A problem that ends because no further event comes has ended with this one.
+    pub last_seen: Option<Mark>,
     /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
     pub extent: usize,
     pub cause: Box<dyn FnOnce() -> Option<ProblemCause> + 'e>,
@@ -44,14 +40,13 @@ pub(super) struct Diagnosis<'e> {
 }
 
 impl<'e> Diagnosis<'e> {
-    pub fn error(since: Mark, text: impl Fn(Tense) -> String + 'e) -> Self {
+    pub fn error(since: Mark, symptom: impl Into<Symptom>) -> Self {
         let (next, evidence) = Default::default();
         Diagnosis {
             severity: ProblemSeverity::Error,
             since,
-            text: Box::new(text),
-            scope: String::new(),
-            outlook: String::new(),
+            symptom: symptom.into(),
+            last_seen: None,
             extent: 0,
             cause: Box::new(|| None),
             next,
@@ -63,8 +58,8 @@ impl<'e> Diagnosis<'e> {
         }
     }
 
-    pub fn warning(since: Mark, text: impl Fn(Tense) -> String + 'e) -> Self {
-        Diagnosis::error(since, text).warning_if(true)
+    pub fn warning(since: Mark, symptom: impl Into<Symptom>) -> Self {
+        Diagnosis::error(since, symptom).warning_if(true)
     }
 
     pub fn warning_if(self, is_mild: bool) -> Self {
@@ -73,6 +68,10 @@ impl<'e> Diagnosis<'e> {
 
     pub fn extent(self, extent: usize) -> Self {
         Diagnosis { extent, ..self }
+    }
+
+    pub fn last_seen(self, at: Mark) -> Self {
+        Diagnosis { last_seen: Some(at), ..self }
     }
 
     pub fn with_counts(self) -> Self {
@@ -142,10 +141,4 @@ impl<'e> Diagnosis<'e> {
         self.evidence.jobs.push(child.id.to_string());
         self
     }
-}
-
-/// The names in order, each once; of many, the first few.
-pub(super) fn listed(names: impl IntoIterator<Item = String>) -> String {
-    const SHOWN: usize = 4;
-    first_of(&Vec::from_iter(BTreeSet::from_iter(names)), SHOWN)
 }

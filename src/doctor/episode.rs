@@ -1,121 +1,286 @@
-//! One open problem: what it is like now, and what it was like at its worst.
+//! One open problem: its start, its stages, and how bad it has been.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
+use super::checks::{CheckId, CheckRole};
+use super::facts::{OtherTargets, ProblemFacts, StageFacts};
 use super::results::Description;
-use super::supply::Supply;
 use super::targets::CheckTarget;
-use super::{LowestCapacity, Mark, Problem, ProblemCause, ProblemSeverity};
+use super::view::ClusterView;
+use super::{Mark, Problem, ProblemCause, ProblemSeverity};
+use crate::health::capacity::LowestCapacity;
+use crate::health::outages::Outage;
+use crate::health::supply::Supply;
+use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::types::Index;
-use crate::words::{Tense, counted};
 
 #[derive(Clone)]
 pub(super) struct Episode {
     pub id: String,
     pub since: Mark,
     pub cause: Option<ProblemCause>,
-    pub latest: Description,
-    worst: Description,
-    /// How much of the job runs now, and ran at its worst.
+    /// Only an outage has more than one stage.
+    stages: Vec<Stage>,
+    /// How much of the job runs now.
     supply: Option<Supply>,
-    least: Option<Supply>,
-    pub lowest: Option<LowestCapacity>,
-    was_outage: bool,
-    /// The children of a job share an episode, and so do the instances of a service.
-    pub targets: BTreeSet<CheckTarget>,
-    /// The one that `latest` describes; `None` if that has recovered.
+    fewest_running: Option<Supply>,
+    /// `None` unless this is the problem of a job's outage.
+    outages: Option<CoveredOutages>,
+    was_down: bool,
+    /// The children of a job share an episode, and so do the instances of a service. There can be thousands, so copies
+    /// of an episode share the set.
+    pub targets: Rc<BTreeSet<CheckTarget>>,
+    /// The target that the stages describe; `None` if that target has recovered.
     pub example: Option<CheckTarget>,
     first_subject: String,
-    /// The garbage collection that removed its symptom.
+    /// The garbage collection that removed the symptom.
     pub collected: Option<Index>,
-    /// The entry since which its own symptom has been gone, although the job still lacks allocations.
-    pub outlasted: Option<Index>,
+}
+
+/// The time in which one check found its symptom. If the symptom returns, the same stage goes on.
+#[derive(Clone)]
+struct Stage {
+    since: Mark,
+    until: Option<Mark>,
+    cause: Option<ProblemCause>,
+    latest: Description,
+    worst: Description,
+}
+
+/// The outages in the record that a problem covers. It covers several if a crash loop has long runs.
+#[derive(Clone, Default)]
+struct CoveredOutages {
+    earlier: Option<LowestCapacity>,
+    current: Option<LowestCapacity>,
+    current_start: Index,
+    /// When everything last began to work, unless a symptom has outlasted that outage.
+    recovered: Option<Mark>,
+    /// The start of the last outage that a symptom has outlasted.
+    outlasted: Option<Index>,
+}
+
+impl Stage {
+    fn check(&self) -> CheckId {
+        self.latest.symptom.check()
+    }
+
+    /// Whether a deployment failed after the tasks had begun the run that ended the outage.
+    fn is_after(&self, recovered: Option<Mark>) -> bool {
+        self.check().info().role == CheckRole::Deployment && recovered.is_some_and(|at| at.index < self.since.index)
+    }
+
+    /// The stage that says most about a problem as a whole sorts first.
+    fn rank(&self) -> impl Ord + use<> {
+        let info = self.check().info();
+        (info.role == CheckRole::LastResort, info.is_vague, self.worst.problem.severity, self.check())
+    }
+}
+
+/// An outage begins with the first lost task. If nothing was lost, it begins with a first attempt that fails at once.
+fn start_of(outage: &Outage, symptom: Mark) -> Mark {
+    match !outage.began_with_loss && symptom.is_within(FIRST_ATTEMPT, outage.since) {
+        true => symptom,
+        false => symptom.earliest(outage.since),
+    }
 }
 
 impl Episode {
-    pub fn new(target: &CheckTarget, description: Description) -> Self {
-        Episode {
-            id: description.problem.own_id(),
-            since: description.problem.since,
-            cause: description.problem.cause.clone(),
-            was_outage: description.problem.outage,
-            first_subject: description.subject.clone(),
-            worst: description.clone(),
-            latest: description,
+    /// `outage` is the job's outage in the record, if the descriptions are its symptoms.
+    pub fn new(
+        target: &CheckTarget,
+        found: Vec<Description>,
+        is_outage: bool,
+        outage: Option<&Outage>,
+    ) -> Option<Self> {
+        let first = found.iter().min_by_key(|one| (one.problem.since.index, one.symptom.check()))?;
+        let since = outage.map_or(first.problem.since, |outage| start_of(outage, first.problem.since));
+        let cause = first.problem.cause.clone().or_else(|| found.iter().find_map(|one| one.problem.cause.clone()));
+        let mut episode = Episode {
+            id: String::new(),
+            since,
+            cause,
+            stages: Vec::new(),
             supply: None,
-            least: None,
-            lowest: None,
-            targets: BTreeSet::from([target.clone()]),
+            fewest_running: None,
+            outages: is_outage.then(CoveredOutages::default),
+            was_down: false,
+            targets: Rc::new(BTreeSet::from([target.clone()])),
             example: Some(target.clone()),
+            first_subject: first.subject.clone(),
             collected: None,
-            outlasted: None,
-        }
+        };
+        episode.update(found, since);
+        episode.id = episode.open_problem()?.own_id();
+        Some(episode)
     }
 
     pub fn was_error(&self) -> bool {
-        self.worst.problem.severity == ProblemSeverity::Error
+        self.stages.iter().any(|stage| stage.worst.problem.severity == ProblemSeverity::Error)
     }
 
-    pub fn update(&mut self, mut description: Description) {
-        self.was_outage |= description.problem.outage;
-        let rank = |one: &Description| (one.problem.is_open_error(), one.extent);
-        if self.outlasted.is_some() {
-            // It is still the same problem, and no less severe while the job waits.
-            description.problem.check.clone_from(&self.latest.problem.check);
-            description.problem.severity = description.problem.severity.min(self.latest.problem.severity);
-            description.problem.links.error.clone_from(&self.worst.problem.links.error);
-            self.worst.problem.severity = self.worst.problem.severity.min(description.problem.severity);
-        } else if rank(&description) > rank(&self.worst) {
-            self.worst = description.clone();
-        }
-        self.latest = description;
+    pub fn is_warning(&self) -> bool {
+        self.current().all(|stage| stage.latest.problem.severity == ProblemSeverity::Warning)
     }
 
-    pub fn count(&mut self, supply: Option<Supply>) {
-        if let Some(supply) =
-            supply.as_ref().filter(|now| self.least.as_ref().is_none_or(|least| now.is_worse_than(least)))
-        {
-            self.least = Some(supply.clone());
+    fn current(&self) -> impl Iterator<Item = &Stage> {
+        self.stages.iter().filter(|stage| stage.until.is_none())
+    }
+
+    /// The checks that find their symptoms now.
+    pub fn checks(&self) -> impl Iterator<Item = CheckId> {
+        self.current().map(Stage::check)
+    }
+
+    /// The entry at which the problem began to have this check's symptom.
+    pub fn start_of_stage(&self, check: CheckId) -> Option<Index> {
+        let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
+        self.stages
+            .iter()
+            .find(|stage| stage.check() == check && !stage.is_after(recovered))
+            .map(|stage| stage.latest.problem.since.index)
+    }
+
+    /// Takes all the symptoms that the problem has `now`. The other stages end.
+    pub fn update(&mut self, found: Vec<Description>, now: Mark) {
+        for stage in &mut self.stages {
+            if found.iter().all(|one| one.symptom.check() != stage.check()) {
+                stage.until.get_or_insert(now);
+            }
         }
+        for mut description in found {
+            self.was_down |= description.problem.outage;
+            let (since, cause) = (description.problem.since, description.problem.cause.take());
+            if self.cause.is_none() {
+                self.cause = cause.clone().filter(|cause| cause.index <= self.since.index);
+            }
+            let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
+                // The job was short before, but the wait for a retry or for the repair begins only now.
+                let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
+                let since = if is_wait && !self.stages.is_empty() { now } else { since };
+                self.stages.push(Stage { since, until: None, cause, worst: description.clone(), latest: description });
+                continue;
+            };
+            let badness = |one: &Description| (one.problem.is_open_error(), one.extent);
+            if badness(&description) > badness(&stage.worst) {
+                stage.worst = description.clone();
+            }
+            (stage.until, stage.cause, stage.latest) = (None, cause.or(stage.cause.take()), description);
+        }
+    }
+
+    /// Takes a newer description of a current symptom, without judging the problem anew.
+    pub fn reword(&mut self, description: Description) {
+        let check = description.symptom.check();
+        if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
+            stage.latest = description;
+        }
+    }
+
+    /// Notes how much of the job runs, and how its last outage stands.
+    pub fn count(&mut self, supply: Option<Supply>, outage: Option<&Outage>, cluster: &ClusterView<'_>) {
+        self.fewest_running = Supply::worse(self.fewest_running.take(), supply.clone());
         self.supply = supply;
+        let has_symptom = self.checks().any(|check| check.info().role != CheckRole::Deployment);
+        let overlaps = |outage: &&Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > self.since.index);
+        let Some((covered, outage)) = self.outages.as_mut().zip(outage.filter(overlaps)) else { return };
+        if std::mem::replace(&mut covered.current_start, outage.since.index) != outage.since.index {
+            covered.earlier = covered.lowest().map(|lowest| lowest.ended(outage.since));
+        }
+        let is_outlasted =
+            outage.is_over(cluster.now) && (has_symptom || covered.outlasted == Some(outage.since.index));
+        covered.recovered = outage.recovery.map(|recovery| recovery.at).filter(|_| !is_outlasted);
+        covered.outlasted = is_outlasted.then_some(outage.since.index);
+        let mut lowest = outage.lowest;
+        lowest.is_partial |= self.since.index < cluster.health.replayed_from.index;
+        covered.current = Some(lowest);
+        self.fewest_running = Supply::worse(outage.fewest_running.clone(), self.fewest_running.take());
     }
 
-    /// The problem with this description of one of its targets.
-    pub fn open_problem(&self, description: &Description) -> Problem {
-        let (mut text, since) = (description.subject.clone(), description.problem.since);
-        let is_run = !description.problem.evidence.jobs.is_empty();
-        if is_run && description.subject != self.first_subject && since.index > self.since.index {
-            text += &format!(" (since entry {}, and other runs before it)", since.index);
+    pub fn open_problem(&self) -> Option<Problem> {
+        let mut told = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
+        told.sort_by_key(|(_, stage)| (stage.latest.problem.severity, stage.check()));
+        let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
+        let (position, lead) = told.first().copied().unwrap_or(most_telling);
+        let told = if told.is_empty() { vec![position] } else { told.iter().map(|(position, _)| *position).collect() };
+        let mut problem = self.problem(&lead.latest, told, self.supply.clone());
+        if lead.check().info().role == CheckRole::LastResort {
+            // While the job only waits for its next attempt, the problem is still known by what went wrong.
+            let known = &most_telling.1.worst.problem;
+            (problem.check, problem.links.error) = (known.check.clone(), known.links.error.clone());
         }
-        text += &format!(" {}", description.present);
-        if self.collected.is_none() {
-            text += &description.scope;
+        if self.outages.is_some() && self.was_error() {
+            problem.severity = ProblemSeverity::Error;
         }
-        if let Some(supply) = self.supply.as_ref().filter(|supply| supply.is_short() || description.wants_counts) {
-            text += &format!("; {}", supply.words(Tense::Present));
+        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.problem.since.index);
+        let own_start =
+            Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
+        let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
+        if let Some(facts) = &mut problem.links.facts {
+            facts.others = Some(others).filter(|others| others.count > 0 || own_start.is_some());
+            facts.is_collected = self.collected.is_some();
         }
-        if let others @ 1.. = self.targets.len().saturating_sub(1) {
-            text += &format!("; the same goes for {}", counted(others, if is_run { "other run" } else { "other" }));
-        }
-        self.problem(description, text)
+        Some(problem)
     }
 
-    pub fn ended_problem(&self, until: Mark) -> Problem {
-        let mut text = format!("{} {}", self.worst.subject, self.worst.past);
-        if let Some(least) = self.least.as_ref().filter(|least| least.is_short() || self.worst.wants_counts) {
-            text += &format!("; {}{}", if least.is_short() { "at worst " } else { "" }, least.words(Tense::Past));
+    /// The problem with the words of its worst moments. The doctor learned `now` that it has ended.
+    pub fn ended_problem(&self, now: Mark) -> Option<Problem> {
+        let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
+        let mut ended = self.clone();
+        ended.stages.retain(|stage| !stage.is_after(recovered));
+        let mut told = Vec::from_iter(ended.stages.iter().enumerate());
+        told.sort_by_key(|(_, stage)| stage.rank());
+        let (first, lead) = told.first().map(|(position, stage)| (*position, (*stage).clone()))?;
+        told.retain(|(position, stage)| *position == first || !stage.check().info().is_vague);
+        let until = recovered.or(lead.latest.last_seen).unwrap_or(now);
+        let told = told.into_iter().map(|(position, _)| position).collect();
+        for stage in &mut ended.stages {
+            stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
         }
-        let mut problem =
-            Problem { open: false, until: Some(until), outage: self.was_outage, ..self.problem(&self.worst, text) };
+        let mut problem = ended.problem(&lead.worst, told, self.fewest_running.clone());
+        (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
+        if self.was_error() {
+            problem.severity = ProblemSeverity::Error;
+        }
         problem.links.is_in_past_tense = true;
-        problem.links.lowest = self.lowest.map(|lowest| lowest.ended(until));
-        problem
+        problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
+        problem.links.lowest = problem.links.lowest.map(|lowest| lowest.ended(until));
+        Some(problem)
     }
 
-    fn problem(&self, description: &Description, text: String) -> Problem {
-        let (id, cause) = (self.id.clone(), self.cause.clone());
-        let mut problem = Problem { id, since: self.since, cause, text, ..description.problem.clone() };
-        problem.links.lowest = self.lowest;
+    /// `told` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
+    fn problem(&self, lead: &Description, told: Vec<usize>, supply: Option<Supply>) -> Problem {
+        let shown = |stage: &'_ Stage| if stage.until.is_some() { stage.worst.clone() } else { stage.latest.clone() };
+        let mut problem =
+            Problem { id: self.id.clone(), since: self.since, cause: self.cause.clone(), ..lead.problem.clone() };
+        let mut wants_counts = lead.wants_counts;
+        for other in told.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(shown) {
+            problem.evidence.add(other.problem.evidence);
+            problem.links.needs = problem.links.needs.or(other.problem.links.needs);
+            wants_counts |= other.wants_counts;
+        }
+        let stages = self.stages.iter().map(|stage| StageFacts {
+            symptom: if stage.until.is_some() { &stage.worst } else { &stage.latest }.symptom.clone(),
+            since: stage.since,
+            until: stage.until,
+            cause: stage.cause.clone(),
+        });
+        problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
+        problem.links.facts = Some(ProblemFacts {
+            subject: lead.subject.clone(),
+            is_outage: self.outages.is_some(),
+            stages: stages.collect(),
+            told,
+            supply: supply.filter(|supply| supply.is_short() || wants_counts),
+            others: None,
+            is_collected: false,
+        });
         problem
+    }
+}
+
+impl CoveredOutages {
+    fn lowest(&self) -> Option<LowestCapacity> {
+        self.earlier.into_iter().chain(self.current).reduce(LowestCapacity::and_then)
     }
 }

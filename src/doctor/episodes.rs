@@ -1,26 +1,34 @@
-//! Opens a problem when a check finds its symptom, and closes it when the symptom is gone. A problem of a job's
-//! allocations stays open until the job has what it asks for, or another problem says why it does not.
+//! Opens a problem when a check finds its symptom, and closes it when the symptom is gone.
+//!
+//! All symptoms of a job's own allocations belong to one problem, and so does a deployment that fails meanwhile. The
+//! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use foldhash::HashMap;
-use serde::{Deserialize, Serialize};
 
 use super::checked_job::CheckedJob;
-use super::checks::{self, CheckRole};
+use super::checks::{CheckId, CheckRole};
 use super::episode::Episode;
-use super::results::{CheckId, CheckResult, OpenProblems, run_checks, supply};
+use super::identity::ProblemTopic;
+use super::results::{CheckResult, Description, OpenProblems, run_checks};
+use super::revisions::{ProblemRevision, Revisions};
 use super::targets::CheckTarget;
 use super::view::{ClusterView, Occasion};
-use super::{LowestCapacity, Mark, Problem, ProblemCause, ProblemObject};
+use super::{Mark, Problem, ProblemCause};
 use crate::fsm::table::RowKey;
-use crate::types::Index;
+use crate::health::outages::Outage;
+use crate::health::supply::{Supply, SupplyMeasure};
+use crate::health::thresholds::UNRELATED_FAILURES;
 
 #[derive(Default)]
 pub(super) struct Episodes {
     open: BTreeMap<EpisodeKey, Episode>,
     /// The open episodes of each target that has any.
     of_target: HashMap<CheckTarget, Vec<EpisodeKey>>,
+    /// The outages that ended a short time ago. Another crash can show that one of them had not ended after all.
+    recent: HashMap<RowKey, EndedEpisode>,
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<CheckTarget>,
     resolved: Vec<Problem>,
@@ -28,37 +36,42 @@ pub(super) struct Episodes {
     revisions: Option<Revisions>,
 }
 
-/// What the doctor said of a problem after an entry, and until its next revision.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct ProblemRevision {
-    pub at: Index,
-    #[serde(serialize_with = "Problem::serialize_stored")]
-    pub problem: Problem,
-}
-
-#[derive(Default)]
-struct Revisions {
-    list: Vec<ProblemRevision>,
-    /// The last description of each open episode.
-    latest: BTreeMap<EpisodeKey, Problem>,
-    /// The episodes that were examined since the last revision.
-    examined: BTreeSet<EpisodeKey>,
+#[derive(Clone)]
+struct EndedEpisode {
+    episode: Episode,
+    until: Mark,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct EpisodeKey {
-    check: CheckId,
+pub(super) struct EpisodeKey {
+    topic: ProblemTopic,
     object: RowKey,
 }
 
 impl EpisodeKey {
-    fn is_of_shortfall(&self) -> bool {
-        self.check.role() != CheckRole::Other
+    /// Whether the problem says how much of its job runs.
+    fn has_counts(&self) -> bool {
+        !self.has_role(CheckRole::Other)
     }
 
-    fn explains_shortfall(&self) -> bool {
-        self.check.role() == CheckRole::ExplainsShortfall
+    /// Whether this is a problem of its own, of a check with that role.
+    fn has_role(&self, role: CheckRole) -> bool {
+        matches!(self.topic, ProblemTopic::Check(check) if check.info().role == role)
     }
+}
+
+/// The last outage of the target, if the target is a service or a system job.
+fn outage_of<'e>(target: &CheckTarget, cluster: &ClusterView<'e>) -> Option<&'e Outage> {
+    let CheckTarget::Job(key) = target else { return None };
+    cluster.health.job(key).allocs.outage.as_deref()
+}
+
+/// Whether the job has everything working, but has yet to show that its tasks run steadily.
+fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+    let outage = outage_of(target, cluster).filter(|outage| !outage.is_over(cluster.now));
+    outage
+        .and_then(|outage| outage.recovery)
+        .is_some_and(|recovery| !cluster.has_passed(recovery.probation, recovery.at))
 }
 
 impl Episodes {
@@ -66,41 +79,58 @@ impl Episodes {
         self.of_target.keys().cloned().collect()
     }
 
-    pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
-        let mut before = self.of_target.remove(target).unwrap_or_default();
-        let (mut now, mut opened) = (Vec::new(), Vec::new());
-        self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(before.iter().cloned()));
-        let open = OpenProblems {
-            is_short: before.iter().any(EpisodeKey::is_of_shortfall),
-            is_explained: before.iter().any(|key| key.explains_shortfall() && self.is_held(key, target, cluster)),
+    fn open_problems(&self, target: &CheckTarget, keys: &[EpisodeKey], cluster: &ClusterView<'_>) -> OpenProblems {
+        let outage = keys.iter().find(|key| key.topic == ProblemTopic::Outage);
+        let stall = keys.iter().find(|key| key.topic == ProblemTopic::Check(CheckId::DeploymentStalled));
+        let last_outage = match (outage, target) {
+            (Some(key), _) => self.open.get(key),
+            (None, CheckTarget::Job(job)) => self.recent.get(job).map(|ended| &ended.episode),
+            _ => None,
         };
-        run_checks(target, cluster, open, &mut |result| {
-            let own = EpisodeKey { check: result.check, object: result.object() };
-            let is_unexplained =
-                result.check.role() == CheckRole::LastResort && !result.is_explained && !open.is_explained;
-            let key = self.outlasted(&before).filter(|_| is_unexplained && !before.contains(&own)).unwrap_or(own);
-            before.retain(|known| *known != key);
-            opened.extend(self.note(&key, target, result, cluster).then(|| key.clone()));
-            now.push(key);
+        OpenProblems {
+            has_deployment_problem: keys.iter().any(|key| key.has_role(CheckRole::Deployment)),
+            has_earlier_symptom: keys.iter().any(|key| key.has_role(CheckRole::MayExplainShortfall)),
+            rollback_in_outage: last_outage.and_then(|episode| episode.start_of_stage(CheckId::DeploymentReverted)),
+            has_outage: outage.is_some(),
+            is_explained: outage.is_some_and(|key| self.is_held(key, target, cluster)),
+            stalled_since: stall.and_then(|key| self.open.get(key)).map(|episode| episode.since),
+        }
+    }
+
+    pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let before = self.of_target.remove(target).unwrap_or_default();
+        let mut found: BTreeMap<EpisodeKey, Vec<Description>> = BTreeMap::new();
+        run_checks(target, cluster, self.open_problems(target, &before, cluster), &mut |result| {
+            let key = EpisodeKey { topic: result.topic(), object: result.object() };
+            let description = self.describe_if_needed(&key, target, result);
+            found.entry(key).or_default().extend(description);
         });
-        for key in before {
-            if self.is_held(&key, target, cluster) {
-                self.open
-                    .get_mut(&key)
-                    .into_iter()
-                    .for_each(|episode| _ = episode.collected.get_or_insert(cluster.now.index));
+        let mut now = Vec::from_iter(found.keys().cloned());
+        for key in before.iter().filter(|key| !found.contains_key(key)) {
+            let is_held = self.is_held(key, target, cluster);
+            let Some(episode) = self.open.get_mut(key) else { continue };
+            if is_held {
+                episode.collected.get_or_insert(cluster.now.index);
                 self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
-                now.push(key);
+                now.push(key.clone());
                 continue;
             }
-            if let Some(successor) =
-                opened.iter().position(EpisodeKey::explains_shortfall).filter(|_| self.is_prelude(&key))
-            {
-                self.hand_over(&key, &opened.remove(successor));
+            if key.topic == ProblemTopic::Outage {
+                episode.update(Vec::new(), cluster.by_now());
+                if is_recovering(target, cluster) {
+                    now.push(key.clone());
+                    continue;
+                }
+                episode.count(None, outage_of(target, cluster), cluster);
             }
-            self.close(&key, target, cluster.by_now());
+            self.close(key, target, cluster.by_now());
         }
-        self.revisions.iter_mut().for_each(|revisions| revisions.examined.extend(now.iter().cloned()));
+        for (key, descriptions) in found {
+            self.note(key, target, descriptions, cluster);
+        }
+        if let Some(revisions) = &mut self.revisions {
+            revisions.examined.extend(before.into_iter().chain(now.iter().cloned()));
+        }
         if !now.is_empty() {
             now.shrink_to_fit();
             self.of_target.insert(target.clone(), now);
@@ -108,133 +138,108 @@ impl Episodes {
         }
     }
 
-    /// Notes how much of a job runs, which takes no time.
-    pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
-        for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.is_of_shortfall()) {
-            let Some(episode) = self.open.get_mut(key) else { continue };
-            episode.count(supply(target, cluster));
-            if let CheckTarget::Job(job) = target {
-                LowestCapacity::update(&mut episode.lowest, job, episode.since, cluster);
-            }
-        }
-    }
-
-    /// Of the problems whose symptoms are gone, the one that goes on while the job is short: the worst, then the oldest.
-    fn outlasted(&self, keys: &[EpisodeKey]) -> Option<EpisodeKey> {
-        let episodes =
-            keys.iter().filter(|key| key.explains_shortfall()).filter_map(|key| Some((key, self.open.get(key)?)));
-        episodes.min_by_key(|(_, episode)| (!episode.was_error(), episode.since.index)).map(|(key, _)| key.clone())
-    }
-
-    /// Returns whether the episode is new.
-    fn note(
-        &mut self,
+    /// Of the targets that share a problem, only one is described. Only a new symptom gets a cause, which takes time.
+    fn describe_if_needed(
+        &self,
         key: &EpisodeKey,
         target: &CheckTarget,
         result: CheckResult<'_>,
-        cluster: &ClusterView<'_>,
-    ) -> bool {
-        let is_own_symptom = result.check == key.check;
-        let is_back =
-            |episode: &Episode| is_own_symptom && episode.outlasted.is_some() && episode.targets.contains(target);
-        if let Some(episode) = self.open.get_mut(key).filter(|episode| !is_back(episode)) {
-            episode.targets.insert(target.clone());
+    ) -> Option<Description> {
+        let Some(episode) = self.open.get(key) else { return Some(result.describe(true)) };
+        // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
+        let is_new =
+            episode.checks().all(|check| check != result.check) && result.check.info().role != CheckRole::LastResort;
+        episode.example.as_ref().is_none_or(|example| example == target).then(|| result.describe(is_new))
+    }
+
+    /// Updates only the counts of a job's problems, which is cheap enough for every entry.
+    pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let CheckTarget::Job(job) = target else { return };
+        for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.has_counts()) {
+            let (Some(episode), Some(row)) = (self.open.get_mut(key), cluster.state.job(job)) else { continue };
+            let supply = Supply::of(row, &cluster.health.job(job).allocs, SupplyMeasure::Running);
+            episode.count(supply, outage_of(target, cluster), cluster);
+        }
+    }
+
+    /// `found` is empty if the target has the symptom, but another target describes it.
+    fn note(&mut self, key: EpisodeKey, target: &CheckTarget, mut found: Vec<Description>, cluster: &ClusterView<'_>) {
+        let is_outage = key.topic == ProblemTopic::Outage;
+        if is_outage && !self.open.contains_key(&key) && cluster.occasion != Occasion::Restore {
+            self.resume(&key, &found);
+        }
+        if let Some(episode) = self.open.get_mut(&key) {
+            Rc::make_mut(&mut episode.targets).insert(target.clone());
             episode.collected = None;
-            if !is_own_symptom && episode.targets.len() > 1 {
-                // Another run still has the symptom.
-                episode.example.take_if(|example| example == target);
-                return false;
+            if !found.is_empty() {
+                episode.example = Some(target.clone());
+                episode.update(found, cluster.now);
             }
-            if !is_own_symptom {
-                episode.outlasted.get_or_insert(cluster.now.index);
-            } else if episode.outlasted.take().is_some() {
-                episode.example = None;
-            }
-            if episode.example.get_or_insert_with(|| target.clone()) == target {
-                episode.update(result.describe(false));
-            }
-            return false;
+            return;
         }
-        let mut description = result.describe(true);
-        // The symptom is back. It is a new problem if it began after the old one had gone.
-        if let Some(episode) = self.open.get_mut(key) {
-            if episode.outlasted.take_if(|gone| description.problem.since.index < *gone).is_some() {
-                episode.update(description);
-                return false;
-            }
-            self.close(key, target, cluster.by_now());
-        }
+        let mut outage = outage_of(target, cluster).filter(|outage| is_outage && !outage.is_over(cluster.now));
         if cluster.occasion == Occasion::Restore {
-            description.problem.since = cluster.now;
-            description.problem.cause = Some(ProblemCause::event(cluster.now, "a backup was restored"));
+            outage = None;
+            for Description { problem, .. } in &mut found {
+                problem.since = cluster.now;
+                problem.cause = Some(ProblemCause::event(cluster.now, "a backup was restored"));
+            }
         }
-        let mut episode = Episode::new(target, description);
-        self.resume(&mut episode);
-        self.open.insert(key.clone(), episode);
-        true
+        if let Some(episode) = Episode::new(target, found, is_outage, outage) {
+            self.withdraw_ending(&episode);
+            self.open.insert(key, episode);
+        }
+    }
+
+    /// Opens the job's last outage again if one of the new symptoms began during it.
+    fn resume(&mut self, key: &EpisodeKey, found: &[Description]) {
+        let Some(EndedEpisode { episode, until }) = self.recent.remove(&key.object) else { return };
+        if found.iter().any(|one| (episode.since.index..until.index).contains(&one.problem.since.index)) {
+            self.withdraw_ending(&episode);
+            self.open.insert(key.clone(), episode);
+        }
     }
 
     /// A problem that comes back with the same start had not ended after all.
-    fn resume(&mut self, episode: &mut Episode) {
-        let problem = &episode.latest.problem;
-        let is_same = |old: &Problem| {
-            (old.since.index, checks::family(&old.check), &old.namespace, &old.object)
-                == (problem.since.index, checks::family(&problem.check), &problem.namespace, &problem.object)
-        };
-        let ended_before = |old: &Problem| old.until.is_some_and(|until| until.index < problem.since.index);
-        let mut recent = self.resolved.iter().enumerate().rev();
-        if let Some((at, old)) =
-            recent.find(|(_, old)| is_same(old) || ended_before(old)).filter(|(_, old)| is_same(old))
-        {
-            (episode.id, episode.cause) = (old.id.clone(), old.cause.clone().or(episode.cause.take()));
-            episode.lowest = old.links.lowest;
-            if old.check == problem.check {
-                self.resolved.remove(at);
-            }
+    fn withdraw_ending(&mut self, episode: &Episode) {
+        let later = self.resolved.partition_point(|old| old.closed() < Some(episode.since.index));
+        if let Some(position) = self.resolved.iter().skip(later).position(|old| old.id == episode.id) {
+            self.resolved.remove(later + position);
         }
     }
 
-    /// Whether it only said that the job lacks allocations, or that a task failed once.
-    fn is_prelude(&self, key: &EpisodeKey) -> bool {
-        checks::is_vague(key.check.get().name()) && self.open.get(key).is_some_and(|episode| episode.targets.len() == 1)
-    }
-
-    /// A check that says more takes over the problem.
-    fn hand_over(&mut self, old: &EpisodeKey, new: &EpisodeKey) {
-        let Some(Episode { id, since, cause, lowest, .. }) = self.open.get(old).cloned() else { return };
-        let Some(episode) = self.open.get_mut(new) else { return };
-        (episode.id, episode.lowest) = (id, lowest);
-        if old.check.role() == CheckRole::LastResort && since.index < episode.since.index {
-            episode.since = since;
-        }
-        if episode.cause.is_none() && episode.since.index == since.index {
-            episode.cause = cause;
-        }
-    }
-
-    /// Whether an error stays open although its symptom is gone: only garbage collection removed it.
+    /// Whether an error stays open although its symptom is gone, because only garbage collection removed it.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
-        let Some(episode) = self.open.get(key).filter(|episode| episode.was_error() && episode.outlasted.is_none())
-        else {
+        let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
+        let Some(episode) = self.open.get(key).filter(|episode| !episode.is_warning()).filter(has_reason) else {
             return false;
         };
         let collected = episode.collected.or((cluster.occasion == Occasion::Collection).then_some(cluster.now.index));
         let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
         match target {
             CheckTarget::Node(id) => cluster.state.node(id).is_none(),
-            CheckTarget::Job(job) if key.explains_shortfall() => {
+            CheckTarget::Job(job) if key.has_counts() => {
                 let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
                 row.is_some_and(|row| {
                     let job = CheckedJob::new(cluster, row);
                     let is_down = !job.is_service() && job.rows().all(|alloc| alloc.is_terminal());
-                    let is_about_version = !episode.latest.problem.evidence.deployments.is_empty();
                     job.tracked.allocs.last_placed < collected
                         && row.job_modify_index < collected
-                        && (job.short_since().is_some() || is_down || is_about_version)
+                        && (job.short_since().is_some() || is_down || key.has_role(CheckRole::Deployment))
                 })
             }
             _ => false,
         }
+    }
+
+    /// The dead nodes whose severity can depend on the other nodes. Among many, only those that count as harmless do.
+    pub fn nodes_to_judge_again(&self) -> Vec<CheckTarget> {
+        const FEW: usize = 10;
+        let topic = ProblemTopic::Check(CheckId::NodeDown);
+        let first = EpisodeKey { topic, object: RowKey::new("", "") };
+        let dead = Vec::from_iter(self.open.range(first..).take_while(|(key, _)| key.topic == topic));
+        let doubtful = dead.iter().filter(|(_, episode)| dead.len() <= FEW || episode.is_warning());
+        doubtful.filter_map(|(_, episode)| episode.example.clone()).collect()
     }
 
     /// A dead node that was collected stays a problem only while a job suffers from it.
@@ -256,43 +261,50 @@ impl Episodes {
 
     fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark) {
         let Some(episode) = self.open.get_mut(key) else { return };
-        episode.targets.remove(target);
+        Rc::make_mut(&mut episode.targets).remove(target);
         episode.example.take_if(|example| example == target);
-        if episode.targets.is_empty()
-            && let Some(episode) = self.open.remove(key)
-        {
-            let problem = episode.ended_problem(now);
-            if let Some(revisions) = &mut self.revisions {
-                revisions.latest.remove(key);
-                revisions.list.push(ProblemRevision { at: now.index, problem: problem.clone() });
-            }
-            self.resolved.push(problem);
+        if !episode.targets.is_empty() {
+            return;
         }
+        let Some(episode) = self.open.remove(key) else { return };
+        let Some(problem) = episode.ended_problem(now) else { return };
+        if key.topic == ProblemTopic::Outage {
+            self.recent.insert(key.object.clone(), EndedEpisode { episode, until: problem.until.unwrap_or(now) });
+        }
+        if let Some(revisions) = &mut self.revisions {
+            revisions.close(key, now.index, problem.clone());
+        }
+        self.resolved.push(problem);
+    }
+
+    /// Forgets the outages that no later failure can continue.
+    pub fn forget_old(&mut self, now: Mark) {
+        self.recent.retain(|_, ended| now.is_within(UNRELATED_FAILURES.saturating_mul(2), ended.until));
     }
 
     /// The problem as it is now. What it quotes can have changed since its target was examined.
-    fn describe(key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
-        let target = episode.example.as_ref().or(episode.targets.last())?;
-        let open = OpenProblems { is_short: key.is_of_shortfall(), is_explained: false };
-        let mut current = None;
+    fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
+        let (target, mut episode) = (episode.example.as_ref().or(episode.targets.last())?, episode.clone());
+        let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
         run_checks(target, cluster, open, &mut |result| {
-            if episode.outlasted.is_none() && result.check == key.check {
-                current = Some(result.describe(false));
+            if result.topic() == key.topic {
+                episode.reword(result.describe(false));
             }
         });
-        Some(episode.open_problem(current.as_ref().unwrap_or(&episode.latest)))
+        episode.open_problem()
     }
 
     /// The `outstanding` targets are examined first, in a copy.
     pub fn problems(&self, cluster: &ClusterView<'_>, outstanding: &BTreeSet<CheckTarget>) -> Vec<Problem> {
         if !outstanding.is_empty() {
             let (open, of_target, resolved) = (self.open.clone(), self.of_target.clone(), self.resolved.clone());
-            let mut current = Episodes { open, of_target, resolved, ..Episodes::default() };
+            let mut current =
+                Episodes { open, of_target, resolved, recent: self.recent.clone(), ..Episodes::default() };
             outstanding.iter().for_each(|target| current.examine(target, cluster));
             return current.problems(cluster, &BTreeSet::new());
         }
-        let open = self.open.iter().filter_map(|(key, episode)| Self::describe(key, episode, cluster));
-        let mut problems: Vec<Problem> = self.resolved.iter().cloned().chain(open).collect();
+        let open = self.open.iter().filter_map(|(key, episode)| self.describe(key, episode, cluster));
+        let mut problems = Vec::from_iter(self.resolved.iter().cloned().chain(open).map(Problem::worded));
         problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
         problems
     }
@@ -301,33 +313,32 @@ impl Episodes {
         self.revisions = Some(Revisions::default());
     }
 
-    /// Notes each description that has changed with the `targets` of an entry.
+    /// Notes the facts of each problem that has changed with the `targets` of an entry.
     pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
-        let Some(Revisions { list, latest, examined }) = &mut self.revisions else { return };
+        let Some(mut revisions) = self.revisions.take() else { return };
         let mut quoting = BTreeSet::new();
         if targets.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
-            let have_traits_changed = cluster.tracker.traits_changed == cluster.now.index;
-            let is_affected = |(key, episode): &(&EpisodeKey, &Episode)| {
-                key.check.get().quotes_nodes()
-                    || (have_traits_changed && episode.latest.problem.object_kind == ProblemObject::Node)
+            let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
+            let is_affected = |(_, episode): &(&EpisodeKey, &Episode)| {
+                episode.checks().any(|check| check.info().quotes_nodes)
+                    || (have_traits_changed && matches!(episode.example, Some(CheckTarget::Node(_))))
             };
             quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
         }
-        for key in std::mem::take(examined).union(&quoting) {
+        for key in std::mem::take(&mut revisions.examined).union(&quoting) {
             let Some(episode) = self.open.get(key) else { continue };
-            let problem = match episode.example.as_ref().filter(|_| !quoting.contains(key)) {
-                Some(_) => Some(episode.open_problem(&episode.latest)),
-                None => Self::describe(key, episode, cluster),
-            };
-            if let Some(problem) = problem.filter(|problem| latest.get(key) != Some(problem)) {
-                list.push(ProblemRevision { at: cluster.now.index, problem: problem.clone() });
-                latest.insert(key.clone(), problem);
+            let is_described = episode.example.is_some() && !quoting.contains(key);
+            if let Some(problem) =
+                if is_described { episode.open_problem() } else { self.describe(key, episode, cluster) }
+            {
+                revisions.note(key, cluster.now.index, problem);
             }
         }
+        self.revisions = Some(revisions);
     }
 
     pub fn take_revisions(&mut self) -> Vec<ProblemRevision> {
-        self.revisions.as_mut().map(|revisions| std::mem::take(&mut revisions.list)).unwrap_or_default()
+        self.revisions.as_mut().map(Revisions::take).unwrap_or_default()
     }
 
     pub fn forget_resolved(&mut self) {

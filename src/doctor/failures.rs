@@ -1,22 +1,26 @@
 //! The tasks of a job that fail, and what Nomad will do about them.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use foldhash::HashMap;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
 use super::checked_job::{CheckedAlloc, CheckedJob};
-use super::diagnosis::{Diagnosis, listed};
+use super::checks::Symptom;
+use super::diagnosis::Diagnosis;
 use super::links::SharedError;
-use super::stored::named;
-use super::tracker::counts::AllocPhase;
-use super::tracker::tasks::{FailureRun, TrackedTask};
+use super::name_list::NameList;
 use super::view::CheckedNode;
 use super::{Mark, ProblemObject, causes};
 use crate::acts::tasks::{TaskFailure, TaskWait};
-use crate::doctor::problem::MINUTE;
 use crate::entry::body::details::{AllocDetails, GroupDetails, JobDetails};
 use crate::fsm::id::Id;
+use crate::health::counts::AllocPhase;
+use crate::health::runs::FailedTaskFacts;
+use crate::health::stored::named;
+use crate::health::tasks::{FailureRun, TrackedTask};
+use crate::health::thresholds::{LONG_RETRY_DELAY, TIME_TO_START};
 use crate::rows::Row;
 use crate::words::{Tense, counted, times};
 
@@ -28,10 +32,45 @@ pub(super) struct FailingTask<'e> {
     pub run: &'e FailureRun,
 }
 
-/// `task main ended with exit code 3`.
-impl fmt::Display for FailingTask<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "task {} {}", self.task.name, self.run.words)
+/// Which allocations have a failure, and when they are tried again.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct FailureScope {
+    /// Set if only some of a service's allocations fail.
+    share: Option<FailingShare>,
+    /// Empty for a crash loop, which moves from node to node.
+    nodes: NameList,
+    next_attempt: Option<Timestamp>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct FailingShare {
+    failing: i64,
+    wanted: i64,
+    group: Option<String>,
+}
+
+impl FailureScope {
+    /// The words that follow the symptom, each part with its separator.
+    pub fn words(&self, tense: Tense) -> String {
+        let share = self.share.as_ref().map(|FailingShare { failing, wanted, group }| {
+            let group = group.as_ref().map(|name| format!(" in group {name}")).unwrap_or_default();
+            format!("in {failing} of {}{group}", counted(wanted, "allocation"))
+        });
+        let nodes = (!self.nodes.is_empty()).then(|| format!("on {}", self.nodes));
+        let mut text = Vec::from_iter(share.into_iter().chain(nodes)).join(", ");
+        if !text.is_empty() {
+            text.insert_str(0, "; ");
+        }
+        if let (Some(time), Tense::Present) = (self.next_attempt, tense) {
+            text += &format!("; the next attempt is at {}", times::in_utc(time));
+        }
+        text
+    }
+}
+
+impl FailingTask<'_> {
+    pub fn facts(self) -> FailedTaskFacts {
+        self.run.facts(&self.task.name)
     }
 }
 
@@ -63,21 +102,24 @@ impl<'e> CheckedJob<'e> {
             let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
                 _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
                 _ if failing.alloc.row.client_status == "unknown" => false,
+                Some(_) => failing
+                    .task
+                    .steady_from(failing.alloc.version())
+                    .is_some_and(|steady| !self.cluster.has_come(steady)),
                 // A new version may be the repair.
-                _ if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
+                None if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
                 // A replacement that hangs has a problem of its own.
                 None if !failing.task.has_failed_here => {
-                    failing.task.waiting.is_none() && !self.cluster.has_passed(MINUTE, failing.alloc.tracked.placed)
+                    failing.task.waiting.is_none()
+                        && !self.cluster.has_passed(TIME_TO_START, failing.alloc.tracked.placed)
                 }
                 None => failing.task.waiting.is_none(),
-                Some(_) if failing.run.failure.is_at_start() => false,
-                Some(since) => !self.cluster.has_passed(failing.run.steady_after(), since),
             };
             let allocs = self.unsettled.iter().filter(|_| !self.row.stop);
             let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
             // A parent answers for its runs once they fail.
             let is_parents_case =
-                |parent| self.row.status == "dead" || self.cluster.tracker.job(&parent).failed_runs.is_some();
+                |parent| self.row.status == "dead" || self.cluster.health.job(&parent).runs().failing.is_some();
             if !tasks.is_empty() && self.row.parent().is_some_and(is_parents_case) {
                 tasks.clear();
             }
@@ -101,13 +143,8 @@ impl<'e> CheckedJob<'e> {
         counts
     }
 
-    /// An error that began with the first failure of `first`, which is one of the `tasks`.
-    pub fn diagnose_failures(
-        &'e self,
-        first: FailingTask<'e>,
-        tasks: &[FailingTask<'e>],
-        text: impl Fn(Tense) -> String + 'e,
-    ) -> Diagnosis<'e> {
+    /// Says which allocations have the failure of `first`, which is one of the `tasks`.
+    pub fn scope_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> FailureScope {
         // A replacement that works so far has only inherited its failures.
         let is_affected = |failing: &&FailingTask<'_>| {
             failing.task.has_failed_here || failing.alloc.tracked.phase != Some(AllocPhase::Working)
@@ -118,21 +155,26 @@ impl<'e> CheckedJob<'e> {
         let group = self
             .group(name)
             .filter(|_| self.row.groups.len() > 1 && tasks.iter().all(|failing| failing.alloc.row.task_group == *name));
-        let (wanted, place) =
-            group.map_or((self.wanted(), String::new()), |group| (group.count, format!(" in group {name}")));
+        let wanted = group.map_or(self.wanted(), |group| group.count);
         let is_partial = self.is_service() && (1..self.wanted()).contains(&allocs) && allocs <= wanted;
-        let share = is_partial.then(|| format!("in {allocs} of {}{place}", counted(wanted, "allocation")));
-        // A crash loop moves from node to node.
-        let nodes = (first.run.count == 1 || first.run.failure.is_at_start())
-            .then(|| format!("on {}", listed(tasks.iter().map(|failing| self.cluster.host_of(failing.alloc.row)))));
-        let share = Some(Vec::from_iter(share.into_iter().chain(nodes)).join(", ")).filter(|share| !share.is_empty());
-        let scope = share.map(|share| format!("; {share}")).unwrap_or_default();
-        let retry = self
-            .next_attempt(tasks)
-            .and_then(|at| at.time)
-            .map(|time| format!("; the next attempt is at {}", times::in_utc(time)));
+        let share = FailingShare { failing: allocs, wanted, group: group.map(|group| group.name.to_string()) };
+        let on_known_nodes = tasks.iter().filter(|_| first.run.count == 1 || first.run.failure.is_at_start());
+        FailureScope {
+            share: is_partial.then_some(share),
+            nodes: NameList::of(on_known_nodes.map(|failing| self.cluster.host_of(failing.alloc.row))),
+            next_attempt: self.next_attempt(tasks).and_then(|at| at.time),
+        }
+    }
+
+    /// An error that began with the first failure of `first`, which is one of the `tasks`.
+    pub fn diagnose_failures(
+        &'e self,
+        first: FailingTask<'e>,
+        tasks: &[FailingTask<'e>],
+        symptom: impl Into<Symptom>,
+    ) -> Diagnosis<'e> {
         let node = self.cluster.node(&first.alloc.row.node_id);
-        Diagnosis { scope, outlook: retry.unwrap_or_default(), ..Diagnosis::error(first.run.first, text) }
+        Diagnosis::error(first.run.first, symptom)
             .because(move || causes::tasks::of_failure(self, first))
             .with_error(self.error_of(first))
             .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
@@ -152,7 +194,7 @@ impl<'e> CheckedJob<'e> {
         };
         let ids = self.slot(failing.alloc).into_iter().flat_map(|slot| &slot.allocs);
         let earlier = ids
-            .filter(move |id| cluster.tracker.alloc(id).tasks.iter().any(has_run))
+            .filter(move |id| cluster.health.alloc(id).tasks.iter().any(has_run))
             .filter_map(|id| cluster.state.alloc(id));
         earlier.map(|alloc| &alloc.node_id).chain([&failing.alloc.row.node_id])
     }
@@ -168,9 +210,9 @@ impl<'e> CheckedJob<'e> {
     }
 
     pub fn error_of(&self, FailingTask { alloc, task, run }: FailingTask<'e>) -> SharedError {
-        match &run.message {
+        match run.message() {
             Some(message) => self.telling_error(message, alloc, &task.name),
-            None => SharedError::common(&format!("a task {}", run.words)),
+            None => SharedError::common(&format!("a task {}", run.trouble.words())),
         }
     }
 
@@ -191,8 +233,8 @@ impl<'e> CheckedJob<'e> {
                     self.cluster.state.eval(&failing.alloc.row.followup_eval).filter(|e| e.status == "pending")?,
                 )?,
             };
-            let is_far = due.since(Mark::at(due.index, failing.run.latest)) >= Some(MINUTE);
-            (is_far && !self.cluster.has_passed(0, due)).then_some(due)
+            let is_far = due.elapsed(Mark::at(due.index, failing.run.latest)) >= Some(LONG_RETRY_DELAY);
+            (is_far && !self.cluster.has_come(due)).then_some(due)
         };
         tasks.iter().map(due).collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|due| due.time)
     }

@@ -4,7 +4,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{LowestCapacity, ProblemObject};
+use super::ProblemObject;
+use super::facts::ProblemFacts;
+use crate::health::capacity::LowestCapacity;
+use crate::types::Index;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -19,6 +22,12 @@ pub(crate) struct ProblemLinks {
     pub(super) is_in_past_tense: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lowest: Option<LowestCapacity>,
+    /// `None` for a wrong count, and for a problem that an older release stored as text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) facts: Option<ProblemFacts>,
+    /// The entry at which the doctor knew that the problem had ended, if that is not the entry at which it ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) closed: Option<Index>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

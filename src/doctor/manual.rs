@@ -3,32 +3,20 @@
 use std::path::Path;
 
 use super::Problem;
-use super::checks::CHECKS;
-
-pub(super) struct ManualRow {
-    pub finds: &'static str,
-    pub severity: ManualSeverity,
-}
-
-pub(super) enum ManualSeverity {
-    Error,
-    Warning,
-    /// An error otherwise.
-    WarningIf(&'static str),
-}
+use super::checks::{CheckId, CheckInfo, SeverityRule};
 
 #[test]
 fn the_table_of_checks_is_made_from_the_checks() {
     const START: &str = "| check | finds | severity |\n| --- | --- | --- |\n";
-    let audit = ManualRow { finds: "a wrong count in a job summary, as `audit` does", severity: ManualSeverity::Error };
-    let mut rows = Vec::from_iter(CHECKS.iter().map(|check| (check.name(), check.manual())));
-    rows.push((Problem::WRONG_COUNT, audit));
-    rows.sort_by_key(|(name, _)| *name);
-    let made = String::from_iter(rows.iter().map(|(name, ManualRow { finds, severity })| {
+    let audit =
+        CheckInfo::new(Problem::WRONG_COUNT, "a wrong count in a job summary, as `audit` does", SeverityRule::Error);
+    let mut rows = Vec::from_iter(CheckId::ALL.iter().map(|check| check.info()).chain([&audit]));
+    rows.sort_by_key(|info| info.name);
+    let made = String::from_iter(rows.iter().map(|CheckInfo { name, finds, severity, .. }| {
         let severity = match severity {
-            ManualSeverity::Error => "error".to_owned(),
-            ManualSeverity::Warning => "warning".to_owned(),
-            ManualSeverity::WarningIf(condition) => format!("warning if {condition}"),
+            SeverityRule::Error => "error".to_owned(),
+            SeverityRule::Warning => "warning".to_owned(),
+            SeverityRule::WarningIf(condition) => format!("warning if {condition}"),
         };
         format!("| `{name}` | {finds} | {severity} |\n")
     }));

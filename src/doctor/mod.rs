@@ -1,36 +1,36 @@
 //! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! [`Doctor`] subscribes to a replay. It notes in `tracker/` what the state forgets, and what each job wants against
-//! what works. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
-//! problems by their answers. A [`DoctorReport`] groups the problems into `incidents/`.
+//! [`Doctor`] subscribes to a replay. It keeps the record of each job's health, and notes in `tracker/` what else the
+//! state forgets. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
+//! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
+//! problems. A [`DoctorReport`] groups the problems into `incidents/`.
 
-mod capacity;
 mod causes;
 mod checked_job;
 mod checks;
-mod condition;
-mod constraints;
 mod diagnosis;
 mod episode;
 mod episodes;
+mod facts;
 mod failures;
-mod health;
+mod identity;
 mod incidents;
 mod links;
 #[cfg(test)]
 mod manual;
-mod needs;
+mod name_list;
 mod obstacles;
 mod places;
 mod problem;
 mod quiet;
 mod report;
 mod results;
+mod revisions;
 mod schedule;
-mod stored;
-mod supply;
 mod targets;
 mod tracker;
+mod unfit_node;
+mod verdict;
 mod view;
 mod waits;
 mod watch;
@@ -38,29 +38,36 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::acts::{ActReader, Scope, decode};
+use crate::acts::{ActReader, Scope, Subject, decode, is_launch};
 use crate::entry::message::Message;
+use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
+pub use crate::health::Mark;
+use crate::health::TrackedRequest;
+pub(crate) use crate::health::capacity::{Capacity, LowestCapacity};
+use crate::health::outages::ShortfallQueue;
+use crate::health::stored::StoredValues;
 use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
-pub(crate) use capacity::{Capacity, LowestCapacity};
 pub(crate) use checks::wrong_count;
-#[doc(hidden)]
-pub use condition::JobCondition;
 use episodes::Episodes;
-pub(crate) use episodes::ProblemRevision;
-#[doc(hidden)]
-pub use health::Health;
+pub(crate) use identity::ProblemKey;
 pub use incidents::Incident;
-pub use problem::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
+pub use problem::{
+    Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage,
+};
 pub use report::DoctorReport;
+pub(crate) use revisions::ProblemRevision;
 use schedule::{Agenda, Schedule};
-use stored::StoredValues;
 use targets::CheckTarget;
-use tracker::{TrackedRequest, Tracker};
+use tracker::Tracker;
+#[doc(hidden)]
+pub use verdict::JobCondition;
+use verdict::StandingLog;
+pub(crate) use verdict::{HealthStanding, IdleAct, IdleReason, StandingChange, Verdict};
 use view::{ClusterView, Occasion};
 #[doc(hidden)]
 pub use watch::IncidentWatch;
@@ -75,8 +82,9 @@ pub struct Doctor<'b> {
     tracker: Tracker,
     episodes: Episodes,
     now: Mark,
-    /// When each snapshot of the evidence was taken.
-    snapshots: Vec<Mark>,
+    /// `None` unless somebody wants verdicts.
+    standings: Option<StandingLog>,
+    snapshots: Vec<SnapshotInfo>,
     schedule: Schedule,
     has_base: bool,
 }
@@ -84,11 +92,7 @@ pub struct Doctor<'b> {
 impl<'b> Doctor<'b> {
     /// For a replay that has not run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
-        let snapshots = replay.evidence.snapshots.iter().map(|snapshot| snapshot.info()).map(|info| Mark {
-            index: info.index,
-            time: clock::taken_at(info).map(|at| at.time),
-            or_earlier: false,
-        });
+        let snapshots = Vec::from_iter(replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().clone()));
         // The entries before the base can use tokens that are older than the log.
         let (stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
         tracker.load_tokens(replay.state(), &stored);
@@ -98,7 +102,8 @@ impl<'b> Doctor<'b> {
             tracker,
             episodes: Episodes::default(),
             now: Mark::default(),
-            snapshots: snapshots.collect(),
+            standings: None,
+            snapshots,
             schedule: Schedule::default(),
             has_base: false,
         }
@@ -124,7 +129,9 @@ impl<'b> Doctor<'b> {
 
     /// Each service and system job that is not stopped, in no order.
     pub(crate) fn capacities<'s>(&'s self, state: &'s State) -> impl Iterator<Item = (&'s JobKey, Capacity)> {
-        state.jobs().filter_map(|job| Some((&job.key, Capacity::of(job, &self.tracker.job(&job.key).allocs.groups)?)))
+        state
+            .jobs()
+            .filter_map(|job| Some((&job.key, Capacity::of(job, &self.tracker.health.job(&job.key).allocs.groups)?)))
     }
 
     /// How many leaders were elected in the hour before `now`, as far as the entries show.
@@ -132,9 +139,36 @@ impl<'b> Doctor<'b> {
         self.tracker.recent_elections.count(now)
     }
 
-    /// From now on, notes each change in the description of a problem.
+    /// From now on, notes each change in the facts of a problem, and in the standing of a job or a node.
     pub(crate) fn keep_revisions(&mut self) {
         self.episodes.keep_revisions();
+        self.standings = Some(StandingLog::default());
+    }
+
+    pub(crate) fn take_standings(&mut self) -> Vec<StandingChange> {
+        self.standings.as_mut().map(|log| std::mem::take(&mut log.changes)).unwrap_or_default()
+    }
+
+    /// From now on, passes each shortfall of a service to a history, which then needs no record of its own.
+    pub(crate) fn share_shortfalls(&mut self, queue: ShortfallQueue) {
+        self.tracker.health.listener = Some(queue);
+    }
+
+    /// From now on, follows the standing of the subject, so that [`Doctor::verdict`] can answer.
+    pub(crate) fn watch(&mut self, subject: &Subject) {
+        self.standings = match subject {
+            Subject::Job(key) => Some(StandingLog::of(CheckTarget::Job(key.clone()))),
+            Subject::Node(id, _) => Some(StandingLog::of(CheckTarget::Node(id.clone()))),
+            _ => None,
+        };
+    }
+
+    /// What is true of the watched subject apart from its problems. `state` is that of the replay.
+    pub(crate) fn verdict(&mut self, subject: Subject, state: &State) -> Option<Verdict> {
+        let standing = self.take_standings().pop().map(|change| change.standing);
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+        Verdict::in_cluster(subject, standing, &cluster)
     }
 
     pub(crate) fn take_revisions(&mut self) -> Vec<ProblemRevision> {
@@ -157,40 +191,60 @@ impl<'b> Doctor<'b> {
     fn examine(&mut self, Agenda { due, postponed }: Agenda, state: &State, occasion: Occasion) {
         for target in &due {
             if let CheckTarget::Job(key) = target {
-                self.tracker.compare(key, state);
-                self.tracker.settle(key, state);
+                self.tracker.health.settle(key, state);
             }
         }
-        postponed.iter().for_each(|key| self.tracker.compare(key, state));
         let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, occasion);
-        for target in &due {
-            self.episodes.examine(target, &cluster);
-            cluster.take_recheck().into_iter().for_each(|time| self.schedule.recheck(time, target));
+        let mut examine = |episodes: &mut Episodes, target: &CheckTarget| {
+            episodes.examine(target, &cluster);
+            if let Some(time) = cluster.take_recheck() {
+                self.schedule.recheck(time, target);
+            }
+        };
+        due.iter().for_each(|target| examine(&mut self.episodes, target));
+        if due.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
+            self.episodes.nodes_to_judge_again().iter().for_each(|target| examine(&mut self.episodes, target));
         }
-        postponed.into_iter().for_each(|key| self.episodes.count(&CheckTarget::Job(key), &cluster));
+        let postponed = Vec::from_iter(postponed.into_iter().map(CheckTarget::Job));
+        postponed.iter().for_each(|target| self.episodes.count(target, &cluster));
         self.episodes.release_nodes(self.now);
+        if let Some(standings) = &mut self.standings {
+            due.iter().chain(&postponed).for_each(|target| standings.note(target, &cluster));
+        }
         self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
     }
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {
-        let heard = self.tracker.last_entry();
-        let taken = self.snapshots.iter().find(|taken| taken.index == index).and_then(|taken| taken.time);
+        let heard = self.tracker.health.now();
+        let snapshot = self.snapshots.iter().find(|snapshot| snapshot.index == index);
+        let taken = snapshot.and_then(clock::taken_at).map(|at| at.time);
         let time = heard.time.filter(|_| heard.index == index).or(taken).or(self.now.time);
         let time = time.or_else(|| Mark::at(index, state.allocs().map(|alloc| alloc.modify_time).max()?).time);
         self.now = Mark { index, time, or_earlier: false };
+        if let Some(standings) = &mut self.standings {
+            standings.is_after_gap = heard.index != index;
+        }
         self.tracker.load(state, &self.stored, self.now);
+        if let Some(snapshot) = snapshot {
+            self.tracker.voters.load(snapshot);
+        }
         self.tracker.restored = (occasion == Occasion::Restore).then_some(self.now).or(self.tracker.restored);
         let mut due = targets::all(state, &self.tracker);
         due.extend(self.episodes.targets());
+        if let Some(standings) = &self.standings {
+            due.extend(standings.removed_targets(state, &self.tracker.health));
+        }
         self.schedule.all_examined();
         self.examine(Agenda { due, postponed: Vec::new() }, state, occasion);
     }
 }
 
-/// The doctor needs what people did, and the failures of deployments. Other acts of a job's scope are slow to read.
+/// The doctor needs what people did, the failures of deployments, and periodic launches. Other acts of a job's scope are
+/// slow to read.
 fn scope_for(message: Option<&Message<'_>>) -> Scope {
     match message {
         Some(Message::DeploymentStatusUpdate(_) | Message::DeploymentAllocHealth(_)) => Scope::Job,
+        Some(Message::JobRegister(register)) if register.job.as_ref().is_some_and(is_launch) => Scope::Job,
         _ => Scope::Cluster,
     }
 }
@@ -210,16 +264,14 @@ impl Subscriber for Doctor<'_> {
             return;
         }
         let own_time = EntryTime::of_record(record).map(|at| at.time);
-        let time = own_time.or(self.tracker.last_entry().time);
+        let time = own_time.or(self.tracker.health.now().time);
         self.tracker.advance(Mark { index: record.index, time, or_earlier: false });
         let message = decode(record);
         self.reader.scope = scope_for(message.as_ref());
         self.reader.unreplayed(record);
         self.tracker.note_acts(self.reader.acts.drain(..), own_time.is_some());
-        if let Some(message) = &message {
-            let (stored, senders) = (&self.stored, &self.reader.senders);
-            self.tracker.request(TrackedRequest { message, data: record.data, state: None, stored, senders });
-        }
+        let request = |message| TrackedRequest { message, data: record.data, state: None, stored: &self.stored };
+        self.tracker.unreplayed(record, message.as_ref().map(request), &self.reader.senders);
     }
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
@@ -251,9 +303,10 @@ impl Subscriber for Doctor<'_> {
         if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {
             self.reader.forget_unused(entry.state, self.now.index, |_| false);
             self.tracker.forget_old();
+            self.episodes.forget_old(self.now);
         }
         let touched = targets::touched(&entry, &mut self.tracker);
-        let agenda = self.schedule.agenda(touched, &self.tracker, self.now);
+        let agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
         let occasion = match entry.message {
             Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
             Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,

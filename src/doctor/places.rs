@@ -4,27 +4,27 @@ use std::collections::BTreeSet;
 
 use super::checked_job::CheckedJob;
 use super::links::{NodeTrait, Place};
-use super::tracker::counts::AllocPhase;
-use super::tracker::nodes::TrackedNode;
 use super::view::ClusterView;
 use crate::fsm::id::Id;
+use crate::health::counts::AllocPhase;
+use crate::health::nodes::TrackedNode;
 
 impl ClusterView<'_> {
     pub(super) fn place_of_node(&self, node: &TrackedNode) -> Place {
         let counted = node
             .traits
             .iter()
-            .filter_map(|text| Some(NodeTrait { text: text.to_string(), nodes: *self.tracker.traits.get(text)? }));
+            .filter_map(|text| Some(NodeTrait { text: text.to_string(), nodes: *self.health.traits.get(text)? }));
         Place {
             traits: counted.filter(|shared| shared.nodes > 1).collect(),
-            cluster_size: self.tracker.nodes.len(),
+            cluster_size: self.health.nodes.len(),
             ..Place::default()
         }
     }
 
     fn is_failing(&self, node: &Id) -> bool {
         let (mut working, mut failing) = (0, 0);
-        for alloc in self.tracker.allocs_on(node).map(|id| self.tracker.alloc(id)) {
+        for alloc in self.health.allocs_on(node).map(|id| self.health.alloc(id)) {
             let is_fine =
                 alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_trouble(self.now));
             *(if is_fine { &mut working } else { &mut failing }) += 1;
@@ -36,7 +36,7 @@ impl ClusterView<'_> {
 impl CheckedJob<'_> {
     /// `nodes` are those of the allocations that do not work.
     pub(super) fn place(&self, nodes: &BTreeSet<&Id>) -> Option<Place> {
-        let known = &self.cluster.tracker.nodes;
+        let known = &self.cluster.health.nodes;
         let (first, others) = (*nodes.first()?, nodes.iter().skip(1));
         let mut place = self.cluster.place_of_node(known.get(first)?);
         let has = |node: &Id, shared: &NodeTrait| {

@@ -1,72 +1,15 @@
 //! A problem as outputs and ledgers have it.
 
-use std::time::Duration;
-
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
-use sha2::{Digest, Sha256};
 
-use super::capacity::LowestCapacity;
-use super::checks;
+use super::Mark;
 use super::links::ProblemLinks;
-use crate::evidence::time::GoTime;
 use crate::types::Index;
 use crate::words::time_span;
 
-/// Durations are in nanoseconds, as in Nomad.
-pub(super) const SECOND: i64 = 1_000_000_000;
-pub(super) const MINUTE: i64 = 60 * SECOND;
-
-/// A point in the log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Mark {
-    pub index: Index,
-    pub time: Option<Timestamp>,
-    /// The entry is not in the evidence: it was this one or an earlier one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub or_earlier: bool,
-}
-
-impl Mark {
-    /// `nanos` is 0 for an unknown time.
-    pub(super) fn at(index: Index, nanos: i64) -> Self {
-        let time = Timestamp::from_nanosecond(nanos.into()).ok().filter(|_| nanos > 0);
-        Mark { index, time, or_earlier: false }
-    }
-
-    pub(super) fn of_go_time(index: Index, time: GoTime) -> Self {
-        Mark::at(index, if time.is_zero() { 0 } else { time.unix_nanos() })
-    }
-
-    pub(super) fn at_the_latest(self) -> Self {
-        Mark { or_earlier: true, ..self }
-    }
-
-    /// A moment between this entry and the next.
-    pub(super) fn after(self, duration: Duration) -> Self {
-        Mark { time: self.time.map(|time| time.checked_add(duration).unwrap_or(time)), ..self }
-    }
-
-    pub(super) fn nanos(self) -> Option<i64> {
-        self.time?.as_nanosecond().try_into().ok()
-    }
-
-    /// The time from `earlier` to this mark.
-    pub(crate) fn since(self, earlier: Mark) -> Option<i64> {
-        Some(self.nanos()?.saturating_sub(earlier.nanos()?))
-    }
-
-    pub(super) fn max_by_entry(self, other: Mark) -> Mark {
-        if other.index > self.index { other } else { self }
-    }
-
-    pub(super) fn is_after(self, other: Mark) -> bool {
-        match self.since(other) {
-            Some(nanos) if self.or_earlier || other.or_earlier => nanos > 0,
-            _ => self.index > other.index,
-        }
-    }
-}
+/// In nanoseconds.
+const SECOND: i64 = 1_000_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -93,10 +36,12 @@ pub enum ProblemObject {
     Servers,
 }
 
-/// One check, one object, and one unbroken stretch of the log.
+/// One thing that is wrong with one object, over one unbroken stretch of the log. An outage of a job is one problem,
+/// whatever its symptoms.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Problem {
+    /// The check that found the leading symptom.
     pub check: String,
     pub severity: ProblemSeverity,
     pub open: bool,
@@ -111,12 +56,19 @@ pub struct Problem {
     /// A group of a service, or a whole system job, has no allocation that runs steadily.
     pub outage: bool,
     /// One sentence that names the object.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
     /// `None` if it is unknown.
     pub cause: Option<ProblemCause>,
     /// A command to type.
     pub next: String,
     pub evidence: ProblemEvidence,
+    /// Each symptom that the problem has had, in order. It is empty for a wrong count, and in an older ledger.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]
+    pub stages: Vec<ProblemStage>,
+    /// Set for an outage of a service or a system job.
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub shortfall: Option<ProblemShortfall>,
     /// It stays the same when the wording, the severity or the check changes. A [`DoctorReport`](super::DoctorReport)
     /// sets it for a problem that has none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -126,6 +78,32 @@ pub struct Problem {
     pub incident: String,
     #[serde(default, skip_serializing)]
     pub(crate) links: ProblemLinks,
+}
+
+/// One symptom of a problem. If the symptom goes and returns, its stage spans both times.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct ProblemStage {
+    pub check: String,
+    pub since: Mark,
+    /// `None` while the problem has this symptom.
+    pub until: Option<Mark>,
+    pub text: String,
+    /// `None` if it is unknown.
+    pub cause: Option<ProblemCause>,
+}
+
+/// The fewest allocations that worked during an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ProblemShortfall {
+    pub working: i64,
+    pub wanted: i64,
+    /// How long so few worked in all; `None` if the log has no times.
+    pub seconds: Option<i64>,
+    /// The evidence does not show the whole outage, so it may have been worse or longer.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
 }
 
 /// The act or event that led to a problem.
@@ -163,6 +141,24 @@ pub struct ProblemEvidence {
     pub deployments: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
+}
+
+impl ProblemEvidence {
+    /// Sorts the allocations and nodes, and keeps each once.
+    pub(super) fn tidy(&mut self) {
+        for ids in [&mut self.allocations, &mut self.nodes] {
+            ids.sort();
+            ids.dedup();
+        }
+    }
+
+    pub(super) fn add(&mut self, other: ProblemEvidence) {
+        self.allocations.extend(other.allocations);
+        self.nodes.extend(other.nodes);
+        let evaluations = Vec::from_iter(other.evaluations.into_iter().filter(|id| !self.evaluations.contains(id)));
+        self.evaluations.extend(evaluations);
+        self.tidy();
+    }
 }
 
 impl ProblemSeverity {
@@ -225,20 +221,7 @@ impl Problem {
         self.links.is_in_past_tense || self.check == Problem::WRONG_COUNT
     }
 
-    /// The ID of a problem that takes over from no other. It is the same on every server that shows the start.
-    pub(super) fn own_id(&self) -> String {
-        short_hash(&[checks::family(&self.check), &self.object_name(), &self.since.index.to_string()])
-    }
-
-    /// Keeps its ID, start and cause, and takes all else from what a later replay says of it.
-    pub(crate) fn continued(&self, later: &Problem) -> Problem {
-        let cause = self.cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index));
-        let mut problem = Problem { since: self.since, cause, id: self.id.clone(), ..later.clone() };
-        problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
-        problem
-    }
-
-    /// As a ledger keeps it: with the facts that group it.
+    /// As a ledger keeps it: with its facts, and with what groups it.
     pub(crate) fn serialize_stored<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         #[derive(Serialize)]
         struct StoredProblem<'p> {
@@ -249,13 +232,16 @@ impl Problem {
         StoredProblem { problem: self, links: &self.links }.serialize(serializer)
     }
 
-    /// Sets the duration; an open problem lasts until `now`.
+    /// Sets the durations; an open problem lasts until `now`.
     pub(crate) fn measure(&mut self, now: Mark) {
-        self.seconds = self.until.unwrap_or(now).since(self.since).map(|nanos| nanos.max(0) / SECOND);
+        let end = self.until.unwrap_or(now);
+        self.seconds = end.since(self.since).map(|nanos| nanos.max(0) / SECOND);
+        self.shortfall = self.links.lowest.map(|lowest| ProblemShortfall {
+            working: lowest.capacity.working,
+            wanted: lowest.capacity.wanted,
+            // A start that fails at once becomes a problem a moment after the job began to lack the allocation.
+            seconds: self.seconds.map(|whole| whole.min(lowest.nanos_by(end) / SECOND)),
+            partial: lowest.is_partial,
+        });
     }
-}
-
-/// Twelve hexadecimal digits.
-pub(super) fn short_hash(parts: &[&str]) -> String {
-    Sha256::digest(parts.join("\0")).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
 }

@@ -1,15 +1,13 @@
 //! The problems that somebody asked for, in the order in which to read them.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::{Serialize, Serializer};
 
-use super::checks::is_vague;
 use super::checks::wrong_count;
+use super::identity::assign_ids;
 use super::incidents::{self, Incident, IncidentSummary};
-use super::problem::short_hash;
 use super::{JobCondition, Mark, Problem, ProblemCause, ProblemObject};
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
@@ -18,7 +16,7 @@ use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::replay::Replay;
 use crate::shell;
-use crate::types::{Index, JobKey, Term};
+use crate::types::{JobKey, Term};
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -35,6 +33,12 @@ pub struct DoctorReport {
     /// The state of the job that was asked about.
     #[doc(hidden)]
     pub condition: Option<JobCondition>,
+    /// Since when the job or node that was asked about has been healthy.
+    #[doc(hidden)]
+    pub healthy_since: Option<Mark>,
+    /// False if no check looks at the object that was asked about, so that the lack of problems says nothing.
+    #[doc(hidden)]
+    pub is_examined: bool,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
 }
@@ -49,12 +53,14 @@ impl Serialize for DoctorReport {
             summary: Option<&'r str>,
             #[serde(skip_serializing_if = "Option::is_none")]
             condition: Option<JobCondition>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            healthy_since: Option<Mark>,
             problems: &'r [Problem],
             incidents: I,
         }
-        let DoctorReport { complete, at, condition, ref problems, .. } = *self;
+        let DoctorReport { complete, at, condition, healthy_since, ref problems, .. } = *self;
         let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
-        Document { complete, at, summary, condition, problems, incidents }.serialize(serializer)
+        Document { complete, at, summary, condition, healthy_since, problems, incidents }.serialize(serializer)
     }
 }
 
@@ -62,8 +68,7 @@ impl DoctorReport {
     /// `faults` are those of the audit. Suggested commands get `path`.
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
-        drop_preludes(&mut problems);
-        make_ids_unique(&mut problems);
+        assign_ids(&mut problems);
         let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);
@@ -76,7 +81,8 @@ impl DoctorReport {
             (!p.open, urgency, p.since.index, p.object_name(), p.check.clone())
         });
         let incidents = incidents::find(&mut problems);
-        DoctorReport { complete, at, problems, summary: None, condition: None, incidents }
+        let (summary, condition, healthy_since) = (None, None, None);
+        DoctorReport { complete, at, problems, summary, condition, healthy_since, is_examined: true, incidents }
     }
 
     /// Adds the backups of this evidence to the suggested commands that replay it.
@@ -159,32 +165,22 @@ impl DoctorReport {
     }
 }
 
-/// A first failure that turned into a crash loop or a failed deployment has not ended, and is no problem of its own.
-fn drop_preludes(problems: &mut Vec<Problem>) {
-    let job = |problem: &Problem| JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
-    let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
-    for problem in problems.iter().filter(|problem| !is_vague(&problem.check)) {
-        starts.entry(job(problem)).or_default().insert(problem.since.index);
-    }
-    problems.retain(|problem| {
-        let next = || starts.get(&job(problem))?.range(problem.since.index..).next();
-        !is_vague(&problem.check) || problem.until.zip(next()).is_none_or(|(until, next)| *next > until.index)
-    });
+/// The kind of the problems that an object of this kind can have.
+fn problem_kind(kind: ObjectKind) -> Option<ProblemObject> {
+    Some(match kind {
+        ObjectKind::CsiVolume | ObjectKind::HostVolume => ProblemObject::Volume,
+        ObjectKind::CsiPlugin => ProblemObject::Plugin,
+        ObjectKind::Service => ProblemObject::Service,
+        ObjectKind::Variable => ProblemObject::Variable,
+        ObjectKind::Token => ProblemObject::Token,
+        ObjectKind::SchedulerConfig => ProblemObject::Scheduler,
+        _ => return None,
+    })
 }
 
-/// Of the stages of one problem, the last stands for all.
-fn make_ids_unique(problems: &mut Vec<Problem>) {
-    problems.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
-    problems.sort_by_cached_key(|problem| {
-        (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
-    });
-    let mut taken = HashSet::new();
-    problems.retain_mut(|problem| {
-        if problem.open && taken.contains(&problem.id) {
-            problem.id = short_hash(&[&problem.id, &problem.check]);
-        }
-        taken.insert(problem.id.clone())
-    });
+/// Whether a check looks at objects of this kind, or at what they contain.
+pub(super) fn is_examined(kind: ObjectKind) -> bool {
+    kind == ObjectKind::Namespace || problem_kind(kind).is_some()
 }
 
 /// Whether it is a problem of this token, volume or the like. A filter knows those of jobs and nodes.
@@ -193,16 +189,14 @@ fn is_about(problem: &Problem, subject: &Subject) -> bool {
         Subject::Token(accessor, name) => {
             problem.object_kind == ProblemObject::Token && [accessor, name].contains(&&problem.object)
         }
+        Subject::Object(object) if object.kind == ObjectKind::Namespace => {
+            problem.namespace.as_deref() == Some(&*object.key.id)
+        }
+        Subject::Object(object) if object.kind == ObjectKind::SchedulerConfig => {
+            problem.object_kind == ProblemObject::Scheduler
+        }
         Subject::Object(object) => {
-            let kind = match object.kind {
-                ObjectKind::CsiVolume | ObjectKind::HostVolume => ProblemObject::Volume,
-                ObjectKind::CsiPlugin => ProblemObject::Plugin,
-                ObjectKind::Service => ProblemObject::Service,
-                ObjectKind::Variable => ProblemObject::Variable,
-                ObjectKind::Token => ProblemObject::Token,
-                _ => return false,
-            };
-            problem.object_kind == kind
+            Some(problem.object_kind) == problem_kind(object.kind)
                 && problem.namespace.as_deref().unwrap_or_default() == &*object.key.namespace
                 && [&*object.name, &*object.key.id].contains(&&*problem.object)
         }

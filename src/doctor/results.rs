@@ -1,62 +1,55 @@
 //! Runs the checks on a target, and turns a symptom into a problem.
 
+use std::sync::LazyLock;
+
 use super::checked_job::CheckedJob;
-use super::checks::{CHECKS, Check, CheckRole};
-use super::diagnosis::{Diagnosis, SCHEDULER, Symptom};
+use super::checks::{CheckId, CheckRole, Symptom};
+use super::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
+use super::identity::ProblemTopic;
 use super::links::ProblemLinks;
-use super::supply::Supply;
 use super::targets::CheckTarget;
-use super::view::ClusterView;
-use super::{Problem, ProblemObject, ProblemSeverity};
+use super::view::{CheckedObject, ClusterView};
+use super::{Mark, Problem, ProblemObject, ProblemSeverity};
 use crate::acts::{job_name, short};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
 use crate::shell;
-use crate::words::Tense;
+use crate::types::Index;
 
-/// A position in [`CHECKS`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct CheckId(usize);
-
-impl CheckId {
-    pub fn get(self) -> &'static dyn Check {
-        CHECKS[self.0]
-    }
-
-    pub fn role(self) -> CheckRole {
-        self.get().role()
-    }
-}
-
-/// What the open problems of a job say of its allocations.
+/// What the checks need to know of a job's open problems.
 #[derive(Clone, Copy, Default)]
 pub(super) struct OpenProblems {
-    pub is_short: bool,
-    /// One of them says why, although garbage collection has removed its symptom.
+    pub has_outage: bool,
+    /// The outage's problem says why the job is short, although garbage collection has removed the symptom.
     pub is_explained: bool,
+    pub stalled_since: Option<Mark>,
+    /// A failed deployment or a rollback is a problem of its own.
+    pub has_deployment_problem: bool,
+    /// A symptom that may explain a shortfall is a problem of its own, because the job lacked nothing when it appeared.
+    pub has_earlier_symptom: bool,
+    /// The start of the rollback that is a stage of the job's current or last outage.
+    pub rollback_in_outage: Option<Index>,
 }
 
 /// One check's symptom in one target.
 pub(super) struct CheckResult<'e> {
     pub check: CheckId,
-    /// Another check says why the job lacks allocations.
-    pub is_explained: bool,
+    /// The symptom says why a job lacks working allocations.
+    is_about_allocations: bool,
     target: &'e CheckTarget,
     cluster: &'e ClusterView<'e>,
     job: Option<&'e CheckedJob<'e>>,
-    symptom: Symptom<'e>,
+    diagnosis: LazyDiagnosis<'e>,
 }
 
-/// A symptom in words. The `text` of its problem is empty.
+/// One symptom, and the problem that it would be on its own. That problem has no facts and no text.
 #[derive(Clone)]
 pub(super) struct Description {
     pub problem: Problem,
     /// `web`, `node birch`.
     pub subject: String,
-    pub present: String,
-    /// What follows `present` while the allocations exist.
-    pub scope: String,
-    pub past: String,
+    pub symptom: Symptom,
+    pub last_seen: Option<Mark>,
     pub extent: usize,
     pub wants_counts: bool,
 }
@@ -67,46 +60,60 @@ pub(super) fn run_checks(
     open: OpenProblems,
     take: &mut dyn FnMut(CheckResult<'_>),
 ) {
+    static IN_ORDER: LazyLock<Vec<CheckId>> = LazyLock::new(|| {
+        let mut checks = CheckId::ALL.to_vec();
+        checks.sort_by_key(|check| check.info().role);
+        checks
+    });
     let job = match target {
-        CheckTarget::Job(key) => {
-            cluster.state.job(key).map(|row| CheckedJob { was_short: open.is_short, ..CheckedJob::new(cluster, row) })
-        }
+        CheckTarget::Job(key) => cluster.state.job(key).map(|row| CheckedJob { open, ..CheckedJob::new(cluster, row) }),
         _ => None,
     };
-    let ask = |check: &dyn Check| match target {
-        CheckTarget::Job(_) => check.job(job.as_ref()?),
-        CheckTarget::Node(id) => check.node(cluster.node(id)?),
-        CheckTarget::Scheduler => check.scheduler(cluster),
-        CheckTarget::Row(table, key) => check.row(key, cluster.state.row(*table, key)?, cluster),
-        CheckTarget::Token(accessor) => check.token(cluster.tracker.tokens.get(accessor)?, cluster),
-        CheckTarget::Servers => check.servers(cluster),
+    let object = match target {
+        CheckTarget::Job(_) => job.as_ref().map(CheckedObject::Job),
+        CheckTarget::Node(id) => cluster.node(id).map(CheckedObject::Node),
+        CheckTarget::Scheduler => Some(CheckedObject::Scheduler),
+        CheckTarget::Row(table, key) => cluster.state.row(*table, key).map(|row| CheckedObject::Row(key, row)),
+        CheckTarget::Token(accessor) => cluster.tracker.tokens.get(accessor).map(CheckedObject::Token),
+        CheckTarget::Servers => Some(CheckedObject::Servers),
     };
-    let mut is_explained = false;
-    for (position, check) in CHECKS.iter().enumerate() {
+    let Some(object) = object else { return };
+    let mut is_explained = open.is_explained;
+    for &check in IN_ORDER.iter() {
         if let Some(job) = &job {
-            job.is_explained.set(is_explained || (open.is_explained && check.role() == CheckRole::LastResort));
+            job.is_explained.set(is_explained);
         }
-        if let Some(symptom) = ask(*check) {
-            take(CheckResult { check: CheckId(position), is_explained, target, cluster, job: job.as_ref(), symptom });
-            is_explained |= check.role() != CheckRole::Other;
+        if let Some(diagnosis) = check.run(object, cluster) {
+            let is_about_allocations = match check.info().role {
+                CheckRole::Deployment => job.as_ref().is_some_and(CheckedJob::has_failed_deployment_in_outage),
+                CheckRole::MayExplainShortfall => {
+                    job.as_ref().is_some_and(|job| job.is_child() || (job.is_short() && !open.has_earlier_symptom))
+                }
+                role => role.is_about_allocations(),
+            };
+            take(CheckResult { check, is_about_allocations, target, cluster, job: job.as_ref(), diagnosis });
+            is_explained |= is_about_allocations;
         }
     }
 }
 
-/// How much of the target runs, if it is a job.
-pub(super) fn supply(target: &CheckTarget, cluster: &ClusterView<'_>) -> Option<Supply> {
-    let CheckTarget::Job(key) = target else { return None };
-    Supply::of(cluster.state.job(key)?, cluster.tracker.job(key))
-}
-
 impl CheckResult<'_> {
+    pub fn topic(&self) -> ProblemTopic {
+        // The runs of a parent are listed together, and each can have another symptom, so their symptoms stay apart.
+        match self.is_about_allocations && !self.job.is_some_and(CheckedJob::is_child) {
+            true => ProblemTopic::Outage,
+            false => ProblemTopic::Check(self.check),
+        }
+    }
+
     /// The namespace and the name under which the problem is listed.
     pub fn object(&self) -> RowKey {
         let tracker = self.cluster.tracker;
         match self.target {
             CheckTarget::Scheduler => global(SCHEDULER),
             CheckTarget::Servers => global("servers"),
-            CheckTarget::Node(id) => global(tracker.nodes.get(id).map_or("", |node| &node.name)),
+            CheckTarget::Node(id) if self.check.info().is_listed_by_id => global(&short(id)),
+            CheckTarget::Node(id) => global(self.cluster.health.nodes.get(id).map_or("", |node| &node.name)),
             CheckTarget::Token(accessor) => global(
                 tracker
                     .tokens
@@ -131,15 +138,14 @@ impl CheckResult<'_> {
         }
     }
 
-    /// Finding the cause takes time, so only a problem that opens gets one.
+    /// Finding the cause takes time, so only a new symptom gets one.
     pub fn describe(self, is_new: bool) -> Description {
         let (object, object_kind) = (self.object(), self.target.kind());
         let Diagnosis {
             severity,
-            scope,
-            outlook,
             since,
-            text,
+            symptom,
+            last_seen,
             extent,
             cause,
             next,
@@ -148,13 +154,13 @@ impl CheckResult<'_> {
             mut place,
             needs,
             wants_counts,
-        } = (self.symptom)();
+        } = (self.diagnosis)();
         let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));
         let (subject, history_of) = match (self.target, object_kind) {
             (CheckTarget::Job(key), _) => (job_name(key), object.to_string()),
             (CheckTarget::Node(id), _) => {
                 evidence.nodes.push(id.to_string());
-                place = self.cluster.tracker.nodes.get(id).map(|node| self.cluster.place_of_node(node));
+                place = self.cluster.health.nodes.get(id).map(|node| self.cluster.place_of_node(node));
                 (format!("node {}", object.id), short(id))
             }
             (CheckTarget::Token(accessor), _) => {
@@ -169,15 +175,12 @@ impl CheckResult<'_> {
             _ => ("the scheduler".to_owned(), "--all".to_owned()),
         };
         evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
-        for ids in [&mut evidence.allocations, &mut evidence.nodes] {
-            ids.sort();
-            ids.dedup();
-        }
-        let job = self.job.filter(|_| self.check.role() != CheckRole::Other);
-        let is_overdue = self.check.role() == CheckRole::ExplainsShortfall
+        evidence.tidy();
+        let job = self.job.filter(|_| self.is_about_allocations);
+        let is_overdue = self.check.info().role != CheckRole::LastResort
             && job.is_some_and(|job| !job.is_child() && job.is_overdue());
         let problem = Problem {
-            check: self.check.get().name().to_owned(),
+            check: self.check.name().to_owned(),
             severity: if is_overdue { ProblemSeverity::Error } else { severity },
             open: true,
             namespace: Some(object.namespace.to_string()).filter(|namespace| !namespace.is_empty()),
@@ -191,18 +194,12 @@ impl CheckResult<'_> {
             cause: is_new.then(cause).flatten(),
             next: if next.is_empty() { format!("raftscope history {}", shell::quote(&history_of)) } else { next },
             evidence,
+            stages: Vec::new(),
+            shortfall: None,
             id: String::new(),
             incident: String::new(),
             links: ProblemLinks { error, place, needs, ..ProblemLinks::default() },
         };
-        Description {
-            problem,
-            subject,
-            present: text(Tense::Present),
-            past: text(Tense::Past) + &scope,
-            scope: scope + &outlook,
-            extent,
-            wants_counts,
-        }
+        Description { problem, subject, symptom, last_seen, extent, wants_counts }
     }
 }

@@ -5,21 +5,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::{SignedDuration, Timestamp};
+
 use super::Mark;
-use super::problem::SECOND;
 use super::targets::CheckTarget;
-use super::tracker::Tracker;
+use crate::health::HealthRecord;
 use crate::types::JobKey;
 
 /// A job that takes more steps than this to examine waits for a number of changes in proportion, or for some time.
 const FEW: usize = 100;
 const STEPS_PER_CHANGE: usize = 8;
-const LONGEST_WAIT: i64 = 5 * SECOND;
+const LONGEST_WAIT: SignedDuration = SignedDuration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct Schedule {
-    /// What to examine again when the log's time has passed so many unix nanoseconds.
-    rechecks: BTreeSet<(i64, CheckTarget)>,
+    /// What to examine again when the log's time has passed this time.
+    rechecks: BTreeSet<(Timestamp, CheckTarget)>,
     postponed: BTreeMap<JobKey, Postponement>,
 }
 
@@ -35,13 +36,13 @@ pub(super) struct Agenda {
 }
 
 impl Schedule {
-    pub fn recheck(&mut self, time: i64, target: &CheckTarget) {
+    pub fn recheck(&mut self, time: Timestamp, target: &CheckTarget) {
         self.rechecks.insert((time, target.clone()));
     }
 
     /// The jobs that have changed since they were last examined, and what has become due since the last entry.
     pub fn outstanding(&self, now: Mark) -> BTreeSet<CheckTarget> {
-        let due = self.rechecks.iter().take_while(|(time, _)| Some(*time) <= now.nanos());
+        let due = self.rechecks.iter().take_while(|(time, _)| Some(*time) <= now.time);
         due.map(|(_, target)| target.clone()).chain(self.postponed.keys().cloned().map(CheckTarget::Job)).collect()
     }
 
@@ -50,15 +51,15 @@ impl Schedule {
     }
 
     /// `touched` has a job once for each change.
-    pub fn agenda(&mut self, mut touched: Vec<CheckTarget>, tracker: &Tracker, now: Mark) -> Agenda {
-        while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= now.nanos()) {
+    pub fn agenda(&mut self, mut touched: Vec<CheckTarget>, health: &HealthRecord, now: Mark) -> Agenda {
+        while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= now.time) {
             touched.extend(self.rechecks.pop_first().map(|(_, target)| target));
         }
         touched.sort();
         let mut agenda = Agenda::default();
         for changes in touched.chunk_by(|a, b| a == b) {
             match changes.first() {
-                Some(CheckTarget::Job(key)) if self.postpones(key, changes.len(), tracker, now) => {
+                Some(CheckTarget::Job(key)) if self.postpones(key, changes.len(), health, now) => {
                     agenda.postponed.push(key.clone())
                 }
                 target => agenda.due.extend(target.cloned()),
@@ -67,23 +68,23 @@ impl Schedule {
         agenda
     }
 
-    fn postpones(&mut self, key: &JobKey, changes: usize, tracker: &Tracker, now: Mark) -> bool {
+    fn postpones(&mut self, key: &JobKey, changes: usize, health: &HealthRecord, now: Mark) -> bool {
         let (job, mut waiting) =
-            (tracker.job(key), self.postponed.remove(key).unwrap_or(Postponement { since: now, changes: 0 }));
+            (health.job(key), self.postponed.remove(key).unwrap_or(Postponement { since: now, changes: 0 }));
         let lacking: usize = job.allocs.groups.iter().map(|group| group.lacking.len()).sum();
-        let mut steps = job.allocs.unsettled.len() + job.allocs.misplaced.len() + lacking;
+        let mut steps =
+            job.allocs.unsettled.len() + job.allocs.misplaced.len() + job.allocs.restarting_often.len() + lacking;
         if job.unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) && job.allocs.working_on.len() > FEW {
-            steps += tracker.nodes.len();
+            steps += health.nodes.len();
         }
         waiting.changes += changes;
         let is_due = steps <= FEW
             || waiting.changes * STEPS_PER_CHANGE >= steps
             || job.submitted.index == now.index
-            || now.since(waiting.since) >= Some(LONGEST_WAIT);
+            || now.elapsed(waiting.since) >= Some(LONGEST_WAIT);
         if !is_due {
-            self.rechecks.extend(
-                waiting.since.nanos().map(|time| (time.saturating_add(LONGEST_WAIT), CheckTarget::Job(key.clone()))),
-            );
+            let due = waiting.since.after(LONGEST_WAIT.unsigned_abs()).time;
+            self.rechecks.extend(due.map(|time| (time, CheckTarget::Job(key.clone()))));
             self.postponed.insert(key.clone(), waiting);
         }
         !is_due

@@ -2,17 +2,23 @@
 
 use std::cell::Cell;
 
+use jiff::{SignedDuration, Timestamp};
+
 use super::Mark;
-use super::stored::StoredValues;
+use super::checked_job::{CheckedAlloc, CheckedJob};
 use super::tracker::Tracker;
-use super::tracker::acts::{ActTarget, RecentAct};
-use super::tracker::nodes::TrackedNode;
+use super::tracker::tokens::TrackedToken;
 use crate::acts::senders::Senders;
 use crate::acts::short;
 use crate::entry::body::details::{AllocDetails, EvalDetails};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Node};
 use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableRow};
+use crate::health::HealthRecord;
+use crate::health::acts::{ActTarget, RecentAct};
+use crate::health::nodes::TrackedNode;
+use crate::health::stored::StoredValues;
 use crate::types::Index;
 
 /// What changed the state.
@@ -27,12 +33,13 @@ pub(super) enum Occasion {
 
 pub(super) struct ClusterView<'e> {
     pub state: &'e State,
+    pub health: &'e HealthRecord,
     pub tracker: &'e Tracker,
     pub stored: &'e StoredValues<'e>,
     pub senders: &'e Senders<'e>,
     pub now: Mark,
     pub occasion: Occasion,
-    pub recheck: Cell<Option<i64>>,
+    pub recheck: Cell<Option<Timestamp>>,
     /// How many jobs the search for a cause has passed through.
     pub chain_length: Cell<usize>,
 }
@@ -42,6 +49,17 @@ pub(super) struct CheckedNode<'e> {
     pub cluster: &'e ClusterView<'e>,
     pub row: &'e Node,
     pub tracked: &'e TrackedNode,
+}
+
+/// The object that a check looks at.
+#[derive(Clone, Copy)]
+pub(super) enum CheckedObject<'e> {
+    Job(&'e CheckedJob<'e>),
+    Node(CheckedNode<'e>),
+    Scheduler,
+    Row(&'e RowKey, &'e TableRow),
+    Token(&'e TrackedToken),
+    Servers,
 }
 
 impl<'e> ClusterView<'e> {
@@ -55,6 +73,7 @@ impl<'e> ClusterView<'e> {
     ) -> Self {
         ClusterView {
             state,
+            health: &tracker.health,
             tracker,
             stored,
             senders,
@@ -65,22 +84,27 @@ impl<'e> ClusterView<'e> {
         }
     }
 
-    /// Whether the log's time is `nanos` past the mark. If not yet, the target is examined again when it is.
-    pub fn has_passed(&self, nanos: i64, mark: Mark) -> bool {
-        let Some(due) = mark.nanos().map(|time| time.saturating_add(nanos)) else { return false };
-        let has_passed = self.now.nanos().is_some_and(|now| now >= due);
+    /// Whether the log's time is `time` past the mark. If it is not yet, the target is examined again when it is.
+    pub fn has_passed(&self, time: SignedDuration, mark: Mark) -> bool {
+        let Some(due) = mark.time.and_then(|start| start.checked_add(time).ok()) else { return false };
+        let has_passed = self.now.time.is_some_and(|now| now >= due);
         if !has_passed {
             self.recheck.set(Some(self.recheck.get().map_or(due, |earlier| earlier.min(due))));
         }
         has_passed
     }
 
-    /// The same for a state that a snapshot shows. If nothing shows its start, it may have lasted for any time.
-    pub fn has_lasted(&self, nanos: i64, since: Mark) -> bool {
-        since == self.tracker.replayed_from.at_the_latest() || self.has_passed(nanos, since)
+    /// Whether the log's time has reached the mark. If it has not, the target is examined again when it does.
+    pub fn has_come(&self, mark: Mark) -> bool {
+        self.has_passed(SignedDuration::ZERO, mark)
     }
 
-    pub fn take_recheck(&self) -> Option<i64> {
+    /// Whether a state has lasted for `time`. If a snapshot shows the state but not its start, it may have.
+    pub fn has_lasted(&self, time: SignedDuration, since: Mark) -> bool {
+        since == self.health.replayed_from.at_the_latest() || self.has_passed(time, since)
+    }
+
+    pub fn take_recheck(&self) -> Option<Timestamp> {
         self.recheck.take()
     }
 
@@ -109,13 +133,17 @@ impl<'e> ClusterView<'e> {
 
     /// The request that gave a deployment its status.
     pub fn status_change(&self, deployment: &Deployment) -> RecentAct {
-        let logged = self.tracker.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
+        let logged = self.health.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
         let at = self.onset(deployment.indexes.modify, deployment.modify_time);
         logged.unwrap_or(RecentAct::anonymous(at))
     }
 
+    pub fn alloc(&self, id: &Id) -> Option<CheckedAlloc<'e>> {
+        Some(CheckedAlloc { row: self.state.alloc(id)?, tracked: self.health.alloc(id) })
+    }
+
     pub fn node(&'e self, id: &Id) -> Option<CheckedNode<'e>> {
-        Some(CheckedNode { cluster: self, row: self.state.node(id)?, tracked: self.tracker.nodes.get(id)? })
+        Some(CheckedNode { cluster: self, row: self.state.node(id)?, tracked: self.health.nodes.get(id)? })
     }
 
     pub fn nodes(&'e self) -> impl Iterator<Item = CheckedNode<'e>> {
@@ -124,13 +152,13 @@ impl<'e> ClusterView<'e> {
 
     /// The name of a node that may be gone; its short ID if no act has the name.
     pub fn former_name(&self, id: &Id) -> String {
-        let purge = || self.tracker.acts.deletion(&ActTarget::Node(id.clone()))?.node_name();
-        self.tracker.nodes.get(id).map(|node| &*node.name).or_else(purge).map_or_else(|| short(id), str::to_owned)
+        let purge = || self.health.acts.deletion(&ActTarget::Node(id.clone()))?.node_name();
+        self.health.nodes.get(id).map(|node| &*node.name).or_else(purge).map_or_else(|| short(id), str::to_owned)
     }
 
     /// The name of the allocation's node, which may be gone.
     pub fn host_of(&self, alloc: &Alloc) -> String {
-        let name = match self.tracker.nodes.get(&alloc.node_id) {
+        let name = match self.health.nodes.get(&alloc.node_id) {
             Some(node) => node.name.clone(),
             None => self.stored.value(alloc.origin).read::<AllocDetails<'_>>().node_name.into(),
         };

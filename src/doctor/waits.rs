@@ -1,14 +1,19 @@
 //! What an allocation that has not started waits for, by the last events of its tasks.
 
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
 use super::Mark;
 use super::checked_job::{CheckedAlloc, CheckedJob};
 use super::links::SharedError;
-use super::needs::TaskStage;
 use crate::acts::short;
 use crate::acts::tasks::TaskWait;
+use crate::health::needs::TaskStage;
 use crate::types::Index;
 use crate::words::{Tense, times};
 
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum AllocWait {
     Unreported {
         alloc: String,
@@ -16,10 +21,12 @@ pub(super) enum AllocWait {
     Unstarted {
         alloc: String,
     },
-    /// With a task of it that still runs.
     Predecessor {
         alloc: String,
+        /// A task of the predecessor that still runs.
         task: Option<String>,
+        /// What the client said when it began to stop the predecessor.
+        message: Option<String>,
     },
     Prestart {
         task: String,
@@ -27,7 +34,7 @@ pub(super) enum AllocWait {
     },
     Restart {
         task: String,
-        due: Mark,
+        due: Option<Timestamp>,
         is_routine: bool,
     },
     Step {
@@ -48,7 +55,7 @@ impl AllocWait {
             let task = own.name.to_string();
             match &own.pending {
                 Some(TaskWait::Restart { due, is_routine }) => {
-                    return AllocWait::Restart { task, due: Mark::at(Index(0), *due), is_routine: *is_routine };
+                    return AllocWait::Restart { task, due: Mark::at(Index(0), *due).time, is_routine: *is_routine };
                 }
                 // The client has not begun with this task. Its last event can only be a passed deadline.
                 Some(TaskWait::Step(_)) if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}
@@ -61,15 +68,15 @@ impl AllocWait {
                 Some(TaskWait::Turn) | None => {}
             }
         }
-        let previous = job.cluster.state.alloc(&alloc.row.previous).filter(|previous| !previous.is_client_terminal());
+        let previous = job.cluster.alloc(&alloc.row.previous).filter(|previous| !previous.row.is_client_terminal());
         if let Some(previous) = previous.filter(|previous| {
-            !alloc.tracked.has_run && previous.is_server_terminal() && previous.node_id == alloc.row.node_id
+            !alloc.tracked.has_run && previous.row.is_server_terminal() && previous.row.node_id == alloc.row.node_id
         }) {
-            let running =
-                job.cluster.tracker.alloc(&previous.id).tasks.iter().find(|task| task.running_since.is_some());
+            let running = previous.tracked.tasks.iter().find(|task| task.running_since.is_some());
             return AllocWait::Predecessor {
-                alloc: short(&previous.id),
+                alloc: short(&previous.row.id),
                 task: running.map(|task| task.name.to_string()),
+                message: job.kill_message(previous),
             };
         }
         match pending().next().zip(prestart) {
@@ -88,19 +95,20 @@ impl AllocWait {
             AllocWait::Unstarted { alloc } => {
                 format!("its client {has} received allocation {alloc}, but not started its tasks")
             }
-            AllocWait::Predecessor { alloc, task } => {
+            AllocWait::Predecessor { alloc, task, message } => {
                 let task = task
                     .as_ref()
                     .map(|task| format!(", whose task {task} still {}", tense.pick("runs", "ran")))
                     .unwrap_or_default();
-                format!("it {waits} for the end of its previous allocation {alloc}{task}")
+                let message = message.as_ref().map(|message| format!(" (\"{message}\")")).unwrap_or_default();
+                format!("it {waits} for the end of its previous allocation {alloc}{task}{message}")
             }
             AllocWait::Prestart { task, prestart } => {
                 format!("task {task} {waits} for the prestart task {prestart} to finish")
             }
             AllocWait::Restart { task, due, is_routine } => {
                 let exit = if *is_routine { "exited with 0, and " } else { "" };
-                let time = due.time.map(|time| format!(" at {}", times::in_utc(time))).unwrap_or_default();
+                let time = due.map(|time| format!(" at {}", times::in_utc(time))).unwrap_or_default();
                 format!("task {task} {exit}{waits} for its restart{time}")
             }
             AllocWait::Step { task, message } => format!("the last event of task {task} {} \"{message}\"", tense.is()),

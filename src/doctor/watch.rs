@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::checks::{family, wrong_count};
+use super::checks::wrong_count;
 use super::quiet::{QuietClock, QuietTime};
 use super::{Doctor, DoctorReport, Problem};
 use crate::audit::fault::Fault;
@@ -55,7 +55,7 @@ impl IncidentWatch {
     /// Takes what is known of the time before the replay, in place of what the watch remembers of it.
     pub(crate) fn inherit(&mut self, mut known: Vec<Problem>) {
         known.retain(|problem| problem.since.index <= self.base);
-        let had_ended = |problem: &Problem| problem.until.is_some_and(|until| until.index <= self.base);
+        let had_ended = |problem: &Problem| problem.closed().is_some_and(|closed| closed <= self.base);
         // Wrong counts, and the problems of an older ledger, have no ID yet.
         known.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
         let (ended, inherited): (Vec<_>, _) = known.into_iter().partition(had_ended);
@@ -108,12 +108,13 @@ impl IncidentWatch {
 
     /// Gives each problem whose start this replay lacks the ID, start and cause that were known before.
     fn continue_inherited(&mut self, problems: &mut [Problem]) {
-        let key = |one: &Problem| (family(&one.check).to_owned(), one.namespace.clone(), one.object.clone());
-        let mut inherited: HashMap<_, _> = self.inherited.drain(..).map(|known| (key(&known), known)).collect();
+        // An older ledger can have several problems for one outage. The oldest of them goes on.
+        self.inherited.sort_by_key(|known| std::cmp::Reverse(known.since.index));
+        let mut inherited: HashMap<_, _> = self.inherited.drain(..).map(|known| (known.key(), known)).collect();
         for problem in problems {
             if !inherited.is_empty()
                 && (problem.since.index <= self.base || problem.since.or_earlier)
-                && let Some(known) = inherited.remove(&key(problem))
+                && let Some(known) = inherited.remove(&problem.key())
             {
                 self.continued.insert(problem.id.clone(), known);
             }

@@ -3,20 +3,9 @@
 use std::collections::HashSet;
 
 use super::printed::PrintedLines;
-use crate::doctor::{Mark, Problem};
+use crate::doctor::{Mark, Problem, ProblemKey};
 use crate::follow::StartCause;
 use crate::types::Index;
-
-#[derive(PartialEq, Eq, Hash)]
-struct ProblemKey {
-    check: String,
-    namespace: Option<String>,
-    object: String,
-}
-
-fn key(problem: &Problem) -> ProblemKey {
-    ProblemKey { check: problem.check.clone(), namespace: problem.namespace.clone(), object: problem.object.clone() }
-}
 
 pub struct ProblemFeed {
     open: PrintedLines<ProblemKey, Problem>,
@@ -35,7 +24,7 @@ impl ProblemFeed {
     pub fn start_over(&mut self, cause: StartCause) {
         // A problem is never retracted. It stays open until a replay lacks it.
         for problem in self.open.start_over(cause) {
-            self.open.insert(key(&problem), Index(0), problem);
+            self.open.insert(problem.key(), Index(0), problem);
         }
     }
 
@@ -43,28 +32,24 @@ impl ProblemFeed {
         let (open, mut news): (Vec<_>, Vec<_>) = problems.into_iter().partition(|problem| problem.open);
         let (heard, told) = (self.open.heard(), std::mem::take(&mut self.ended_early));
         news.retain(|problem| {
-            let until = problem.until.unwrap_or(now).index;
+            let until = problem.closed().unwrap_or(now.index);
             if now.index != heard {
                 return until > heard && !told.contains(&problem.id);
             }
-            let was_open = self.open.get(&key(problem)).is_some_and(|known| known.id == problem.id);
+            let was_open = self.open.get(&problem.key()).is_some_and(|known| known.id == problem.id);
             let is_news = was_open && open.iter().all(|other| other.id != problem.id);
             self.ended_early.extend((is_news || told.contains(&problem.id)).then(|| problem.id.clone()));
             is_news
         });
-        let [ended, listed] = [&news, &open].map(|problems| problems.iter().map(key).collect::<HashSet<_>>());
+        let [ended, listed] = [&news, &open].map(|problems| problems.iter().map(Problem::key).collect::<HashSet<_>>());
         self.open.remove_if(|key, _| ended.contains(key));
-        let ids: HashSet<String> = news.iter().chain(&open).map(|problem| problem.id.clone()).collect();
-        // One that goes on under another check has not ended.
-        for mut gone in
-            self.open.remove_if(|key, _| !listed.contains(key)).into_iter().filter(|gone| !ids.contains(&gone.id))
-        {
+        for mut gone in self.open.remove_if(|key, _| !listed.contains(key)) {
             (gone.open, gone.until) = (false, Some(Mark { or_earlier: true, ..now }));
             news.push(gone);
         }
         for problem in open {
-            let known = self.open.insert(key(&problem), now.index, problem.clone());
-            if known.is_none_or(|known| known.severity != problem.severity) {
+            let known = self.open.insert(problem.key(), now.index, problem.clone());
+            if known.is_none_or(|known| (known.severity, &known.check) != (problem.severity, &problem.check)) {
                 news.push(problem);
             }
         }

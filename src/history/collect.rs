@@ -7,6 +7,7 @@ use super::Wanted;
 use super::error_text::{ErrorFit, ErrorText};
 use super::live::Announced;
 use super::revisions::SummaryRevisions;
+use super::shortfalls::Shortfalls;
 use super::stretches::{Causes, Folding, Summaries};
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Namesakes;
@@ -15,6 +16,8 @@ use crate::entry::message_type::known_type;
 use crate::entry::split;
 use crate::evidence::{Evidence, Record};
 use crate::fsm::state::State;
+use crate::health::RecordCoverage;
+use crate::health::outages::ShortfallQueue;
 use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::restarts::Collector;
@@ -33,6 +36,7 @@ pub struct ActHistory<'b> {
     /// Where the replay ends.
     pub(super) horizon: Horizon,
     pub(super) restarts: Collector,
+    pub(super) shortfalls: Shortfalls<'b>,
     pub(super) causes: Causes,
     pub(super) announced: Announced,
     /// Only for a ledger.
@@ -40,7 +44,11 @@ pub struct ActHistory<'b> {
 }
 
 impl<'b> ActHistory<'b> {
-    pub(super) fn around(reader: ActReader<'b>) -> Self {
+    pub(super) fn around(reader: ActReader<'b>, bodies: &'b dyn Bodies) -> Self {
+        let mut shortfalls = Shortfalls::default();
+        if reader.scope >= Scope::Job {
+            shortfalls.record(RecordCoverage::AllJobs, bodies);
+        }
         let (acts, restarts, causes, announced) = Default::default();
         let horizon = Horizon::Log;
         ActHistory {
@@ -51,6 +59,7 @@ impl<'b> ActHistory<'b> {
             folding: Folding::Restarts,
             horizon,
             restarts,
+            shortfalls,
             causes,
             announced,
             revisions: None,
@@ -59,7 +68,7 @@ impl<'b> ActHistory<'b> {
 
     /// For every entry in the log of `replay`, which has not run yet. Acts beyond `scope` are left out.
     pub fn of_log(replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
-        let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope));
+        let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope), bodies);
         history.collect();
         history
     }
@@ -68,6 +77,9 @@ impl<'b> ActHistory<'b> {
     pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let mut history = ActHistory::with_older_acts(wanted.subject.as_ref(), replay, bodies, wanted.scope());
         history.folding = Folding::of(wanted, replay.since().unwrap_or_default());
+        if let Some(Subject::Job(job)) = &wanted.subject {
+            history.shortfalls.record(RecordCoverage::OneJob(job.clone()), bodies);
+        }
         if replay.holdings.bounds.is_some_and(|(_, last)| replay.range.1 < last) {
             history.horizon = Horizon::Range;
         }
@@ -80,9 +92,14 @@ impl<'b> ActHistory<'b> {
         ActHistory { revisions: Some(SummaryRevisions::default()), ..history }
     }
 
+    /// Returns the queue from which the history takes its shortfalls. A doctor that hears each entry first must fill it.
+    pub(crate) fn share_shortfalls(&mut self) -> ShortfallQueue {
+        self.shortfalls.share()
+    }
+
     /// Begins with what the base shows of `subject`, or of the versions of all jobs, if the log lacks the entries.
     fn with_older_acts(subject: Option<&Subject>, replay: &Replay, bodies: &'b dyn Bodies, scope: Scope) -> Self {
-        let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope));
+        let mut history = ActHistory::around(ActReader::of_log(replay, bodies, scope), bodies);
         history.reader.before_log(replay.state(), subject);
         history.collect();
         history
@@ -175,6 +192,7 @@ impl Subscriber for ActHistory<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         if self.reader.reaches(index) {
             self.restarts.base(state, index, term);
+            self.shortfalls.load(state, index);
         }
         self.reader.base(state, index, term);
         self.collect();
@@ -182,18 +200,21 @@ impl Subscriber for ActHistory<'_> {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.restarts.rebase(rebased);
+        self.shortfalls.load(rebased.state, rebased.index);
         self.reader.rebase(rebased);
         self.collect();
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
         self.restarts.restore(restored);
+        self.shortfalls.load(restored.state, restored.index);
         self.reader.restore(restored);
         self.collect();
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
         self.restarts.entry(entry);
+        self.shortfalls.entry(&entry);
         self.reader.entry(entry);
         if self.reader.scope >= Scope::Job {
             entry.net.deployments.iter().filter_map(|row| row.after).for_each(|after| self.causes.deployment(after));

@@ -18,7 +18,6 @@ pub(crate) struct DrainedStretches {
 /// What [`ActHistory::news`] has said of stretches.
 #[derive(Default)]
 pub(super) struct Announced {
-    shortfalls_until: Index,
     /// The ID and last entry of each restart.
     restarts: HashSet<(String, Index)>,
 }
@@ -39,7 +38,7 @@ impl ActHistory<'_> {
     pub fn news(&mut self, state: &State) -> Vec<Act> {
         let mut acts = std::mem::take(&mut self.acts);
         if self.reader.scope >= Scope::Job {
-            acts.extend(self.shortfall_edges(self.announced.shortfalls_until));
+            acts.extend(self.take_shortfall_edges());
             let mut restarts = HashSet::new();
             for restart in self.wanted_restarts(None).iter().filter(|restart| !restart.goes_on()) {
                 let key = (restart.id.clone(), restart.last);
@@ -48,7 +47,7 @@ impl ActHistory<'_> {
                 }
                 restarts.insert(key);
             }
-            self.announced = Announced { shortfalls_until: self.restarts.now().index, restarts };
+            self.announced = Announced { restarts };
             acts.sort_by_key(Act::index);
         }
         self.forget_settled(state);
@@ -59,7 +58,12 @@ impl ActHistory<'_> {
         if !self.restarts.forget_settled(state) {
             return false;
         }
-        let shortfalls = self.restarts.shortfalls(None);
+        // A line says how the deployment that caused it ended, and a job restart stands for the lines within it.
+        let restarted: HashSet<_> = self.restarts.restarted_jobs().collect();
+        self.shortfalls.forget_settled(|job| {
+            restarted.contains(job) || state.deployments_of(job).any(|deployment| deployment.is_active())
+        });
+        let shortfalls = self.shortfalls.lines(None);
         let lost: HashSet<_> =
             shortfalls.iter().filter_map(|(_, shortfall)| Some(&shortfall.loss.as_ref()?.object)).collect();
         self.reader.forget_unused(state, self.restarts.now().index, |node| lost.contains(node));

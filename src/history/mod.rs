@@ -10,13 +10,13 @@ mod error_text;
 mod error_words;
 mod event_id;
 mod fold;
-mod idle;
 mod live;
 #[doc(hidden)]
 pub mod panic;
 mod rendered;
 pub(crate) mod revisions;
 pub(crate) mod search;
+mod shortfalls;
 mod stretches;
 pub mod subject;
 mod wanted;
@@ -38,8 +38,6 @@ pub(crate) use error_text::{ErrorText, best_fitting};
 pub use event_id::EventId;
 #[doc(hidden)]
 pub use fold::{Folded, fold};
-#[doc(hidden)]
-pub use idle::{IdleJob, IdleWatch};
 pub use rendered::{Drained, History, Stretch};
 pub(crate) use stretches::{Folding, Summaries, SummedUp};
 pub use wanted::{EventTest, Wanted};

@@ -44,7 +44,7 @@ pub struct Drained {
 impl<'b> History<'b> {
     /// For the entries after the base. `bodies` are those of the replayed log. Events beyond `scope` are left out.
     pub fn new(bodies: &'b dyn Bodies, scope: Scope) -> Self {
-        History::of(ActHistory::around(ActReader::new(bodies, scope)))
+        History::of(ActHistory::around(ActReader::new(bodies, scope), bodies))
     }
 
     /// For every entry in the log of `replay`, which has not run yet.

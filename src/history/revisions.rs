@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashMap};
 use super::ActHistory;
 use crate::acts::{Act, ActSummary, Action};
 use crate::entry::message::Message;
+use crate::health::thresholds::TIME_TO_START;
 use crate::replay::Replayed;
-use crate::restarts::counts::STARTING;
 use crate::types::{Index, JobKey};
 
 /// A restart or shortfall as it was from the entry `known` to the entry before `superseded`.
@@ -27,7 +27,7 @@ pub(crate) struct SummaryRevisions {
     pub superseded: Vec<SummaryRevision>,
     current: HashMap<JobKey, Vec<CurrentSummary>>,
     /// A slow start becomes a shortfall when the log's time has passed so many unix nanoseconds.
-    due: BTreeSet<(i64, JobKey)>,
+    due: BTreeSet<(i128, JobKey)>,
     /// Jobs with a restart whose ending can change with time.
     restarting: BTreeSet<JobKey>,
 }
@@ -61,8 +61,8 @@ impl SummaryRevisions {
         };
         let mut jobs: BTreeSet<JobKey> = touched.filter(can_have_any).cloned().collect();
         if let Some(time) = now.time {
-            self.due.extend(jobs.iter().map(|job| (time.saturating_add(STARTING), job.clone())));
-            while self.due.first().is_some_and(|(due, _)| *due < time) {
+            self.due.extend(jobs.iter().map(|job| (i128::from(time) + TIME_TO_START.as_nanos(), job.clone())));
+            while self.due.first().is_some_and(|(due, _)| *due < time.into()) {
                 jobs.extend(self.due.pop_first().map(|(_, job)| job));
             }
         }

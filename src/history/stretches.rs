@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use super::shortfalls::{ShortfallEdge, ShortfallLine};
 use super::{ActHistory, Wanted};
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Sender;
@@ -12,8 +13,8 @@ use crate::acts::{
 use crate::fsm::id::Id;
 use crate::fsm::row::Deployment;
 use crate::fsm::state::State;
+use crate::health::outages::{Loss, LossKind};
 use crate::replay::clock::EntryTime;
-use crate::restarts::counts::{Loss, LossKind, Shortfall};
 use crate::restarts::runs::RunSenders;
 use crate::restarts::{Collector, Member, Moment, Restart, RestartKind, RestartStatus};
 use crate::types::{Index, JobKey};
@@ -161,7 +162,7 @@ impl Causes {
     }
 
     /// Keeps what can explain a later stretch, or one that the collector still has.
-    pub fn forget_unused(&mut self, collector: &Collector, shortfalls: &[(JobKey, Shortfall)], state: &State) {
+    pub fn forget_unused(&mut self, collector: &Collector, shortfalls: &[(JobKey, ShortfallLine)], state: &State) {
         let (allocs, writes) = (collector.restarted_allocs(), collector.driver_writes());
         self.interruptions.retain(|alloc, _| allocs.contains(alloc));
         self.variable_writers.keep_only(&writes);
@@ -176,7 +177,7 @@ impl Causes {
         self.rollouts.retain(|job, rollouts| {
             rollouts.retain(|id, rollout| {
                 let explains =
-                    |(of, shortfall): &(JobKey, Shortfall)| of == job && rollout.covers(shortfall.from.index);
+                    |(of, shortfall): &(JobKey, ShortfallLine)| of == job && rollout.covers(shortfall.from.index);
                 state.deployment(id).is_some() || shortfalls.iter().any(explains)
             });
             !rollouts.is_empty()
@@ -228,35 +229,32 @@ impl ActHistory<'_> {
         if self.reader.scope < Scope::Job {
             return stretches;
         }
-        for (job, shortfall) in self.restarts.shortfalls(job) {
+        for (job, shortfall) in self.shortfalls.lines(job) {
             let at = shortfall.from.index;
             if !restarts.iter().any(|restart| restart.job == job && (restart.first..=restart.last).contains(&at)) {
                 let course = match shortfall.until {
                     Some(_) => ShortfallCourse::Lasted { nanos: shortfall.lasted },
                     None => ShortfallCourse::Open(self.horizon),
                 };
-                let last = shortfall.until.unwrap_or(self.restarts.now()).index;
+                let last = shortfall.until.map_or(self.restarts.now().index, |until| until.index);
                 stretches.push(SummedUp { act: self.shortfall(&job, &shortfall, course), last });
             }
         }
         stretches
     }
 
-    /// An act for each beginning and each end of a shortfall after an entry.
-    pub(super) fn shortfall_edges(&self, after: Index) -> Vec<Act> {
-        let mut acts = Vec::new();
-        for (job, shortfall) in self.restarts.single_shortfalls() {
-            // Without a loss, only its length tells a shortfall from an ordinary start.
-            if shortfall.from.index > after && shortfall.loss.is_some() {
-                let began = self.shortfall(&job, &shortfall, ShortfallCourse::Began);
-                acts.push(Act { at: stamp(shortfall.from), ..began });
-            }
-            if let Some(until) = shortfall.until.filter(|until| until.index > after) {
-                let action = summary(&job, &shortfall, ShortfallCourse::Ended { nanos: shortfall.lasted }, None);
-                acts.push(Act::new(stamp(until), Sender::Unnamed, action));
-            }
-        }
-        acts
+    /// An act for each beginning and each end of a shortfall since the last call.
+    pub(super) fn take_shortfall_edges(&mut self) -> Vec<Act> {
+        let edges = std::mem::take(&mut self.shortfalls.edges);
+        let act = |ShortfallEdge { job, line }| match line.until {
+            None => Act { at: line.from, ..self.shortfall(&job, &line, ShortfallCourse::Began) },
+            Some(until) => Act::new(
+                until,
+                Sender::Unnamed,
+                summary(&job, &line, ShortfallCourse::Ended { nanos: line.lasted }, None),
+            ),
+        };
+        edges.into_iter().map(act).collect()
     }
 
     /// A restart as an act of its last step.
@@ -267,9 +265,9 @@ impl ActHistory<'_> {
         Act { at: stamp(last), ..self.restarted(restart) }
     }
 
-    fn shortfall(&self, job: &JobKey, shortfall: &Shortfall, course: ShortfallCourse) -> Act {
+    fn shortfall(&self, job: &JobKey, shortfall: &ShortfallLine, course: ShortfallCourse) -> Act {
         let act = |at, sender, cause| Act::new(at, sender, summary(job, shortfall, course, cause));
-        let at = stamp(shortfall.from);
+        let at = shortfall.from;
         let Some(Loss { kind, object }) = shortfall.loss.clone() else { return act(at, Sender::Server, None) };
         let (sender, cause) = match kind {
             LossKind::Drain => {
@@ -330,10 +328,18 @@ impl ActHistory<'_> {
     }
 }
 
-fn summary(job: &JobKey, shortfall: &Shortfall, course: ShortfallCourse, cause: Option<ShortfallCause>) -> Action {
-    let group = shortfall.group.as_deref().map(str::to_owned);
-    let least = RunningCount { running: shortfall.least, wanted: shortfall.wanted };
-    let summary = ShortfallSummary { group, least, times: shortfall.times, course, cause };
+fn summary(job: &JobKey, shortfall: &ShortfallLine, course: ShortfallCourse, cause: Option<ShortfallCause>) -> Action {
+    let ShortfallLine { fewest, has_varied, times, .. } = shortfall.clone();
+    let least = RunningCount { running: fewest.running, wanted: fewest.wanted };
+    let summary = ShortfallSummary {
+        group: fewest.group,
+        least,
+        counts_working: fewest.counts_working,
+        has_varied,
+        times,
+        course,
+        cause,
+    };
     Action::Summary(job.clone(), ActSummary::Shortfall(summary))
 }
 

@@ -1,4 +1,4 @@
-//! The revisions of problems. A problem can be reworded at every entry, so they are stored in compressed blocks.
+//! The revisions of problems. The facts of a problem can change at every entry, so they are stored in compressed blocks.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,16 +16,17 @@ const PER_BLOCK: usize = 256;
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct BlockKey {
     object: String,
+    /// `outage`, or the name of the check.
     check: String,
     namespace: Option<String>,
     since: i64,
 }
 
 impl BlockKey {
-    fn of(Problem { object, check, namespace, since, .. }: &Problem) -> Self {
+    fn of(problem @ Problem { object, namespace, since, .. }: &Problem) -> Self {
         BlockKey {
             object: object.clone(),
-            check: check.clone(),
+            check: if problem.links.facts.is_some() { problem.topic() } else { &problem.check }.to_owned(),
             namespace: namespace.clone(),
             since: int(since.index.0),
         }
@@ -71,17 +72,24 @@ pub(super) fn remove(conn: &Connection, first: i64, last: i64) -> Result<()> {
 /// A problem as the doctor described it after an entry; `None` if the doctor had not found it yet.
 pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Option<Problem>> {
     // A run that began later saw a later start. Another problem's revisions have that problem's start.
-    let sql = "SELECT block FROM problem_revision r
-                WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx <= ?4 AND (since_idx = ?5 OR (
-                      idx >= ?5 AND since_idx >= ?5 AND NOT EXISTS (
+    // An older schema filed the revisions of an outage under the check of that time.
+    let sql = "WITH same(name) AS (SELECT value FROM json_each(?7) UNION SELECT ?6)
+               SELECT block FROM problem_revision r
+                WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx <= ?4 AND (since_idx = ?5 OR (
+                      idx >= ?5 AND since_idx >= ?5 AND check_name IN (?2, ?6) AND NOT EXISTS (
                           SELECT 1 FROM problem
-                           WHERE object = ?1 AND check_name = ?2 AND namespace IS ?3 AND idx = r.since_idx)))
-                ORDER BY idx DESC, id DESC LIMIT 1";
-    let Problem { check, namespace, object, since, .. } = problem;
-    let blocks = conn.rows(sql, params![object, check, namespace, int(at.0), int(since.index.0)], block)?;
+                           WHERE object = ?1 AND check_name IN same AND namespace IS ?3 AND idx = r.since_idx)))
+                  AND (check_name IN (?2, ?6) OR ?8)
+                ORDER BY check_name IN (?2, ?6) DESC, idx DESC, id DESC LIMIT 1";
+    let Problem { check, namespace, object, since, links, .. } = problem;
+    let checks = serde_json::Value::from(problem.checks_of_topic()).to_string();
+    let (at_idx, since_idx) = (int(at.0), int(since.index.0));
+    let values = params![object, check, namespace, at_idx, since_idx, problem.topic(), checks, links.facts.is_some()];
+    let blocks = conn.rows(sql, values, block)?;
     let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem);
     Ok(then.map(|then| match then.since == *since {
-        true => then,
+        true if then.links.facts.is_none() => then,
+        true => Problem { id: problem.id.clone(), ..then },
         false => Problem { since: *since, cause: problem.cause.clone(), id: problem.id.clone(), ..then },
     }))
 }

@@ -229,10 +229,12 @@ CREATE TABLE unknown_token (
 CREATE TABLE health (
     id INTEGER PRIMARY KEY,
     idx INTEGER NOT NULL,      -- the entry or snapshot since which it holds
+    time TIMESTAMP,
     object_kind TEXT NOT NULL, -- job, node
     namespace TEXT NOT NULL,   -- empty for a node
     object TEXT NOT NULL,      -- the ID
-    condition TEXT NOT NULL,   -- healthy, starting, degraded, idle, …
+    condition TEXT NOT NULL,   -- working, deploying, starting, degraded, running, succeeded, failed, ended, parent,
+                               -- idle; for a node: ready, unready
     working INTEGER,           -- for a service or system job: how many allocations work, and how many it wants
     wanted INTEGER,
     facts TEXT NOT NULL        -- JSON, from which `raftscope doctor NAME` makes its verdict
@@ -262,6 +264,7 @@ CREATE TABLE problem (
 );
 CREATE INDEX problem_by_object ON problem (object, check_name, until_idx);
 CREATE INDEX problem_by_end ON problem (until_idx);
+CREATE INDEX problem_by_close ON problem (closed_idx);
 
 -- The time in the body of an entry that has none of its own, as before Nomad 1.3.
 CREATE TABLE entry_time (

@@ -72,8 +72,9 @@ impl<'b> Recorder<'b> {
         if options.keep_specs {
             writer.keep_specs(bodies);
         }
-        let (history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
+        let (mut history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
         doctor.keep_revisions();
+        doctor.share_shortfalls(history.share_shortfalls());
         let (wrong_counts, count_revisions, committed) = Default::default();
         Ok(Recorder {
             writer,
@@ -107,8 +108,9 @@ impl<'b> Recorder<'b> {
         })
     }
 
+    /// The doctor comes before the history, which takes its shortfalls from the doctor's record of health.
     fn subscribers(&mut self) -> [&mut dyn Subscriber; 3] {
-        [&mut self.writer, &mut self.history, &mut self.doctor]
+        [&mut self.writer, &mut self.doctor, &mut self.history]
     }
 
     /// Counts an entry. True if it is time for a handover.
@@ -125,6 +127,7 @@ impl<'b> Recorder<'b> {
         let mut revisions = self.doctor.take_revisions();
         revisions.append(&mut self.count_revisions.borrow_mut());
         self.writer.write_problem_revisions(revisions);
+        self.writer.write_health(self.doctor.take_standings());
     }
 
     /// Gives the writer the job restarts and shortfalls that have become final, and returns the others.

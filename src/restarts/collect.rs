@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::batches::{in_place, reschedule, restarts};
 use super::clock::{Clocks, SECOND};
-use super::counts::{Counts, JobCounts, Shortfall};
+use super::counts::{Counts, JobCounts};
 use super::driven::DriverRecords;
 use super::judge::Bench;
 use super::recorded::{self, Book};
@@ -141,16 +141,6 @@ impl Collector {
             list.sort_by(|a, b| (a.first, &a.job, a.kind).cmp(&(b.first, &b.job, b.kind)));
         }
         FoundRestarts { restarts: found, singles, notes: self.notes() }
-    }
-
-    /// Every time in which this service, or any, had too few allocations, whatever the reason.
-    pub(crate) fn shortfalls(&self, job: Option<&JobKey>) -> Vec<(JobKey, Shortfall)> {
-        self.counts.shortfalls(job, self.last, Shortfall::takes_in)
-    }
-
-    /// Every period in which a service had too few allocations. Periods that follow each other closely stay separate.
-    pub(crate) fn single_shortfalls(&self) -> Vec<(JobKey, Shortfall)> {
-        self.counts.shortfalls(None, self.last, |_, _| false)
     }
 
     fn notes(&self) -> Vec<String> {

@@ -195,7 +195,7 @@ fn reported<'m>(mut now: AllocCounts, members: impl Iterator<Item = &'m Member>)
     steps.sort_by_key(|(at, step)| (at.time, *step, at.index));
     let sample = |(at, step)| {
         now = AllocCounts { running: now.running - step, starting: now.starting + step, ..now };
-        CountSample { at, counts: now, loss: None }
+        CountSample { at, counts: now }
     };
     steps.into_iter().map(sample).collect()
 }
@@ -257,7 +257,7 @@ pub(super) fn worst(batch: &Batch, next: Option<&Batch>, [seen, reported]: &[Vec
         let times = sample.at.time.zip(batch.started);
         times.is_some_and(|(time, start)| time >= start && end.is_none_or(|end| time < end))
     });
-    let CountSample { at, counts, .. } =
+    let CountSample { at, counts } =
         seen.chain(reported).min_by_key(|sample| sample.counts.running - sample.counts.wanted)?;
     let AllocCounts { running, starting, wanted } = *counts;
     let stopped = (wanted - running - starting).max(0);

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use super::counts::{AllocCounts, CountSample, shortfalls};
+use super::counts::{AllocCounts, CountSample};
 use super::{Below, Moment};
 use crate::types::Index;
 
@@ -51,9 +51,9 @@ pub(super) fn below(
 ) -> Option<Below> {
     let AllocCounts { wanted: count, .. } = seen.iter().rev().find(|sample| sample.at.index < first)?.counts;
     let is_low = |counts: AllocCounts| counts.running < threshold(counts.wanted);
-    let mut falls = shortfalls(seen.iter().filter(|sample| sample.at.index >= first), is_low, end);
+    let mut falls = falls_in(seen.iter().filter(|sample| sample.at.index >= first), is_low);
     falls.retain(|fall| fall.from.index <= last);
-    falls.extend(shortfalls(reported, is_low, end));
+    falls.extend(falls_in(reported, is_low));
     let until: Option<Vec<Moment>> = falls.iter().map(|fall| fall.until).collect();
     Some(Below {
         threshold: threshold(count),
@@ -61,8 +61,31 @@ pub(super) fn below(
         lowest: falls.iter().map(|fall| fall.least).min()?,
         first: falls.iter().map(|fall| fall.from).min_by_key(|from| from.index)?,
         until: until.and_then(|all| all.into_iter().max_by_key(|until| until.index)),
-        longest: falls.iter().filter_map(|fall| fall.lasted).max(),
+        longest: falls
+            .iter()
+            .filter_map(|fall| Some(fall.until.unwrap_or(end).time?.saturating_sub(fall.from.time?).max(0)))
+            .max(),
     })
+}
+
+/// A time in which fewer allocations ran than the threshold.
+struct Fall {
+    from: Moment,
+    until: Option<Moment>,
+    least: i64,
+}
+
+fn falls_in<'s>(samples: impl IntoIterator<Item = &'s CountSample>, is_low: impl Fn(AllocCounts) -> bool) -> Vec<Fall> {
+    let mut falls: Vec<Fall> = Vec::new();
+    for &CountSample { at, counts } in samples {
+        match (falls.last_mut().filter(|last| last.until.is_none()), is_low(counts)) {
+            (Some(open), true) => open.least = open.least.min(counts.running),
+            (Some(open), false) => open.until = Some(at),
+            (None, true) => falls.push(Fall { from: at, until: None, least: counts.running }),
+            (None, false) => {}
+        }
+    }
+    falls
 }
 
 #[cfg(test)]

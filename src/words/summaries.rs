@@ -53,17 +53,32 @@ pub(crate) fn run_change(change: &RunChange) -> String {
 }
 
 fn shortfall(shortfall: &ShortfallSummary) -> Event {
-    let ShortfallSummary { group, least: RunningCount { running, wanted }, times, course, cause } = shortfall;
-    let (at_least, often) = match times {
-        1 => ("", String::new()),
-        _ => ("at least ", format!(" in all, {times} times")),
-    };
+    let ShortfallSummary {
+        group,
+        least: RunningCount { running, wanted },
+        counts_working,
+        has_varied,
+        times,
+        course,
+        cause,
+    } = shortfall;
+    let down_to = if *has_varied || *times > 1 { "down to " } else { "" };
+    let often = if *times > 1 { format!(" in all, {times} times") } else { String::new() };
     let named = |before: &str| group.iter().map(|group| format!("{before}{group}")).collect::<String>();
-    let running = format!("{at_least}{running} of {wanted}{} running", named(" "));
+    let state = if *counts_working { "with all tasks running" } else { "running" };
+    let running = format!("{down_to}{running} of {wanted}{} {state}", named(" "));
     let lasted = |nanos: &Option<i64>| nanos.map_or("an unknown time".to_owned(), time_span);
     let what = match course {
         ShortfallCourse::Began => format!("too few allocations{} running", named(" of ")),
         ShortfallCourse::Lasted { nanos } => format!("{running} for {}{often}", lasted(nanos)),
+        ShortfallCourse::Open(horizon) if !down_to.is_empty() => {
+            let end = match horizon {
+                Horizon::Log => "the end of the log".to_owned(),
+                Horizon::Range => "the end of the range".to_owned(),
+                Horizon::Entry(last) => format!("entry {last}"),
+            };
+            format!("{running}, and not recovered by {end}")
+        }
         ShortfallCourse::Open(Horizon::Log) => format!("{running} to the end of the log"),
         ShortfallCourse::Open(Horizon::Range) => format!("{running} to the end of the range"),
         ShortfallCourse::Open(Horizon::Entry(last)) => format!("{running} at least until entry {last}"),

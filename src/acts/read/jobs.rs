@@ -18,6 +18,11 @@ use crate::fsm::row::{Job, Origin};
 use crate::rows::{Row, StateRow, canonical};
 use crate::types::JobKey;
 
+/// Whether a job is a launch of a periodic job.
+pub(crate) fn is_launch(job: &JobBody<'_>) -> bool {
+    !job.parent_id.is_empty() && job.id.rsplit('/').next().is_some_and(|name| name.starts_with("periodic-"))
+}
+
 impl ActReader<'_> {
     pub(super) fn job_act(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
         let row = request.replayed.and_then(|entry| entry.net.jobs.iter().find(|row| *row.key == key));
@@ -26,9 +31,9 @@ impl ActReader<'_> {
             None => parent_by_name(&key),
         };
         // The leader launches children, also when somebody forces it.
-        let is_launch =
+        let is_launched =
             matches!(action, JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. });
-        let sender = if is_launch { Sender::Server } else { self.sender(request) };
+        let sender = if is_launched { Sender::Server } else { self.sender(request) };
         self.add(sender, Action::Job(JobTarget { key, parent }, action));
     }
 
@@ -69,12 +74,9 @@ impl ActReader<'_> {
         if stored.is_none() && register.enforce_index && self.checks_job_index {
             self.effect = Effect::Unknown;
         }
-        let is_new_child = !body.parent_id.is_empty() && !is_scaling(register);
         let action = match stored {
             // A periodic job that was dispatched hands `dispatched` down to its launches.
-            _ if is_new_child && key.id.rsplit('/').next().is_some_and(|name| name.starts_with("periodic-")) => {
-                self.launch(&key, body, request)
-            }
+            _ if is_launch(body) && !is_scaling(register) => self.launch(&key, body, request),
             _ if body.dispatched && !is_scaling(register) => JobAction::Dispatched,
             Some(VersionPair { before: Some(before), after }) => {
                 let edit = match is_stale_scaling(register, &before) {

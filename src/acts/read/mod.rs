@@ -48,6 +48,7 @@ use crate::rows::{self, Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
 pub(crate) use carried_lives::{carried_evals, is_placement};
 use context::StopOrders;
+pub(crate) use jobs::is_launch;
 use links::Links;
 use losses::NodeLosses;
 use recall::Recall;

@@ -207,7 +207,7 @@ impl AuditCommand {
             let report = of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?;
             return Ok(AuditDocument { report, preview: None });
         };
-        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), &mut [], ledger_reporter)?;
+        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), ledger_reporter)?;
         self.apply_baseline(&mut report);
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
@@ -224,19 +224,14 @@ pub(super) fn of_nothing(path: &Path) -> Result<AuditReport, Error> {
     Ok(AuditReport::new(summary, Default::default(), FailOn::default(), true))
 }
 
-/// Runs the replay and audits it. The subscribers in `also` receive the same replay.
+/// Runs the replay and audits it.
 pub(super) fn audit_replay(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,
     options: AuditOptions<'_>,
-    also: &mut [&mut dyn Subscriber],
     reporter: &Reporter,
 ) -> Result<AuditReport, Error> {
-    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
-        let own = own.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber);
-        let also = also.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber);
-        reporter.run(replay, &mut own.chain(also).collect::<Vec<_>>())
-    };
+    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run(replay, own);
     record::audit(plan, replay, options, run, reporter)
 }
 

@@ -112,6 +112,7 @@ impl<'t> ProblemText<'t> {
             self.signed(0, worst, &if is_all_of_it { incident.text.to_owned() } else { headline(first) });
             self.line(2, &self.span(first));
             self.line(2, &self.cause_of(first.cause.as_ref(), first));
+            self.later_causes(2, first);
             others
                 .iter()
                 .filter(|_| detail != Detail::Short)
@@ -154,12 +155,32 @@ impl<'t> ProblemText<'t> {
         }) {
             self.line(4, &self.cause_of(problem.cause.as_ref(), problem));
         }
+        self.later_causes(4, problem);
+    }
+
+    /// A later stage of an outage can have a cause of its own.
+    fn later_causes(&mut self, indent: usize, problem: &Problem) {
+        let mut told = Vec::from_iter(problem.cause.as_ref().map(|cause| cause.index));
+        for stage in problem.stages.iter().filter(|stage| !problem.open || stage.until.is_none()) {
+            let is_news = |cause: &&ProblemCause| cause.index <= stage.since.index && !told.contains(&cause.index);
+            if let Some(cause) = stage.cause.as_ref().filter(is_news) {
+                told.push(cause.index);
+                let (check, since) = (stage.check.replace('_', " "), self.mark(stage.since));
+                self.line(
+                    indent,
+                    &format!("Before the symptom \"{check}\" ({since}), {} ({}).", cause.text, self.mark(cause.at())),
+                );
+            }
+        }
     }
 
     fn cause_of(&self, cause: Option<&ProblemCause>, problem: &Problem) -> String {
         match cause {
             Some(cause) if problem.check == Problem::WRONG_COUNT => format!("The cause: {}.", cause.text),
             Some(cause) if cause.index == problem.since.index => format!("It began when {}.", cause.text),
+            Some(cause) if cause.index > problem.since.index && !problem.since.or_earlier => {
+                format!("Later, {} ({}).", cause.text, self.mark(cause.at()))
+            }
             Some(cause) => format!("Before that, {} ({}).", cause.text, self.mark(cause.at())),
             None => "The cause is unknown.".to_owned(),
         }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 
+use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::Problem;
 use raftscope::error::Error;
 use raftscope::history::Wanted;
@@ -25,10 +26,11 @@ const LAST_ENTRIES: u64 = 100_000;
 
 impl FrontPage {
     pub(super) fn of_ledger(&self, ledger: &LedgerFile, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
-        let mut stored = ledger::diagnosis(ledger, path, &self.query, false, reporter)?;
-        let found = &mut stored.report;
+        let span = &ledger::asked_span(ledger, &self.query, reporter)?;
+        let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: false };
+        let found =
+            &mut diagnose(source, &DiagnosisQuestion::about_problems(&self.query.rows.filter, path), reporter)?.report;
         found.problems.retain(|problem| problem.open);
-        found.filter(&self.query.rows.filter, None)?;
         if self.output.style.format != Format::Table {
             self.output.document(&found)?;
         } else {

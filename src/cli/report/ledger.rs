@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::DoctorReport;
 use raftscope::error::Error;
 use raftscope::history::Wanted;
@@ -13,7 +14,7 @@ use raftscope::report::postmortem::PostMortem;
 
 use super::text::not_listed_before;
 use super::{MadePage, ReportCommand, fitted};
-use crate::cli::ledger::{self, StoredDiagnosis};
+use crate::cli::ledger;
 use crate::cli::terminal::Reporter;
 
 impl ReportCommand {
@@ -21,12 +22,13 @@ impl ReportCommand {
         if self.prove {
             return Err(Error::Usage("--prove needs a log to replay, not a ledger".into()));
         }
-        let StoredDiagnosis { mut report, span, doubts } =
-            ledger::diagnosis(ledger, path, &self.query, true, reporter)?;
+        let span = ledger::asked_span(ledger, &self.query, reporter)?;
+        let source = DiagnosisSource::Ledger { ledger, span: &span, has_ended_too: true };
+        let ClusterDiagnosis { mut report, unlisted, doubts, .. } =
+            diagnose(source, &DiagnosisQuestion::about_problems(&self.query.rows.filter, path), reporter)?;
         let (rows, first) = (&self.query.rows, span.entries.unwrap_or_default().0);
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
-        let all_open = open(&report);
-        report.filter(&rows.filter, None)?;
+        let all_open = unlisted + open(&report);
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
         report.problems.truncate(rows.limit.unwrap_or(usize::MAX));
         let (wanted, mut acts) = (Wanted::default(), PersonActs::default());

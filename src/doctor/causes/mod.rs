@@ -8,12 +8,12 @@ pub mod storage;
 pub mod tasks;
 pub mod versions;
 
-use super::tracker::acts::ActTarget;
 use super::tracker::scheduler::SwitchedOn;
 use super::view::ClusterView;
 use super::{Mark, ProblemCause};
 use crate::acts::job_name;
 use crate::acts::senders::Sender;
+use crate::health::acts::ActTarget;
 use crate::types::JobKey;
 
 /// An act in words that work with and without a sender.
@@ -56,7 +56,7 @@ impl ClusterView<'_> {
 
     /// The act that deleted `target`, if the log has it.
     pub(super) fn deletion(&self, target: &ActTarget, words: ActWords<'_>) -> Option<ProblemCause> {
-        self.tracker.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), words))
+        self.health.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), words))
     }
 
     /// The act that purged or stopped a job, if it is not running for one of these reasons.
@@ -66,11 +66,11 @@ impl ClusterView<'_> {
             return self.deletion(&target, ActWords { verb: "purged", object, rest: "" });
         };
         let words = ActWords { verb: "stopped", object, rest: "" };
-        match self.tracker.acts.at(&target, job.job_modify_index) {
+        match self.health.acts.at(&target, job.job_modify_index) {
             _ if !job.stop => None,
             Some(act) => Some(self.act(act.at, act.by.as_ref(), words)),
             None => Some(self.act(
-                Mark::at(job.job_modify_index, self.tracker.job(key).submitted.nanos().unwrap_or(0)),
+                Mark::at(job.job_modify_index, self.health.job(key).submitted.nanos().unwrap_or(0)),
                 None,
                 words,
             )),

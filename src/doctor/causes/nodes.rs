@@ -3,12 +3,12 @@
 use super::ActWords;
 use crate::acts::node_changes::{DriverState, NodeChange};
 use crate::acts::senders::Sender;
-use crate::doctor::needs::GroupNeeds;
-use crate::doctor::tracker::acts::{ActReason, ActTarget, RecentAct};
-use crate::doctor::tracker::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
 use crate::doctor::view::{CheckedNode, ClusterView};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Alloc;
+use crate::health::acts::{ActReason, ActTarget, RecentAct};
+use crate::health::needs::GroupNeeds;
+use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
 use crate::types::Index;
 use crate::words::{first_few, node_changes};
 
@@ -18,7 +18,7 @@ pub fn silence(node: CheckedNode<'_>, by: Index) -> Option<ProblemCause> {
     let missed = node.tracked.silences().filter(|at| at.index <= by).last();
     let is_back =
         |at: Mark| node.tracked.last(&[Returned]).is_some_and(|turn| (at.index..=by).contains(&turn.at.index));
-    let acts = node.cluster.tracker.acts.on(&ActTarget::NodeLoss(node.row.id.clone()));
+    let acts = node.cluster.health.acts.on(&ActTarget::NodeLoss(node.row.id.clone()));
     match (missed, acts.iter().rfind(|act| act.at.index <= by)) {
         (missed, Some(down)) if missed.is_none_or(|missed| missed.index < down.at.index && is_back(missed)) => {
             Some(ProblemCause::event(down.at, format!("node {name} was marked as down")))
@@ -59,7 +59,7 @@ pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Optio
 }
 
 fn act_at<'e>(node: CheckedNode<'e>, at: Mark) -> Option<&'e RecentAct> {
-    node.cluster.tracker.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)
+    node.cluster.health.acts.at(&ActTarget::Node(node.row.id.clone()), at.index)
 }
 
 fn sender(node: CheckedNode<'_>, at: Mark) -> Option<Sender> {
@@ -115,7 +115,7 @@ pub fn absence(node: CheckedNode<'_>) -> Option<ProblemCause> {
 
 /// The last registration of the node with such a change.
 pub fn last_change(node: CheckedNode<'_>, bears: impl Fn(&NodeChange) -> bool) -> Option<ProblemCause> {
-    let acts = node.cluster.tracker.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));
+    let acts = node.cluster.health.acts.on(&ActTarget::NodeSetup(node.row.id.clone()));
     let act = acts.iter().rfind(|act| act.node_changes().iter().any(&bears))?;
     let changes = first_few(&node_changes(act.node_changes()));
     Some(ProblemCause::event(act.at, format!("node {} changed: {changes}", node.tracked.name)))

@@ -3,12 +3,12 @@
 use super::versions::{self, PLACEMENT};
 use super::{ActWords, nodes, storage, tasks};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::tracker::acts::ActTarget;
-use crate::doctor::tracker::tasks::STEADY;
 use crate::doctor::view::{CheckedNode, ClusterView};
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::{Alloc, Eval};
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::acts::ActTarget;
+use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::types::Index;
 
 pub fn of<'e>(job: &'e CheckedJob<'e>, group: &str, since: Mark) -> Option<ProblemCause> {
@@ -50,7 +50,7 @@ pub fn removal<'e>(job: &'e CheckedJob<'e>, group: &str, node: CheckedNode<'e>) 
     let last = allocs.slot_on(allocs.group(group)?, &node.row.id)?.allocs.last()?;
     displacement(
         cluster,
-        CheckedAlloc { row: cluster.state.alloc(last)?, tracked: cluster.tracker.alloc(last) },
+        CheckedAlloc { row: cluster.state.alloc(last)?, tracked: cluster.health.alloc(last) },
         cluster.now.index,
     )
 }
@@ -108,9 +108,9 @@ fn unplaced_version(job: &CheckedJob<'_>, group: &str, since: Mark) -> Option<Pr
             && (version.at.index..=since.index).contains(&eval.indexes.create)
             && (eval.status == "pending" || eval.indexes.modify >= since.index)
     };
-    let is_within = |at: Mark, limit| at.since(version.at).is_some_and(|time| time < limit);
+    let is_within = |at: Mark, limit| at.is_within(limit, version.at);
     // In a much later snapshot, only trouble that began at once rules out an earlier run.
-    let limit = if is_within(job.cluster.now, tasks::RECENT) { tasks::RECENT } else { STEADY };
+    let limit = if is_within(job.cluster.now, RECENT_CHANGE) { RECENT_CHANGE } else { STEADY_RUN };
     // Otherwise it may have had allocations that were collected. A scaling copies the flag `Stable`.
     let is_all_known = job.cluster.state.evals_of(&job.row.key).any(|eval| is_its_own(eval))
         || ((!version.was_stable || job.is_on_every_node()) && is_within(since, limit));

@@ -7,11 +7,11 @@ use regex_lite::Regex;
 use super::{placement, tasks, versions};
 use crate::acts::job_name;
 use crate::doctor::checked_job::CheckedJob;
-use crate::doctor::stored::named;
-use crate::doctor::tracker::services::Provider;
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::table::RowKey;
+use crate::health::services::Provider;
+use crate::health::stored::named;
 use crate::rows::Row;
 
 /// Jobs can depend on each other in a circle.
@@ -38,7 +38,7 @@ pub fn outage(
 ) -> Option<ProblemCause> {
     let cluster = job.cluster;
     let of_service = |name: &String| {
-        let providers = cluster.tracker.providers.get(&RowKey::new(job.row.key.namespace.clone(), &**name))?;
+        let providers = cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), &**name))?;
         let outages = providers.iter().map(|provider| Some((provider, down_since(cluster, provider, trouble)?)));
         let (provider, since) =
             outages.collect::<Option<Vec<_>>>()?.into_iter().max_by_key(|(_, since)| since.index)?;
@@ -57,9 +57,10 @@ pub fn outage(
 
 /// Since when the provider had nothing that worked, if it had nothing at that moment.
 fn down_since(cluster: &ClusterView<'_>, provider: &Provider, at: Mark) -> Option<Mark> {
-    let group = cluster.tracker.job(&provider.job).allocs.group(&provider.group);
-    let outage =
-        group.and_then(|group| group.outage).filter(|outage| outage.until.is_none_or(|until| until.index >= at.index));
+    let group = cluster.health.job(&provider.job).allocs.group(&provider.group);
+    let outage = group
+        .and_then(|group| group.downtime)
+        .filter(|outage| outage.until.is_none_or(|until| until.index >= at.index));
     // A snapshot dates an outage by its last change. A group that keeps failing has been down since its failures began.
     let failing_since = || {
         let job = CheckedJob::new(cluster, cluster.state.job(&provider.job)?);

@@ -4,22 +4,22 @@ use super::{ActWords, nodes, placement};
 use crate::acts::job_name;
 use crate::doctor::ProblemCause;
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::tracker::acts::ActTarget;
 use crate::doctor::tracker::storage::TrackedClaim;
 use crate::doctor::view::ClusterView;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::acts::ActTarget;
 
 /// What ended the allocation that still holds a claim.
 pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedClaim) -> Option<ProblemCause> {
     let (job, ended) = (claim.job.as_ref()?, claim.ended?);
     let is_its_end = |cause: &ProblemCause| (claim.taken.index..=ended.index).contains(&cause.index);
     // The job may have been registered again since.
-    let acts = cluster.tracker.acts.on(&ActTarget::Job(job.clone())).iter().filter(|act| act.is_deletion);
+    let acts = cluster.health.acts.on(&ActTarget::Job(job.clone())).iter().filter(|act| act.is_deletion);
     let mut purges = acts
         .map(|act| cluster.act(act.at, act.by.as_ref(), ActWords { verb: "purged", object: &job_name(job), rest: "" }));
     purges.find(is_its_end).or_else(|| cluster.job_removal(job).filter(is_its_end)).or_else(|| {
-        let alloc = CheckedAlloc { row: cluster.state.alloc(holder)?, tracked: cluster.tracker.alloc(holder) };
+        let alloc = CheckedAlloc { row: cluster.state.alloc(holder)?, tracked: cluster.health.alloc(holder) };
         placement::displacement(cluster, alloc, ended.index)
     })
 }

@@ -1,33 +1,25 @@
 //! What changed for a task between its last good run and its trouble: its job, its node, or a variable or a service
 //! that it reads.
 
-use std::sync::LazyLock;
-
-use regex_lite::Regex;
-
 use super::versions::{self, Aspect, EXECUTION};
 use super::{ActWords, nodes, services};
 use crate::acts::job_name;
 use crate::acts::node_changes::NodeChange;
+use crate::acts::templates::{variable_key, variables_read};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::failures::FailingTask;
-use crate::doctor::needs::property_name;
-use crate::doctor::problem::MINUTE;
-use crate::doctor::stored::named;
-use crate::doctor::tracker::acts::{ActTarget, RecentAct};
-use crate::doctor::tracker::tasks::{STEADY, TaskRun, TrackedTask};
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::acts::{ActTarget, RecentAct};
+use crate::health::needs::property_name;
+use crate::health::stored::named;
+use crate::health::tasks::{TaskRun, TrackedTask};
+use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, STEADY_RUN, SURVIVAL_WITHOUT_SERVICE};
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
-/// Within this time, garbage collection and the clients' short lists of events hide little.
-pub const RECENT: i64 = 30 * MINUTE;
-
-/// A task that works for so long without a service does not need it.
-const SURVIVAL: i64 = 5 * MINUTE;
 /// How a client begins to name a variable: `nomad.var.block(path@namespace.region)`.
 pub const VARIABLE: &str = "nomad.var.block(";
 
@@ -42,7 +34,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<
     let is_suspect = |write: Mark| match (good, &version) {
         (_, Some(version)) => write.index > version.index,
         (Some(TaskRun { started, lasted: Some(_), .. }), _) => write.is_after(started),
-        (Some(good), _) => write.is_after(good.started) && run.first.since(write).is_some_and(|time| time < RECENT),
+        (Some(good), _) => write.is_after(good.started) && run.first.is_within(RECENT_CHANGE, write),
         (None, None) => false,
     };
     let is_cause = |at: Mark| run.first.is_after(at) && is_suspect(at);
@@ -51,7 +43,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<
     // A client can report that a driver is broken after the first failure that it caused.
     let driver = || {
         nodes::driver_failure(node?, &job.broken_driver(node?, failing)?)
-            .filter(|cause| cause.at().since(run.first) < Some(MINUTE))
+            .filter(|cause| cause.at().elapsed(run.first) < Some(REPORT_DELAY))
     };
     let property = || {
         let task = named(named(&spec, "TaskGroups", group), "Tasks", &task.name);
@@ -75,10 +67,10 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<
 /// Whether the task has not shown that it works while a service is down.
 fn could_miss(good: Option<TaskRun>, down: Mark, trouble: Mark) -> bool {
     match good {
-        Some(TaskRun { started, lasted: Some(lasted), .. }) => {
-            down.since(started).is_some_and(|before| before >= 0 && lasted - before < SURVIVAL)
-        }
-        Some(good) => down.is_after(good.started) && trouble.since(down) < Some(RECENT),
+        Some(TaskRun { started, lasted: Some(lasted), .. }) => down
+            .elapsed(started)
+            .is_some_and(|before| !before.is_negative() && lasted - before < SURVIVAL_WITHOUT_SERVICE),
+        Some(good) => down.is_after(good.started) && trouble.elapsed(down) < Some(RECENT_CHANGE),
         None => true,
     }
 }
@@ -150,12 +142,12 @@ pub fn untried_version<'e>(
             let good = last_good_run(job, task).filter(|good| good.lasted.is_some() || !was_never_healthy);
             let running = task.running_since.filter(|_| task.run.is_none() && other.version() >= version.number);
             good.is_some_and(|good| good.placed > version.at.index)
-                || running.is_some_and(|since| trouble.since(since) > Some(STEADY))
+                || running.is_some_and(|since| trouble.elapsed(since) > Some(STEADY_RUN))
         })
     };
     // Garbage collection can have removed the allocations in which it worked. A snapshot can be much later than the
     // trouble; then a successful deployment or a missing predecessor hints at such allocations.
-    let is_recent = |at: Mark| at.since(version.at).is_some_and(|time| time < RECENT);
+    let is_recent = |at: Mark| at.is_within(RECENT_CHANGE, version.at);
     let previous = &alloc.row.previous;
     let may_have_worked = version.was_stable || (!previous.is_empty() && job.cluster.state.alloc(previous).is_none());
     let is_all_known = was_never_healthy || (is_recent(trouble) && (is_recent(job.cluster.now) || !may_have_worked));
@@ -177,27 +169,10 @@ pub fn untried_parent(
     let version = versions::last_change(cluster, parent, group, aspect, launch)?;
     let children = || cluster.state.children(parent);
     let launched = cluster.state.summary(parent).and_then(|summary| summary.children).map(|counts| counts.as_array());
-    let is_all_known = version.at.index > cluster.tracker.replayed_from.index
+    let is_all_known = version.at.index > cluster.health.replayed_from.index
         || children().any(|child| child.indexes.create < version.at.index && child.status == "dead")
         || launched.is_some_and(|counts| counts.into_iter().fold(0, i64::saturating_add) == children().count() as i64);
-    (is_all_known && cluster.tracker.job(parent).last_success < version.at.index).then_some(version.cause)
-}
-
-/// The variables that a task's templates name outright.
-pub fn variables_read(job: &JobKey, spec: &Row, group: &str, task: &str) -> Vec<RowKey> {
-    static CALL: LazyLock<Option<Regex>> =
-        LazyLock::new(|| Regex::new(r#"nomadVar(?:Exists)?\s+["`]([^"`]+)["`]"#).ok());
-    let templates = named(named(spec, "TaskGroups", group), "Tasks", task).list("Templates");
-    let calls = CALL.iter().flat_map(|call| templates.iter().flat_map(|t| call.captures_iter(t.text("EmbeddedTmpl"))));
-    calls.filter_map(|call| Some(variable_key(call.get(1)?.as_str(), job))).collect()
-}
-
-/// Reads `path`, `path@namespace` or `path@namespace.region`.
-pub fn variable_key(text: &str, job: &JobKey) -> RowKey {
-    match text.split_once('@') {
-        Some((path, place)) => RowKey::new(place.split('.').next().unwrap_or(place), path),
-        None => RowKey::new(job.namespace.clone(), text),
-    }
+    (is_all_known && cluster.health.job(parent).runs().last_success < version.at.index).then_some(version.cause)
 }
 
 /// The last suspect write or deletion of any of these variables.
@@ -215,7 +190,7 @@ pub fn last_write(
         });
         let took_effect =
             |act: &&RecentAct| act.is_certain || row.is_some_and(|row| row.indexes.modify == act.at.index);
-        let acts = stored.iter().chain(cluster.tracker.acts.on(&ActTarget::Variable(key)));
+        let acts = stored.iter().chain(cluster.health.acts.on(&ActTarget::Variable(key)));
         let act = acts.filter(took_effect).filter(|act| is_suspect(act.at)).max_by_key(|act| act.at.index)?;
         let verb = match act.is_deletion {
             true => "deleted",

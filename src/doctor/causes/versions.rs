@@ -4,11 +4,11 @@ use super::ActWords;
 use crate::acts::job_changes::JobChange;
 use crate::acts::job_name;
 use crate::acts::versions::{KeptVersion, is_same};
-use crate::doctor::stored::named;
-use crate::doctor::tracker::acts::{ActReason, ActTarget};
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::row::Deployment;
+use crate::health::acts::{ActReason, ActTarget};
+use crate::health::stored::named;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 use crate::words::{first_few, job_changes};
@@ -99,7 +99,7 @@ pub fn deployed(cluster: &ClusterView<'_>, deployment: &Deployment) -> Option<Pr
 
 fn cause(cluster: &ClusterView<'_>, version: &KeptVersion, older: &[KeptVersion]) -> ProblemCause {
     let (job, index) = (&version.job, version.job.job_modify_index);
-    let (at, by) = match cluster.tracker.acts.at(&ActTarget::Job(job.key.clone()), index) {
+    let (at, by) = match cluster.health.acts.at(&ActTarget::Job(job.key.clone()), index) {
         Some(act) => (act.at, act.by.clone()),
         None => {
             let by = version
@@ -113,7 +113,7 @@ fn cause(cluster: &ClusterView<'_>, version: &KeptVersion, older: &[KeptVersion]
     let is_scaling = !changes.is_empty() && changes.iter().all(|change| matches!(change, JobChange::Count { .. }));
     let changes = if changes.is_empty() { String::new() } else { format!(": {}", first_few(&job_changes(&changes))) };
     let object = &job_name(&job.key);
-    let reason = cluster.tracker.acts.at(&ActTarget::Job(job.key.clone()), index).and_then(|act| act.reason.as_ref());
+    let reason = cluster.health.acts.at(&ActTarget::Job(job.key.clone()), index).and_then(|act| act.reason.as_ref());
     let words = match (job.version, reason) {
         (0, _) => ActWords { verb: "registered", object, rest: "" },
         (_, Some(ActReason::RevertedTo(old))) => {

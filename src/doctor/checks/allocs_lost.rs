@@ -2,40 +2,35 @@
 
 use super::*;
 
-pub struct AllocsLost;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AllocsLost {
+    count: usize,
+    nodes: NameList,
+    /// The nodes are disconnected, so the allocations may still run.
+    is_disconnected: bool,
+}
 
 impl Check for AllocsLost {
-    fn name(&self) -> &'static str {
-        "allocs_lost"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "lost allocations", past: "lost allocations" }),
+        ..CheckInfo::new(
+            "allocs_lost",
+            "allocations on a node that is down or disconnected, until their replacements run",
+            SeverityRule::WarningIf("the replacements are placed"),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "allocations on a node that is down or disconnected, until their replacements run",
-            severity: ManualSeverity::WarningIf("the replacements are placed"),
-        }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn of_several(&self, _: Tense) -> Option<&'static str> {
-        Some("lost allocations")
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         // A system job belongs only on the nodes that are there.
         let is_lost = |status: &str| (status == "lost" || status == "unknown") && !job.is_on_every_node();
         let lost = job.unsettled.iter().copied().filter(|alloc| is_lost(alloc.row.client_status.as_str()));
         let lost: Vec<_> = lost.filter(|alloc| job.is_missed(*alloc)).collect();
         let first = *lost.iter().min_by_key(|alloc| alloc.tracked.changed.index)?;
-        symptom(move || {
-            let verb = if first.row.client_status == "lost" { "lost" } else { "lost contact with" };
-            let nodes = listed(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
-            let text = format!("{verb} {} on {nodes}", counted(lost.len(), "allocation"));
-            Diagnosis::error(first.tracked.changed, move |_| text.clone())
+        found(move || {
+            let nodes = NameList::of(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
+            let symptom = AllocsLost { count: lost.len(), nodes, is_disconnected: first.row.client_status != "lost" };
+            Diagnosis::error(first.tracked.changed, symptom)
                 .extent(lost.len())
                 .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
                 .because(move || causes::nodes::loss(job.cluster, first.row, first.tracked.changed.index))
@@ -43,5 +38,10 @@ impl Check for AllocsLost {
                 .in_allocs(lost.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)
         })
+    }
+
+    fn words(&self, _: Tense) -> String {
+        let verb = if self.is_disconnected { "lost contact with" } else { "lost" };
+        format!("{verb} {} on {}", counted(self.count, "allocation"), self.nodes)
     }
 }

@@ -2,19 +2,17 @@
 
 use super::*;
 
-pub struct AwaitingPromotion;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct AwaitingPromotion {
+    version: u64,
+    canaries: usize,
+}
 
 impl Check for AwaitingPromotion {
-    fn name(&self) -> &'static str {
-        "awaiting_promotion"
-    }
+    const INFO: CheckInfo =
+        CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`", SeverityRule::Warning);
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "healthy canaries without `auto_promote`", severity: ManualSeverity::Warning }
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let last = job.deployments().pop().filter(|last| last.status == "running")?;
         let groups =
             last.groups.iter().map(|(_, group)| group).filter(|group| group.desired_canaries > 0 && !group.promoted);
@@ -22,25 +20,22 @@ impl Check for AwaitingPromotion {
         if !are_healthy || last.description.contains("automatic promotion") {
             return None;
         }
-        symptom(move || {
+        found(move || {
             let own =
                 job.unsettled.iter().filter(|alloc| alloc.row.deployment_id == last.id && !alloc.row.is_terminal());
             let canaries: Vec<_> = own.filter(|alloc| alloc.row.health.is_some_and(|health| health.canary)).collect();
             let since = canaries.iter().filter_map(|alloc| alloc.tracked.healthy).max_by_key(|at| at.index);
-            let healthy = counted(canaries.len(), "healthy canary allocation");
-            let text = move |t: Tense| {
-                format!(
-                    "{} for promotion: version {} {} {healthy}",
-                    t.pick("waits", "waited"),
-                    last.job_version,
-                    t.has()
-                )
-            };
-            Diagnosis::warning(since.unwrap_or(job.cluster.by_now()), text)
+            let symptom = AwaitingPromotion { version: last.job_version, canaries: canaries.len() };
+            Diagnosis::warning(since.unwrap_or(job.cluster.by_now()), symptom)
                 .because(|| causes::versions::deployed(job.cluster, last))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))
                 .in_deployment(last)
                 .next_nomad("deployment promote", &job.row.key.namespace, &short(&last.id))
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let healthy = counted(self.canaries, "healthy canary allocation");
+        format!("{} for promotion: version {} {} {healthy}", tense.pick("waits", "waited"), self.version, tense.has())
     }
 }

@@ -2,32 +2,37 @@
 
 use super::*;
 
-pub struct CannotStart;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CannotStart {
+    failure: FailedTaskFacts,
+    scope: FailureScope,
+}
 
 impl Check for CannotStart {
-    fn name(&self) -> &'static str {
-        "cannot_start"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "cannot start", past: "could not start" }),
+        ..CheckInfo::new("cannot_start", "an error of a driver, an artifact or a template", SeverityRule::Error)
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "an error of a driver, an artifact or a template", severity: ManualSeverity::Error }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("cannot start", "could not start"))
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let tasks =
             Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| failing.run.failure.is_at_start()));
         let first = *tasks.first()?;
-        symptom(move || {
-            job.diagnose_failures(first, &tasks, move |t| format!("{}: {first}", t.pick("fails", "failed")))
+        found(move || {
+            job.diagnose_failures(
+                first,
+                &tasks,
+                CannotStart { failure: first.facts(), scope: job.scope_of(first, &tasks) },
+            )
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{}: {}", tense.pick("fails", "failed"), self.failure)
+    }
+
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
     }
 }

@@ -1,52 +1,43 @@
 //! An allocation has ended, but its claim on a CSI volume is not released.
 
 use super::*;
-use crate::doctor::tracker::storage::TrackedClaim;
+use crate::doctor::tracker::storage::{TrackedClaim, VolumeHolder};
 use crate::fsm::table::global;
 
 /// A release that succeeds takes up to four entries.
 const RELEASES: usize = 10;
 
-pub struct ClaimStuck;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ClaimStuck {
+    holder: VolumeHolder,
+    /// The client status of the holder; `None` if it is gone.
+    status: Option<String>,
+    releases: usize,
+}
 
 impl Check for ClaimStuck {
-    fn name(&self) -> &'static str {
-        "claim_stuck"
-    }
-
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a claim on a CSI volume whose allocation has ended, after 90 seconds or ten attempts to \
+    const INFO: CheckInfo = CheckInfo {
+        blocks_others: true,
+        ..CheckInfo::new(
+            "claim_stuck",
+            "a claim on a CSI volume whose allocation has ended, after 90 seconds or ten attempts to \
                     release it",
-            severity: ManualSeverity::Error,
-        }
-    }
+            SeverityRule::Error,
+        )
+    };
 
-    fn blocks_others(&self) -> bool {
-        true
-    }
-
-    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         row.volume()?;
         let is_stuck = |claim: &TrackedClaim| {
-            claim.ended.is_some_and(|ended| claim.releases >= RELEASES || cluster.has_lasted(TO_WARN, ended))
+            claim.ended.is_some_and(|ended| claim.releases >= RELEASES || cluster.has_lasted(WARN_AFTER, ended))
         };
         let stuck = Vec::from_iter(cluster.tracker.storage.claims(key).filter(|(_, claim)| is_stuck(claim)));
         let &(id, claim) = stuck.iter().min_by_key(|(_, claim)| claim.ended.map(|at| at.index))?;
         let since = claim.first_release.into_iter().chain(claim.ended).max_by_key(|at| at.index)?;
-        symptom(move || {
-            let fate = cluster.state.alloc(id).map_or("gone", |alloc| alloc.client_status.as_str());
-            let attempts = match claim.releases {
-                0 => String::new(),
-                1 => "; 1 entry tried to release it".to_owned(),
-                releases => format!("; {releases} entries tried to release it"),
-            };
-            let holder = claim.holder(id, cluster);
-            let text = move |t: Tense| {
-                format!("{} a stuck claim, held by {holder}; the allocation {} {fate}{attempts}", t.has(), t.is())
-            };
-            let mut diagnosis = Diagnosis::error(since, text)
+        found(move || {
+            let status = cluster.state.alloc(id).map(|alloc| alloc.client_status.to_string());
+            let symptom = ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases };
+            let mut diagnosis = Diagnosis::error(since, symptom)
                 .extent(claim.releases)
                 .because(move || causes::storage::of_claim(cluster, id, claim));
             diagnosis.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
@@ -60,5 +51,15 @@ impl Check for ClaimStuck {
                 .filter(|plugin| cluster.tracker.storage.unhealthy_plugins.contains_key(plugin));
             diagnosis.needing(ProblemObject::Plugin, plugin.map(|plugin| plugin.id.to_string()))
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let attempts = match self.releases {
+            0 => String::new(),
+            1 => "; 1 entry tried to release it".to_owned(),
+            releases => format!("; {releases} entries tried to release it"),
+        };
+        let (holder, status) = (&self.holder, self.status.as_deref().unwrap_or("gone"));
+        format!("{} a stuck claim, held by {holder}; the allocation {} {status}{attempts}", tense.has(), tense.is())
     }
 }

@@ -3,41 +3,48 @@
 use super::*;
 use crate::doctor::failures::FailingTask;
 
-pub struct CrashLoop;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CrashLoop {
+    failure: FailedTaskFacts,
+    scope: FailureScope,
+    /// The restarts in the current allocation.
+    restarts: u64,
+    /// The failures in a row, in this allocation and those before it.
+    failures: usize,
+}
 
 impl Check for CrashLoop {
-    fn name(&self) -> &'static str {
-        "crash_loop"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "are crash-looping", past: "were crash-looping" }),
+        ..CheckInfo::new(
+            "crash_loop",
+            "a task that failed twice or more in a row, across restarts and reschedules",
+            SeverityRule::Error,
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a task that failed twice or more in a row, across restarts and reschedules",
-            severity: ManualSeverity::Error,
-        }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("are crash-looping", "were crash-looping"))
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let tasks =
             Vec::from_iter(job.failing_tasks().iter().copied().filter(|failing| !failing.run.failure.is_at_start()));
         let first = *tasks.iter().find(|failing| is_looping(job, failing))?;
-        symptom(move || {
-            let often = match first.task.restarts {
-                restarts if restarts.saturating_add(1) >= first.run.count as u64 => counted(restarts, "restart"),
-                _ => format!("{} failures in a row", first.run.count),
-            };
-            job.diagnose_failures(first, &tasks, move |t| format!("{} crash-looping: {first}, {often}", t.is()))
-                .extent(first.run.count)
+        found(move || {
+            let (failure, scope) = (first.facts(), job.scope_of(first, &tasks));
+            let symptom = CrashLoop { failure, scope, restarts: first.task.restarts, failures: first.run.count };
+            job.diagnose_failures(first, &tasks, symptom).extent(first.run.count)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let often = match self.restarts {
+            restarts if restarts.saturating_add(1) >= self.failures as u64 => counted(restarts, "restart"),
+            _ => format!("{} failures in a row", self.failures),
+        };
+        format!("{} crash-looping: {}, {often}", tense.is(), self.failure)
+    }
+
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
     }
 }
 

@@ -1,54 +1,112 @@
 //! The deployment of the job's current version failed.
 
+use std::fmt;
+
 use super::*;
 use crate::doctor::causes::ActWords;
+use crate::doctor::failures::FailingTask;
 use crate::fsm::row::Deployment;
 
-pub struct DeploymentFailed;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeploymentFailed {
+    deployment: FailedDeployment,
+    /// All wanted allocations work in the version that failed.
+    works_anyway: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FailedDeployment {
+    version: u64,
+    /// Nomad's reason, such as `progress deadline`.
+    reason: String,
+    failure: Option<FailedTaskFacts>,
+    /// Set only if no task failed.
+    unhealthy: Option<UnhealthyAlloc>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct UnhealthyAlloc {
+    alloc: String,
+    /// The client's reason.
+    message: String,
+}
 
 impl Check for DeploymentFailed {
-    fn name(&self) -> &'static str {
-        "deployment_failed"
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::Deployment,
+        rank: CheckRank::Result,
+        ..CheckInfo::new(
+            "deployment_failed",
+            "a failed deployment of the current version",
+            SeverityRule::WarningIf("all wanted allocations work in its version"),
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let last = job.deployments().pop().filter(|_| job.has_failed_deployment())?;
+        let works_anyway = job.is_whole() && job.tracked.allocs.outdated.is_empty();
+        found(move || {
+            let deployment = FailedDeployment::of(job, last);
+            diagnose(job, last, DeploymentFailed { deployment, works_anyway }).warning_if(works_anyway)
+        })
     }
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "a failed deployment of the current version", severity: ManualSeverity::Error }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::Result
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
-        let last =
-            job.deployments().pop().filter(|last| last.status == "failed" && last.job_version == job.row.version)?;
-        symptom(move || diagnose(job, last, |t| format!("{} a failed deployment", t.has())).with_counts())
+    fn words(&self, tense: Tense) -> String {
+        let anyway = if self.works_anyway {
+            tense.pick("; all its tasks run in that version", "; all its tasks ran in that version")
+        } else {
+            ""
+        };
+        format!("{} a failed deployment {}{anyway}", tense.has(), self.deployment)
     }
 }
 
-/// `lead` is followed by the version and the reason.
-pub fn diagnose<'e>(
-    job: &'e CheckedJob<'e>,
-    failed: &'e Deployment,
-    lead: impl Fn(Tense) -> String + 'e,
-) -> Diagnosis<'e> {
-    let cluster = job.cluster;
-    let first = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id);
-    let alloc = first.and_then(|first| {
-        Some(CheckedAlloc { row: cluster.state.alloc(&first.alloc)?, tracked: cluster.tracker.alloc(&first.alloc) })
-    });
-    let failing = alloc.and_then(|alloc| alloc.failures().find(|failing| failing.task.has_failed_here));
+/// The client of an allocation of this deployment has called it unhealthy.
+fn is_unhealthy(alloc: &CheckedAlloc<'_>, deployment: &Deployment) -> bool {
+    alloc.row.deployment_id == deployment.id && alloc.row.health.is_some_and(|health| health.healthy == Some(false))
+}
+
+/// The first task that failed in this deployment.
+fn first_failure<'e>(job: &CheckedJob<'e>, failed: &Deployment) -> Option<FailingTask<'e>> {
+    let first = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id)?;
+    job.cluster.alloc(&first.alloc)?.failures().find(|failing| failing.task.has_failed_here)
+}
+
+impl FailedDeployment {
+    pub fn of(job: &CheckedJob<'_>, failed: &Deployment) -> Self {
+        let reason = failed.description.split(" - ").next().unwrap_or_default();
+        let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ").to_owned();
+        let recorded = job.tracked.allocs.first_failure.as_ref().filter(|first| first.deployment == failed.id);
+        let failure = first_failure(job, failed).map(FailingTask::facts).or(recorded.map(|first| first.facts.clone()));
+        let unhealthy = job.unsettled.iter().filter(|alloc| failure.is_none() && is_unhealthy(alloc, failed));
+        let unhealthy = unhealthy.copied().find_map(|alloc| {
+            let message = alloc.tracked.unhealthy_message()?.without_secrets_of(&*job.spec_of(alloc)?);
+            Some(UnhealthyAlloc { alloc: short(&alloc.row.id), message })
+        });
+        FailedDeployment { version: failed.job_version, reason, failure, unhealthy }
+    }
+}
+
+/// `of version 3 (progress deadline): task app ended with exit code 1`.
+impl fmt::Display for FailedDeployment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "of version {} ({})", self.version, self.reason)?;
+        match (&self.failure, &self.unhealthy) {
+            (Some(failure), _) => write!(f, ": {failure}"),
+            (_, Some(UnhealthyAlloc { alloc, message })) => {
+                write!(f, ": its client called allocation {alloc} unhealthy (\"{message}\")")
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: impl Into<Symptom>) -> Diagnosis<'e> {
+    let (cluster, failing) = (job.cluster, first_failure(job, failed));
     let is_marked = failed.description.starts_with("Deployment marked");
-    let reason = failed.description.split(" - ").next().unwrap_or_default();
-    let reason = reason.trim_start_matches("Failed due to ").trim_start_matches("Deployment ");
-    let failure = failing.map(|failing| format!(": {failing}")).unwrap_or_default();
     let status = cluster.status_change(failed);
-    Diagnosis::error(status.at, move |t| format!("{} of version {} ({reason}){failure}", lead(t), failed.job_version))
+    Diagnosis::error(status.at, symptom)
+        .with_counts()
         .with_error(failing.map(|failing| job.error_of(failing)))
         .because(move || {
             let words =

@@ -1,58 +1,52 @@
 //! A deployment failed, and the servers are putting the last stable version back.
 
+use super::deployment_failed::FailedDeployment;
 use super::*;
 use crate::fsm::row::Deployment;
+use crate::health::rollouts::rollback_target;
 
-pub struct DeploymentReverted;
-
-#[derive(Clone, Copy)]
-pub struct RevertedDeployment<'e> {
-    failed: &'e Deployment,
-    /// `version 2`.
-    stable: &'e str,
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeploymentReverted {
+    stable: u64,
+    deployment: FailedDeployment,
 }
 
-impl<'e> RevertedDeployment<'e> {
-    pub fn diagnose(self, job: &'e CheckedJob<'e>) -> Diagnosis<'e> {
-        let lead = move |_| format!("was reverted to {} after the failed deployment", self.stable);
-        deployment_failed::diagnose(job, self.failed, lead).warning_if(true)
-    }
-}
-
-/// The automatic rollback that made the job's current version.
-pub fn rollback<'e>(job: &CheckedJob<'e>) -> Option<RevertedDeployment<'e>> {
+/// The failed deployment whose automatic rollback made the job's current version.
+pub fn rolled_back<'e>(job: &CheckedJob<'e>) -> Option<&'e Deployment> {
     let is_just_before = |version: u64| version.checked_add(1) == Some(job.row.version);
-    let failed = job.deployments().into_iter().rfind(|d| d.status == "failed" && is_just_before(d.job_version))?;
-    Some(RevertedDeployment { failed, stable: failed.description.split_once(" - rolling back to job ")?.1 })
+    let mut deployments = job.deployments().into_iter();
+    deployments.rfind(|failed| is_just_before(failed.job_version) && rollback_target(failed).is_some())
+}
+
+impl DeploymentReverted {
+    pub fn of(job: &CheckedJob<'_>, failed: &Deployment) -> Self {
+        let stable = rollback_target(failed).unwrap_or_default();
+        DeploymentReverted { stable, deployment: FailedDeployment::of(job, failed) }
+    }
 }
 
 impl Check for DeploymentReverted {
-    fn name(&self) -> &'static str {
-        "deployment_reverted"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::Deployment,
+        rank: CheckRank::Result,
+        ..CheckInfo::new("deployment_reverted", "an automatic rollback, until it is done", SeverityRule::Warning)
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "an automatic rollback, until it is done", severity: ManualSeverity::Warning }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::Result
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
-        let (rollback, deployments) = (rollback(job)?, job.deployments());
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let (failed, deployments) = (rolled_back(job)?, job.deployments());
         let is_under_way = match deployments.iter().find(|deployment| deployment.job_version == job.row.version) {
             Some(deployment) => deployment.is_active(),
-            None => job.pending_evals().any(|eval| eval.deployment_id == rollback.failed.id),
+            None => job.pending_evals().any(|eval| eval.deployment_id == failed.id),
         };
-        if !is_under_way {
+        // The rollback repaired an outage, and only waits for its health checks.
+        let is_reported = || job.open.rollback_in_outage.is_some_and(|since| Some(since) == job.deployment_failure());
+        if !is_under_way || (is_reported() && !job.has_failed_deployment_in_outage()) {
             return None;
         }
-        symptom(move || rollback.diagnose(job))
+        found(move || deployment_failed::diagnose(job, failed, DeploymentReverted::of(job, failed)).warning_if(true))
+    }
+
+    fn words(&self, _: Tense) -> String {
+        format!("was reverted to version {} after the failed deployment {}", self.stable, self.deployment)
     }
 }

@@ -1,71 +1,62 @@
 //! A deployment runs, but its allocations do not become healthy.
 
+use jiff::SignedDuration;
+
 use super::*;
-use crate::doctor::tracker::counts::AllocPhase;
 use crate::doctor::waits::AllocWait;
 use crate::entry::body::details::DeploymentGroupDetails;
 use crate::fsm::row::{Deployment, DeploymentGroup};
+use crate::health::counts::AllocPhase;
 
-/// The time that an allocation may take to start, and to pass its first health checks.
-const FIRST_VERDICT: i64 = 30 * SECOND;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DeploymentStalled {
+    version: u64,
+    /// It follows a deployment that stalled too.
+    is_retry: bool,
+    reason: StallReason,
+    healthy: i64,
+    wanted: i64,
+    /// How many allocations still run an older version.
+    outdated: usize,
+}
 
-pub struct DeploymentStalled;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum StallReason {
+    Starting(AllocWait),
+    JustStarted { alloc: String },
+    NotHealthy { alloc: String, is_manual: bool },
+    EvaluationPending,
+    NothingPlaced,
+}
 
 impl Check for DeploymentStalled {
-    fn name(&self) -> &'static str {
-        "deployment_stalled"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        rank: CheckRank::Result,
+        ..CheckInfo::new(
+            "deployment_stalled",
+            "a running deployment in which nothing becomes healthy",
+            SeverityRule::WarningIf("it has stalled for less than 5 minutes, or health is set by hand"),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a running deployment in which nothing becomes healthy",
-            severity: ManualSeverity::WarningIf("it has stalled for less than 5 minutes, or health is set by hand"),
-        }
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::Result
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let deployment = job.active_deployment().filter(|last| last.status == "running" && !job.is_explained.get())?;
         let stall = Stall::of(job, deployment);
-        if !job.cluster.has_passed(TO_WARN.max(stall.probation.saturating_add(FIRST_VERDICT)), stall.began) {
+        if !job.cluster.has_passed(WARN_AFTER.max(stall.probation.saturating_add(TIME_TO_PASS_CHECKS)), stall.began) {
             return None;
         }
         let (healthy, wanted) = Some(progress(deployment, job.cluster)).filter(|(healthy, wanted)| healthy < wanted)?;
-        symptom(move || {
+        found(move || {
             let (since, oldest, is_retry, is_mild) = (stall.since(), stall.oldest, stall.is_retry(), stall.is_mild());
             let is_new = stall.has_just_started();
             let is_queued = oldest.is_none() && job.pending_evals().any(|eval| job.cluster.delay_of(eval).is_none());
             let (allocs, reason) = (stall.waiting.clone(), stall.reason(is_queued));
-            let text = move |t: Tense| {
-                let state = match is_retry {
-                    true => format!(
-                        "not recovered from a deployment that never became healthy, and {}",
-                        t.pick("deploys", "deployed")
-                    ),
-                    false => format!("a {} deployment of", if is_new { "delayed" } else { "stalled" }),
-                };
-                let older = match job.tracked.allocs.outdated.len() {
-                    0 => String::new(),
-                    number => format!(
-                        "; an older version still {} in {}",
-                        t.pick("runs", "ran"),
-                        counted(number, "allocation")
-                    ),
-                };
-                format!(
-                    "{} {state} version {}: {}; {healthy} of {wanted} healthy{older}",
-                    t.has(),
-                    deployment.job_version,
-                    reason(t)
-                )
-            };
+            let (version, outdated) = (deployment.job_version, job.tracked.allocs.outdated.len());
+            let symptom = DeploymentStalled { version, is_retry, reason, healthy, wanted, outdated };
             let version =
                 move || causes::versions::deployed(job.cluster, deployment).filter(|cause| cause.index <= since.index);
-            Diagnosis::error(since, text)
+            Diagnosis::error(since, symptom)
                 .warning_if(is_mild)
                 .extent(usize::from(!is_new))
                 .because(move || oldest.and_then(|alloc| causes::tasks::of_delay(job, alloc, since)).or_else(version))
@@ -75,6 +66,29 @@ impl Check for DeploymentStalled {
                 .in_deployment(deployment)
                 .next_nomad("deployment status", &job.row.key.namespace, &short(&deployment.id))
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let DeploymentStalled { version, reason, healthy, wanted, .. } = self;
+        let state = match reason {
+            _ if self.is_retry => format!(
+                "not recovered from a deployment that never became healthy, and {}",
+                tense.pick("deploys", "deployed")
+            ),
+            StallReason::JustStarted { .. } => "a delayed deployment of".to_owned(),
+            _ => "a stalled deployment of".to_owned(),
+        };
+        let older = match self.outdated {
+            0 => String::new(),
+            number => {
+                format!("; an older version still {} in {}", tense.pick("runs", "ran"), counted(number, "allocation"))
+            }
+        };
+        format!(
+            "{} {state} version {version}: {}; {healthy} of {wanted} healthy{older}",
+            tense.has(),
+            reason.words(tense)
+        )
     }
 }
 
@@ -86,7 +100,7 @@ struct Stall<'e> {
     oldest: Option<CheckedAlloc<'e>>,
     began: Mark,
     /// The job itself can ask for a long time without a verdict, or for one by hand.
-    probation: i64,
+    probation: SignedDuration,
     is_manual: bool,
 }
 
@@ -105,16 +119,23 @@ impl<'e> Stall<'e> {
         let oldest = waiting.iter().copied().min_by_key(|alloc| joined(alloc).index);
         let earlier = oldest.as_ref().map(joined).filter(|joined| joined.index <= rollout.progressed.index);
         let group = oldest.and_then(|alloc| needs.group(&alloc.row.task_group));
-        let (probation, is_manual) =
-            group.map_or((0, false), |group| (group.min_healthy_time, group.has_manual_health));
-        Stall { job, waiting, oldest, began: earlier.unwrap_or(rollout.progressed), probation, is_manual }
+        let (probation, is_manual) = group
+            .map(|group| (SignedDuration::from_nanos(group.min_healthy_time), group.has_manual_health))
+            .unwrap_or_default();
+        // The time that a long outage took is no stall. A stall that is open keeps its start.
+        let recovery = job.tracked.allocs.outage.as_ref().and_then(|outage| {
+            Some(outage.recovery?.at).filter(|at| at.elapsed(outage.since) > Some(TIME_TO_PASS_CHECKS))
+        });
+        let floor = job.open.stalled_since.or(recovery);
+        let began = floor.into_iter().fold(earlier.unwrap_or(rollout.progressed), Mark::max_by_entry);
+        Stall { job, waiting, oldest, began, probation, is_manual }
     }
 
     /// Up to the start of its first allocation, the deployment was like any other.
     fn since(&self) -> Mark {
         let working = self.oldest.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working));
         let is_first = |start: &Mark| {
-            !start.or_earlier && start.since(self.began).is_some_and(|time| (0..FIRST_VERDICT).contains(&time))
+            !start.or_earlier && !self.began.is_after(*start) && start.is_within(TIME_TO_PASS_CHECKS, self.began)
         };
         working.map(|alloc| alloc.tracked.changed).filter(is_first).unwrap_or(self.began)
     }
@@ -122,11 +143,11 @@ impl<'e> Stall<'e> {
     /// Whether it is a new deployment after one that stalled.
     fn is_retry(&self) -> bool {
         let started = self.job.tracked.rollout.started;
-        started.index > self.began.index && !self.job.cluster.has_passed(TO_WARN, started)
+        started.index > self.began.index && !self.job.cluster.has_passed(WARN_AFTER, started)
     }
 
     fn is_mild(&self) -> bool {
-        let limit = TO_FAIL.max(self.probation.saturating_add(TO_WARN));
+        let limit = FAIL_AFTER.max(self.probation.saturating_add(WARN_AFTER));
         self.is_manual || self.is_retry() || self.has_just_started() || !self.job.cluster.has_passed(limit, self.began)
     }
 
@@ -135,25 +156,34 @@ impl<'e> Stall<'e> {
         self.oldest.is_some_and(|CheckedAlloc { tracked, .. }| {
             !tracked.changed.or_earlier
                 && tracked.tasks.iter().all(|task| task.restarts == 0)
-                && !self.job.cluster.has_passed(FIRST_VERDICT, tracked.changed)
+                && !self.job.cluster.has_passed(TIME_TO_PASS_CHECKS, tracked.changed)
         })
     }
 
-    fn reason(&self, is_queued: bool) -> impl Fn(Tense) -> String + use<'e> {
-        let starting = self.oldest.filter(|alloc| alloc.tracked.phase.is_some_and(AllocPhase::is_starting));
-        let (wait, oldest) = (starting.map(|alloc| AllocWait::of(self.job, alloc)), self.oldest);
-        let verdict = if self.is_manual { "been marked as healthy" } else { "passed its health checks" };
-        let is_new = self.has_just_started();
-        move |t| match (&wait, oldest) {
-            (Some(wait), _) => wait.words(t),
-            (None, Some(alloc)) if is_new => {
-                format!("allocation {} {} only just started", short(&alloc.row.id), t.has())
+    fn reason(&self, is_queued: bool) -> StallReason {
+        match self.oldest {
+            Some(alloc) if alloc.tracked.phase.is_some_and(AllocPhase::is_starting) => {
+                StallReason::Starting(AllocWait::of(self.job, alloc))
             }
-            (None, Some(alloc)) => {
-                format!("allocation {} {}, but {} not {verdict}", short(&alloc.row.id), t.pick("runs", "ran"), t.has())
+            Some(alloc) if self.has_just_started() => StallReason::JustStarted { alloc: short(&alloc.row.id) },
+            Some(alloc) => StallReason::NotHealthy { alloc: short(&alloc.row.id), is_manual: self.is_manual },
+            None if is_queued => StallReason::EvaluationPending,
+            None => StallReason::NothingPlaced,
+        }
+    }
+}
+
+impl StallReason {
+    fn words(&self, tense: Tense) -> String {
+        match self {
+            StallReason::Starting(wait) => wait.words(tense),
+            StallReason::JustStarted { alloc } => format!("allocation {alloc} {} only just started", tense.has()),
+            StallReason::NotHealthy { alloc, is_manual } => {
+                let verdict = if *is_manual { "been marked as healthy" } else { "passed its health checks" };
+                format!("allocation {alloc} {}, but {} not {verdict}", tense.pick("runs", "ran"), tense.has())
             }
-            (None, None) if is_queued => format!("its evaluation {} pending", t.is()),
-            (None, None) => format!("no further allocation {} been placed", t.has()),
+            StallReason::EvaluationPending => format!("its evaluation {} pending", tense.is()),
+            StallReason::NothingPlaced => format!("no further allocation {} been placed", tense.has()),
         }
     }
 }

@@ -1,65 +1,75 @@
 //! A node is draining.
 
+use std::fmt;
+
 use super::*;
 use crate::acts::job_name;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
-use crate::words::times;
 
-pub struct DrainUnfinished;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DrainUnfinished {
+    deadline: Option<Timestamp>,
+    /// The jobs that hold up the drain.
+    holders: NameList<DrainHolder>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct DrainHolder {
+    job: String,
+    is_unplaceable: bool,
+    is_batch: bool,
+}
 
 impl Check for DrainUnfinished {
-    fn name(&self) -> &'static str {
-        "drain_unfinished"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "are draining", past: "were draining" }),
+        ..CheckInfo::new("drain_unfinished", "a drain, with the jobs that hold it up", SeverityRule::Warning)
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "a drain, with the jobs that hold it up", severity: ManualSeverity::Warning }
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("are draining", "were draining"))
-    }
-
-    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
+    fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, drain) = (node.cluster, node.row.drain?);
-        symptom(move || {
+        found(move || {
             let mut left: Vec<&Alloc> =
-                cluster.tracker.allocs_on(&node.row.id).filter_map(|id| Some(&**cluster.state.alloc(id)?)).collect();
+                cluster.health.allocs_on(&node.row.id).filter_map(|id| Some(&**cluster.state.alloc(id)?)).collect();
             // System jobs are stopped last, so they hold up nothing.
             left.retain(|alloc| alloc.job.as_ref().is_none_or(|job| !job.system));
-            let holders = listed(left.iter().map(|alloc| holder(cluster, alloc)));
+            let holders = NameList::of(left.iter().map(|alloc| holder(cluster, alloc)));
             let deadline = cluster.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
-            let deadline = match Mark::at(cluster.now.index, deadline.unix_nanos()).time.filter(|_| !deadline.is_zero())
-            {
-                Some(time) => format!("deadline {}", times::in_utc(time)),
-                None => "no deadline".to_owned(),
-            };
+            let deadline = Mark::of_go_time(cluster.now.index, deadline).time;
             let cause = causes::nodes::drain(node);
             let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
             let since = cause.as_ref().map_or_else(unknown, |cause| cause.at());
-            let text = move |t: Tense| {
-                let left = if holders.is_empty() {
-                    String::new()
-                } else {
-                    format!(": it still {} {holders}", t.pick("runs", "ran"))
-                };
-                format!("{} ({deadline}){left}", t.pick("has not finished draining", "was draining"))
-            };
-            Diagnosis::warning(since, text).because(|| cause).in_allocs(left)
+            Diagnosis::warning(since, DrainUnfinished { deadline, holders }).because(|| cause).in_allocs(left)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let deadline =
+            self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", times::in_utc(time)));
+        let left = match self.holders.is_empty() {
+            true => String::new(),
+            false => format!(": it still {} {}", tense.pick("runs", "ran"), self.holders),
+        };
+        format!("{} ({deadline}){left}", tense.pick("has not finished draining", "was draining"))
     }
 }
 
-fn holder(cluster: &ClusterView<'_>, alloc: &Alloc) -> String {
-    let reason =
-        if cluster.tracker.job(&alloc.job_key).unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) {
-            " (its replacement cannot be placed)"
-        } else if cluster.state.job(&alloc.job_key).is_some_and(|job| job.kind == "batch") {
-            " (a batch job, which may finish first)"
-        } else {
-            ""
-        };
-    job_name(&alloc.job_key) + reason
+fn holder(cluster: &ClusterView<'_>, alloc: &Alloc) -> DrainHolder {
+    let unplaced = cluster.health.job(&alloc.job_key).unplaced.as_ref();
+    DrainHolder {
+        job: job_name(&alloc.job_key),
+        is_unplaceable: unplaced.is_some_and(|unplaced| !unplaced.is_superseded),
+        is_batch: cluster.state.job(&alloc.job_key).is_some_and(|job| job.kind == "batch"),
+    }
+}
+
+impl fmt::Display for DrainHolder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DrainHolder { job, is_unplaceable: true, .. } => write!(f, "{job} (its replacement cannot be placed)"),
+            DrainHolder { job, is_batch: true, .. } => write!(f, "{job} (a batch job, which may finish first)"),
+            DrainHolder { job, .. } => f.write_str(job),
+        }
+    }
 }

@@ -1,34 +1,43 @@
 //! A node is up, but one of its drivers is unhealthy or is no longer detected.
 
-use super::*;
-use crate::doctor::tracker::nodes::NodeDriver;
+use std::fmt;
 
-pub struct DriverUnhealthy;
+use super::*;
+use crate::health::nodes::NodeDriver;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DriverUnhealthy {
+    drivers: NameList<BrokenDriver>,
+    /// No driver of the node works.
+    has_none: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct BrokenDriver {
+    name: String,
+    is_detected: bool,
+    description: Option<String>,
+}
+
+impl fmt::Display for BrokenDriver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let why = if self.is_detected { self.description.as_deref().unwrap_or("unhealthy") } else { "not detected" };
+        write!(f, "{} ({why})", self.name)
+    }
+}
 
 impl Check for DriverUnhealthy {
-    fn name(&self) -> &'static str {
-        "driver_unhealthy"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "have a broken driver", past: "had a broken driver" }),
+        blocks_others: true,
+        ..CheckInfo::new(
+            "driver_unhealthy",
+            "a driver that is unhealthy or no longer detected",
+            SeverityRule::WarningIf("the node has another, and no service or system job on it uses this one"),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a driver that is unhealthy or no longer detected",
-            severity: ManualSeverity::WarningIf(
-                "the node has another, and no service or system job on it uses this one",
-            ),
-        }
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("have a broken driver", "had a broken driver"))
-    }
-
-    fn blocks_others(&self) -> bool {
-        true
-    }
-
-    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
+    fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         let broken =
             node.tracked.drivers.iter().filter(|driver| !node.is_down() && !node.tracked.can_run(&driver.name));
         // A client lists every driver that it has looked for.
@@ -39,7 +48,7 @@ impl Check for DriverUnhealthy {
         if broken.is_empty() && !has_none {
             return None;
         }
-        symptom(move || {
+        found(move || {
             let cause = broken
                 .iter()
                 .filter_map(|driver| causes::nodes::driver_failure(node, &driver.name))
@@ -48,26 +57,29 @@ impl Check for DriverUnhealthy {
             let reported =
                 drivers.iter().map(|driver| driver.updated).filter(|at| at.time.is_some()).max_by_key(|at| at.time);
             let since = cause.as_ref().map_or(reported.unwrap_or(node.cluster.now).at_the_latest(), |cause| cause.at());
-            let state = |driver: &&NodeDriver| match &driver.description {
-                _ if !driver.is_detected => format!("{} (not detected)", driver.name),
-                Some(why) => format!("{} ({why})", driver.name),
-                None => format!("{} (unhealthy)", driver.name),
-            };
-            let states = listed(drivers.iter().map(state));
-            let error = SharedError::telling(&states, &[&node.tracked.name]);
-            let what = if has_none { "no working driver" } else { "a driver that does not work" };
-            Diagnosis::error(since, move |t| format!("{} {what}: {states}", t.has()))
+            let states = NameList::of(drivers.iter().map(|driver| BrokenDriver {
+                name: driver.name.clone(),
+                is_detected: driver.is_detected,
+                description: driver.description.clone(),
+            }));
+            let error = SharedError::telling(&states.to_string(), &[&node.tracked.name]);
+            Diagnosis::error(since, DriverUnhealthy { drivers: states, has_none })
                 .warning_if(!has_none && !drivers.iter().any(|driver| is_in_use(node, &driver.name)))
                 .with_error(error)
                 .because(|| cause)
         })
     }
+
+    fn words(&self, tense: Tense) -> String {
+        let what = if self.has_none { "no working driver" } else { "a driver that does not work" };
+        format!("{} {what}: {}", tense.has(), self.drivers)
+    }
 }
 
 fn is_in_use(node: CheckedNode<'_>, driver: &str) -> bool {
     let cluster = node.cluster;
-    cluster.tracker.allocs_on(&node.row.id).filter_map(|id| cluster.state.alloc(id)).any(|alloc| {
-        let group = cluster.tracker.job(&alloc.job_key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group));
+    cluster.health.allocs_on(&node.row.id).filter_map(|id| cluster.state.alloc(id)).any(|alloc| {
+        let group = cluster.health.job(&alloc.job_key).needs.as_ref().and_then(|needs| needs.group(&alloc.task_group));
         group.is_some_and(|group| group.tasks.iter().any(|task| task.driver == driver))
     })
 }

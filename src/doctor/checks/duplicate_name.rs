@@ -4,19 +4,20 @@ use foldhash::HashSet;
 
 use super::*;
 
-pub struct DuplicateName;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DuplicateName {
+    name: String,
+    older: String,
+    newer: String,
+    /// A name that no live allocation has.
+    unused: Option<String>,
+}
 
 impl Check for DuplicateName {
-    fn name(&self) -> &'static str {
-        "duplicate_name"
-    }
+    const INFO: CheckInfo =
+        CheckInfo::new("duplicate_name", "two live allocations of one version with the same name", SeverityRule::Error);
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "two live allocations of one version with the same name", severity: ManualSeverity::Error }
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if job.is_on_every_node() {
             return None;
         }
@@ -35,34 +36,34 @@ impl Check for DuplicateName {
                 .iter()
                 .filter_map(|id| job.cluster.state.alloc(id));
             let mut live = rows
-                .map(|row| CheckedAlloc { row, tracked: job.cluster.tracker.alloc(&row.id) })
+                .map(|row| CheckedAlloc { row, tracked: job.cluster.health.alloc(&row.id) })
                 .filter(|other| counts(other) && other.version() == alloc.version());
             live.next().zip(live.next())
         };
         let (older, newer) = job.unsettled.iter().copied().filter(counts).find_map(namesake)?;
-        symptom(move || {
-            let [a, b] = [older, newer].map(|alloc| short(&alloc.row.id));
+        found(move || {
             let count = job.group(&newer.row.task_group).map_or(0, |group| group.count);
             let live = job.rows().filter(|row| row.task_group == newer.row.task_group && !row.is_terminal());
-            let numbers: HashSet<i64> = live.filter_map(|row| job.cluster.tracker.alloc(&row.id).number()).collect();
+            let numbers: HashSet<i64> = live.filter_map(|row| job.cluster.health.alloc(&row.id).number()).collect();
             let unused = (0..count).find(|number| !numbers.contains(number));
-            let text = move |t: Tense| {
-                let unused = unused.map(|number| {
-                    format!(", and none {} {}.{}[{number}]", t.is(), job.row.key.id, newer.row.task_group)
-                });
-                format!(
-                    "{} two allocations named {}: {a} and {b}{}",
-                    t.has(),
-                    newer.tracked.name,
-                    unused.unwrap_or_default()
-                )
+            let symptom = DuplicateName {
+                name: newer.tracked.name.to_string(),
+                older: short(&older.row.id),
+                newer: short(&newer.row.id),
+                unused: unused.map(|number| format!("{}.{}[{number}]", job.row.key.id, newer.row.task_group)),
             };
-            Diagnosis::error(newer.tracked.placed, text)
+            Diagnosis::error(newer.tracked.placed, symptom)
                 .because(move || {
                     causes::versions::deployed(job.cluster, job.cluster.state.deployment(&newer.row.deployment_id)?)
                 })
                 .in_allocs([older.row, newer.row])
                 .next_why(&newer.row.id)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let DuplicateName { name, older, newer, unused } = self;
+        let unused = unused.as_ref().map(|unused| format!(", and none {} {unused}", tense.is())).unwrap_or_default();
+        format!("{} two allocations named {name}: {older} and {newer}{unused}", tense.has())
     }
 }

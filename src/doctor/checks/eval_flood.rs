@@ -1,53 +1,39 @@
 //! One job gets evaluations at a high rate, or very many wait for the scheduler.
 
 use super::*;
-use crate::doctor::tracker::evals::FLOOD_WINDOW;
-use crate::words::time_span;
 
 /// So many pending evaluations are a flood, whichever jobs they are for.
 const BACKLOG: usize = 1000;
 
-pub struct EvalFlood;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum EvalFlood {
+    OfJob { count: usize, nanos: i64, trigger: String },
+    Backlog(usize),
+}
 
 impl Check for EvalFlood {
-    fn name(&self) -> &'static str {
-        "eval_flood"
-    }
-
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "1,000 pending evaluations, or 50 of one job in a minute, apart from those of rollouts, drains \
+    const INFO: CheckInfo = CheckInfo {
+        rank: CheckRank::SideEffect,
+        blocks_others: true,
+        ..CheckInfo::new(
+            "eval_flood",
+            "1,000 pending evaluations, or 50 of one job in a minute, apart from those of rollouts, drains \
                     and nodes that change once",
-            severity: ManualSeverity::WarningIf("it is one job"),
-        }
-    }
+            SeverityRule::WarningIf("it is one job"),
+        )
+    };
 
-    fn rank(&self) -> CheckRank {
-        CheckRank::SideEffect
-    }
-
-    fn blocks_others(&self) -> bool {
-        true
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let rate = job.tracked.evals.as_ref()?;
         let (flood, oldest, newest) = (rate.flood.as_ref()?, *rate.recent.front()?, *rate.recent.back()?);
         if job.cluster.has_passed(FLOOD_WINDOW, oldest) {
             return None;
         }
-        symptom(move || {
-            let within = time_span(newest.since(flood.since).unwrap_or(0));
-            let text = move |t: Tense| {
-                format!(
-                    "{} a flood of {} evaluations in {within}, the last for {}",
-                    t.has(),
-                    flood.count,
-                    flood.trigger
-                )
-            };
-            Diagnosis::warning(flood.since, text).extent(flood.count).next_nomad(
+        found(move || {
+            let nanos = newest.since(flood.since).unwrap_or(0);
+            let symptom = EvalFlood::OfJob { count: flood.count, nanos, trigger: flood.trigger.clone() };
+            Diagnosis::warning(flood.since, symptom).extent(flood.count).next_nomad(
                 "job status -evals",
                 &job.row.key.namespace,
                 &job.row.key.id,
@@ -55,18 +41,29 @@ impl Check for EvalFlood {
         })
     }
 
-    fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let scheduler = &cluster.tracker.scheduler;
         if scheduler.pending_evals < BACKLOG {
             return None;
         }
-        symptom(move || {
-            Diagnosis::error(cluster.by_now(), |t| {
-                format!("{} a flood of {} pending evaluations", t.has(), scheduler.pending_evals)
-            })
-            .extent(scheduler.pending_evals)
-            .because(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
-            .next("raftscope info --types")
+        found(move || {
+            Diagnosis::error(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
+                .extent(scheduler.pending_evals)
+                .because(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
+                .next("raftscope info --types")
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        match self {
+            EvalFlood::OfJob { count, nanos, trigger } => {
+                format!(
+                    "{} a flood of {count} evaluations in {}, the last for {trigger}",
+                    tense.has(),
+                    time_span(*nanos)
+                )
+            }
+            EvalFlood::Backlog(pending) => format!("{} a flood of {pending} pending evaluations", tense.has()),
+        }
     }
 }

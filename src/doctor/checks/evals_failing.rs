@@ -7,49 +7,46 @@ use crate::entry::body::details::EvalDetails;
 /// Schedulers that run side by side can get in each other's way once or twice.
 const TOLERATED: usize = 2;
 
-pub struct EvalsFailing;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct EvalsFailing {
+    count: usize,
+    /// Nomad's reason for the last failure.
+    reason: Option<String>,
+}
 
 impl Check for EvalsFailing {
-    fn name(&self) -> &'static str {
-        "evals_failing"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        rank: CheckRank::SideEffect,
+        plural: Some(PluralPhrase { present: "have failed evaluations", past: "had failed evaluations" }),
+        ..CheckInfo::new(
+            "evals_failing",
+            "evaluations that the scheduler gave up, mostly after rejected plans",
+            SeverityRule::WarningIf("it has lasted for less than 5 minutes, or at most two failed"),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "evaluations that the scheduler gave up, mostly after rejected plans",
-            severity: ManualSeverity::WarningIf("it has lasted for less than 5 minutes, or at most two failed"),
-        }
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::SideEffect
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("have failed evaluations", "had failed evaluations"))
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let failed = job.tracked.failed_evals.as_deref().filter(|_| !job.row.stop)?;
         let eval = job.cluster.state.eval(&failed.latest)?;
-        symptom(move || {
+        found(move || {
             let value = job.cluster.stored.value(eval.origin);
             let reason = message(eval.description.as_deref().unwrap_or(&value.read::<EvalDetails<'_>>().description));
             let error = reason.as_ref().map(|reason| SharedError::telling(reason, &[&job.row.key.id]));
-            let rejected = reason
-                .as_ref()
-                .filter(|reason| reason.starts_with("maximum attempts"))
-                .map(|_| ", as after rejected plans");
-            let reason = reason.map(|reason| format!(": {reason}{}", rejected.unwrap_or_default())).unwrap_or_default();
-            Diagnosis::error(failed.since, move |t| {
-                format!("{} {}{reason}", t.has(), counted(failed.count, "failed evaluation"))
-            })
-            .warning_if(failed.count <= TOLERATED || !job.cluster.has_passed(TO_FAIL, failed.since))
-            .extent(failed.count)
-            .with_error(error)
-            .in_eval(&eval.id)
-            .next_why(&eval.id)
+            Diagnosis::error(failed.since, EvalsFailing { count: failed.count, reason })
+                .warning_if(failed.count <= TOLERATED || !job.cluster.has_passed(FAIL_AFTER, failed.since))
+                .extent(failed.count)
+                .with_error(error)
+                .in_eval(&eval.id)
+                .next_why(&eval.id)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let reason = match &self.reason {
+            Some(reason) if reason.starts_with("maximum attempts") => format!(": {reason}, as after rejected plans"),
+            Some(reason) => format!(": {reason}"),
+            None => String::new(),
+        };
+        format!("{} {}{reason}", tense.has(), counted(self.count, "failed evaluation"))
     }
 }

@@ -2,26 +2,23 @@
 
 use super::*;
 use crate::doctor::causes::versions::{self, PLACEMENT};
+use crate::doctor::unfit_node::UnfitNode;
 
-/// The time that the scheduler may take to move it.
-const GRACE: i64 = 10 * SECOND;
-
-pub struct Misplaced;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Misplaced {
+    count: usize,
+    /// The node of the first of these allocations, and why it does not fit.
+    unfit: UnfitNode,
+}
 
 impl Check for Misplaced {
-    fn name(&self) -> &'static str {
-        "misplaced"
-    }
+    const INFO: CheckInfo = CheckInfo::new(
+        "misplaced",
+        "an allocation on a node that its job's pool, datacenters or constraints exclude",
+        SeverityRule::Warning,
+    );
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "an allocation on a node that its job's pool, datacenters or constraints exclude",
-            severity: ManualSeverity::Warning,
-        }
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);
         let (id, &since) = misplaced.iter().min_by_key(|(_, since)| (since.time, since.index))?;
         // A rollout takes its time to replace the allocations that a new version excludes.
@@ -29,37 +26,39 @@ impl Check for Misplaced {
         let first = cluster
             .state
             .alloc(id)
-            .filter(|_| cluster.has_lasted(if is_rolled_out { TO_WARN } else { GRACE }, since))?;
+            .filter(|_| cluster.has_lasted(if is_rolled_out { WARN_AFTER } else { TIME_TO_PLACE }, since))?;
         let (node, needs) = (cluster.node(&first.node_id)?, job.tracked.needs.as_ref()?.group(&first.task_group)?);
         let objection = needs.exclusion(node.tracked)?;
-        symptom(move || {
-            let allocs = counted(misplaced.len(), "allocation");
-            let text = move |t: Tense| {
-                let place = if misplaced.len() == 1 { "a node" } else { "nodes" };
-                let excludes = t.pick("excludes", "excluded");
-                format!(
-                    "{} {allocs} on {place} that it {excludes}: {} {}",
-                    t.has(),
-                    node.tracked.name,
-                    objection.words(node.tracked, t)
-                )
-            };
-            Diagnosis::warning(since, text)
-                .extent(misplaced.len())
-                .because(move || {
-                    let changed =
-                        causes::nodes::last_change(node, |change| needs.is_due_to(objection, change, node.tracked));
-                    let is_placed_so = since.index == first.indexes.create && !since.or_earlier;
-                    let version =
-                        || versions::last_change(cluster, &job.row.key, &first.task_group, &PLACEMENT, since.index);
-                    changed.or_else(|| {
-                        version()
-                            .filter(|version| version.at.index > first.indexes.create || is_placed_so)
-                            .map(|version| version.cause)
-                    })
+        found(move || {
+            Diagnosis::warning(
+                since,
+                Misplaced { count: misplaced.len(), unfit: UnfitNode::of(node.tracked, objection) },
+            )
+            .extent(misplaced.len())
+            .because(move || {
+                let changed =
+                    causes::nodes::last_change(node, |change| needs.is_due_to(objection, change, node.tracked));
+                let is_placed_so = since.index == first.indexes.create && !since.or_earlier;
+                let version =
+                    || versions::last_change(cluster, &job.row.key, &first.task_group, &PLACEMENT, since.index);
+                changed.or_else(|| {
+                    version()
+                        .filter(|version| version.at.index > first.indexes.create || is_placed_so)
+                        .map(|version| version.cause)
                 })
-                .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
-                .next_why(id)
+            })
+            .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
+            .next_why(id)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let (allocs, place) = (counted(self.count, "allocation"), if self.count == 1 { "a node" } else { "nodes" });
+        format!(
+            "{} {allocs} on {place} that it {}: {}",
+            tense.has(),
+            tense.pick("excludes", "excluded"),
+            self.unfit.words(tense)
+        )
     }
 }

@@ -2,25 +2,27 @@
 
 use super::*;
 use crate::doctor::causes::ActWords;
-use crate::doctor::tracker::acts::ActTarget;
 use crate::fsm::table::TableName;
+use crate::health::acts::ActTarget;
 
-pub struct MissingVolume;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct MissingVolume {
+    /// The short ID of the volume.
+    volume: String,
+    job: String,
+    group: String,
+    /// Some claim was deleted since, and the log does not say which.
+    may_be_deleted: bool,
+}
 
 impl Check for MissingVolume {
-    fn name(&self) -> &'static str {
-        "missing_volume"
-    }
+    const INFO: CheckInfo = CheckInfo::new(
+        "missing_volume",
+        "a claim on a deleted sticky host volume",
+        SeverityRule::WarningIf("some claim was deleted since; the log does not say which"),
+    );
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a claim on a deleted sticky host volume",
-            severity: ManualSeverity::WarningIf("some claim was deleted since; the log does not say which"),
-        }
-    }
-
-    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let claim = row.volume_claim()?;
         let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
         // The log does not show which claim a deletion removed, unless there was only one. If the group has
@@ -39,23 +41,24 @@ impl Check for MissingVolume {
         if is_deleted || cluster.state.row(TableName::HostVolumes, &volume).is_some() {
             return None;
         }
-        symptom(move || {
+        found(move || {
             let words =
                 ActWords { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
             let cause = cluster.deletion(&ActTarget::Volume(volume), words);
-            let (id, group) = (short(&claim.volume_id), &claim.task_group);
-            let text = move |t: Tense| {
-                let claims = if may_be_deleted {
-                    t.pick("may still claim", "may still have claimed")
-                } else {
-                    t.pick("still claims", "still claimed")
-                };
-                format!("({id}) {} gone, but group {group} of {} {claims} it", t.is(), claim.job_id)
-            };
-            Diagnosis::error(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), text)
+            let (job, group) = (claim.job_id.to_string(), claim.task_group.to_string());
+            let symptom = MissingVolume { volume: short(&claim.volume_id), job, group, may_be_deleted };
+            Diagnosis::error(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), symptom)
                 .warning_if(may_be_deleted)
                 .because(|| cause)
                 .next_nomad("volume claim list", &key.namespace, "")
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let claims = match self.may_be_deleted {
+            true => tense.pick("may still claim", "may still have claimed"),
+            false => tense.pick("still claims", "still claimed"),
+        };
+        format!("({}) {} gone, but group {} of {} {claims} it", self.volume, tense.is(), self.group, self.job)
     }
 }

@@ -1,5 +1,4 @@
-//! The checks, one file each. To add one, implement [`Check`], list it in [`CHECKS`], and update the table of
-//! `docs/doctor.md` with `BLESS=1 cargo test --lib manual`.
+//! The checks, one file each. "Add a check" in CONTRIBUTING.md has the steps for a new one.
 
 mod allocs_lost;
 mod awaiting_promotion;
@@ -8,7 +7,7 @@ mod claim_stuck;
 mod crash_loop;
 mod deployment_failed;
 mod deployment_paused;
-pub(super) mod deployment_reverted;
+pub mod deployment_reverted;
 mod deployment_stalled;
 mod drain_unfinished;
 mod driver_unhealthy;
@@ -16,6 +15,9 @@ mod duplicate_name;
 mod eval_flood;
 mod evals_failing;
 mod frequent_elections;
+mod frequent_restarts;
+mod frequent_rollbacks;
+mod info;
 mod launches_blocked;
 mod launches_missed;
 mod misplaced;
@@ -23,169 +25,213 @@ mod missing_key;
 mod missing_volume;
 mod node_down;
 mod node_flapping;
+mod node_id_shared;
 mod node_ineligible;
 mod plugin_unhealthy;
 mod preempted;
 mod registration_rejected;
 mod reschedules_exhausted;
+mod run_unfinished;
 mod runs_failing;
+mod schedule_unreadable;
 mod scheduler_paused;
 mod stale_service;
+mod still_running;
 mod task_failed;
 mod template_waiting;
 mod token_expired;
 mod too_few_running;
 mod unplaceable;
 mod volume_unreachable;
+mod voter_lost;
 mod waiting_for_scheduler;
 pub mod wrong_count;
 
-pub(super) use node_down::NAME as DOWN;
-pub(super) use node_flapping::NAME as FLAPPING;
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
-use super::checked_job::{CheckedAlloc, CheckedJob, TO_FAIL, TO_WARN};
-use super::diagnosis::{Diagnosis, Symptom, listed, symptom};
+use super::checked_job::{CheckedAlloc, CheckedJob};
+use super::diagnosis::{Diagnosis, LazyDiagnosis, found};
+use super::failures::FailureScope;
 use super::links::SharedError;
-#[cfg(test)]
-use super::manual::{ManualRow, ManualSeverity};
-use super::problem::{MINUTE, SECOND};
+use super::name_list::NameList;
 use super::tracker::tokens::TrackedToken;
-use super::view::{CheckedNode, ClusterView};
+use super::view::{CheckedNode, CheckedObject, ClusterView};
 use super::{Mark, ProblemObject, causes};
 use crate::acts::short;
 use crate::fsm::table::{RowKey, TableRow};
-use crate::words::{Tense, counted};
+use crate::health::runs::FailedTaskFacts;
+use crate::health::thresholds::*;
+use crate::words::{Tense, counted, time_span, times};
+pub(super) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
 
-/// Each method answers for one kind of object: `None` if all is well. They run often, so whatever takes time belongs
-/// inside the symptom.
-pub(super) trait Check: Sync {
-    /// The `check` of its problems, on which scripts rely.
-    fn name(&self) -> &'static str;
+/// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
+///
+/// A check has one function for each kind of object that can have its symptom. The function returns `None` if the
+/// object does not have the symptom now. Checks have no memory: whatever they need from the past is in the record of
+/// health or in the tracker. They run after every entry that touches an object, so slow work belongs inside [`found`].
+trait Check {
+    const INFO: CheckInfo;
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow;
+    /// Returns the words that follow the name of the object, such as `is crash-looping: …`.
+    fn words(&self, tense: Tense) -> String;
 
-    fn role(&self) -> CheckRole {
-        CheckRole::Other
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::Fault
-    }
-
-    /// What follows `3 jobs` in an incident.
-    fn of_several(&self, _tense: Tense) -> Option<&'static str> {
+    /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.
+    fn scope(&self) -> Option<&FailureScope> {
         None
     }
 
-    /// Whether its problem keeps from working whatever needs its object.
-    fn blocks_others(&self) -> bool {
-        self.role() != CheckRole::Other
-    }
-
-    /// Whether its words can change with any node.
-    fn quotes_nodes(&self) -> bool {
-        false
-    }
-
-    fn job<'e>(&self, _job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(_job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 
-    fn node<'e>(&self, _node: CheckedNode<'e>) -> Option<Symptom<'e>> {
+    fn node(_node: CheckedNode<'_>) -> Option<LazyDiagnosis<'_>> {
         None
     }
 
-    fn scheduler<'e>(&self, _exam: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn scheduler<'e>(_cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 
-    /// A service registration, a variable, a volume, a claim on one, or a CSI plugin.
-    fn row<'e>(&self, _key: &'e RowKey, _row: &'e TableRow, _exam: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    /// The row is a service registration, a variable, a volume, a claim on a volume, or a CSI plugin.
+    fn row<'e>(_key: &'e RowKey, _row: &'e TableRow, _cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 
-    fn token<'e>(&self, _token: &'e TrackedToken, _cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn token<'e>(_token: &'e TrackedToken, _cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 
-    fn servers<'e>(&self, _cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn servers<'e>(_cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 }
 
-/// How far a check's problems are from the fault. Those of a later rank join the incident of an earlier one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum CheckRank {
-    Fault,
-    /// It can be a fault of its own, or a stage of another.
-    Stage,
-    /// It mostly results from a fault of the same object.
-    Result,
-    /// Whatever else is wrong with its object explains it.
-    SideEffect,
+fn run<'e, C: Check>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+    match object {
+        CheckedObject::Job(job) => C::job(job),
+        CheckedObject::Node(node) => C::node(node),
+        CheckedObject::Scheduler => C::scheduler(cluster),
+        CheckedObject::Row(key, row) => C::row(key, row, cluster),
+        CheckedObject::Token(token) => C::token(token, cluster),
+        CheckedObject::Servers => C::servers(cluster),
+    }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum CheckRole {
-    /// It says why a job lacks allocations.
-    ExplainsShortfall,
-    /// It reports whatever difference no earlier check explains.
-    LastResort,
-    Other,
+/// Declares [`CheckId`] and [`Symptom`], each with one variant for each check.
+macro_rules! checks {
+    ($($module:ident::$check:ident,)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        pub(super) enum CheckId {
+            $($check,)*
+        }
+
+        /// What a check has found, as facts.
+        #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        pub(super) enum Symptom {
+            $($check($module::$check),)*
+        }
+
+        $(impl From<$module::$check> for Symptom {
+            fn from(facts: $module::$check) -> Self {
+                Symptom::$check(facts)
+            }
+        })*
+
+        impl CheckId {
+            pub const ALL: &[CheckId] = &[$(CheckId::$check,)*];
+
+            pub fn info(self) -> &'static CheckInfo {
+                match self {
+                    $(CheckId::$check => &<$module::$check as Check>::INFO,)*
+                }
+            }
+
+            pub fn run<'e>(self, object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+                match self {
+                    $(CheckId::$check => run::<$module::$check>(object, cluster),)*
+                }
+            }
+        }
+
+        impl Symptom {
+            pub fn check(&self) -> CheckId {
+                match self {
+                    $(Symptom::$check(_) => CheckId::$check,)*
+                }
+            }
+
+            pub fn words(&self, tense: Tense) -> String {
+                match self {
+                    $(Symptom::$check(facts) => facts.words(tense),)*
+                }
+            }
+
+            pub fn scope(&self) -> Option<&FailureScope> {
+                match self {
+                    $(Symptom::$check(facts) => facts.scope(),)*
+                }
+            }
+        }
+    };
 }
 
-/// Whether the problems of a check are mostly the first or last moments of a more telling one.
-pub(super) fn is_vague(name: &str) -> bool {
-    [task_failed::TaskFailed.name(), too_few_running::TooFewRunning.name()].contains(&name)
+// If an outage has several symptoms of one severity, the one that is listed first here leads.
+checks! {
+    unplaceable::Unplaceable,
+    run_unfinished::RunUnfinished,
+    allocs_lost::AllocsLost,
+    preempted::Preempted,
+    crash_loop::CrashLoop,
+    cannot_start::CannotStart,
+    template_waiting::TemplateWaiting,
+    reschedules_exhausted::ReschedulesExhausted,
+    task_failed::TaskFailed,
+    waiting_for_scheduler::WaitingForScheduler,
+    too_few_running::TooFewRunning,
+    awaiting_promotion::AwaitingPromotion,
+    claim_stuck::ClaimStuck,
+    deployment_failed::DeploymentFailed,
+    deployment_paused::DeploymentPaused,
+    deployment_reverted::DeploymentReverted,
+    deployment_stalled::DeploymentStalled,
+    drain_unfinished::DrainUnfinished,
+    driver_unhealthy::DriverUnhealthy,
+    duplicate_name::DuplicateName,
+    eval_flood::EvalFlood,
+    evals_failing::EvalsFailing,
+    frequent_elections::FrequentElections,
+    frequent_restarts::FrequentRestarts,
+    frequent_rollbacks::FrequentRollbacks,
+    launches_blocked::LaunchesBlocked,
+    launches_missed::LaunchesMissed,
+    misplaced::Misplaced,
+    missing_key::MissingKey,
+    missing_volume::MissingVolume,
+    node_down::NodeDown,
+    node_flapping::NodeFlapping,
+    node_id_shared::NodeIdShared,
+    node_ineligible::NodeIneligible,
+    plugin_unhealthy::PluginUnhealthy,
+    registration_rejected::RegistrationRejected,
+    runs_failing::RunsFailing,
+    schedule_unreadable::ScheduleUnreadable,
+    scheduler_paused::SchedulerPaused,
+    stale_service::StaleService,
+    still_running::StillRunning,
+    token_expired::TokenExpired,
+    volume_unreachable::VolumeUnreachable,
+    voter_lost::VoterLost,
 }
 
-/// A first failure and the crash loop that it becomes are one problem.
-pub(super) fn family(name: &str) -> &str {
-    if name == crash_loop::CrashLoop.name() { task_failed::TaskFailed.name() } else { name }
-}
+impl CheckId {
+    /// `None` for `wrong_count`, and for a check of a later release.
+    pub fn named(name: &str) -> Option<Self> {
+        CheckId::ALL.iter().copied().find(|check| check.name() == name)
+    }
 
-/// `None` for `wrong_count`, and for a check of a later release.
-pub(super) fn named(name: &str) -> Option<&'static dyn Check> {
-    CHECKS.iter().copied().find(|check| check.name() == name)
+    pub fn name(self) -> &'static str {
+        self.info().name
+    }
 }
-
-pub(super) const CHECKS: &[&dyn Check] = &[
-    &unplaceable::Unplaceable,
-    &allocs_lost::AllocsLost,
-    &preempted::Preempted,
-    &crash_loop::CrashLoop,
-    &cannot_start::CannotStart,
-    &template_waiting::TemplateWaiting,
-    &reschedules_exhausted::ReschedulesExhausted,
-    &deployment_failed::DeploymentFailed,
-    &deployment_reverted::DeploymentReverted,
-    &deployment_paused::DeploymentPaused,
-    &awaiting_promotion::AwaitingPromotion,
-    &runs_failing::RunsFailing,
-    &launches_blocked::LaunchesBlocked,
-    &launches_missed::LaunchesMissed,
-    &task_failed::TaskFailed,
-    &waiting_for_scheduler::WaitingForScheduler,
-    &too_few_running::TooFewRunning,
-    &deployment_stalled::DeploymentStalled,
-    &evals_failing::EvalsFailing,
-    &misplaced::Misplaced,
-    &duplicate_name::DuplicateName,
-    &node_down::NodeDown,
-    &node_flapping::NodeFlapping,
-    &node_ineligible::NodeIneligible,
-    &drain_unfinished::DrainUnfinished,
-    &driver_unhealthy::DriverUnhealthy,
-    &frequent_elections::FrequentElections,
-    &scheduler_paused::SchedulerPaused,
-    &registration_rejected::RegistrationRejected,
-    &eval_flood::EvalFlood,
-    &stale_service::StaleService,
-    &missing_key::MissingKey,
-    &missing_volume::MissingVolume,
-    &volume_unreachable::VolumeUnreachable,
-    &claim_stuck::ClaimStuck,
-    &plugin_unhealthy::PluginUnhealthy,
-    &token_expired::TokenExpired,
-];

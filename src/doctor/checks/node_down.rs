@@ -1,64 +1,96 @@
 //! A node sends no heartbeats.
 
 use super::*;
-use crate::doctor::tracker::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
+use crate::doctor::ProblemCause;
+use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
 
-pub const NAME: &str = "node_down";
+/// A node was a large part of its pool unless this many others are up.
+const FEWEST_PEERS: usize = 4;
 
-pub struct NodeDown;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeDown {
+    status: String,
+    /// A newer node has the same name.
+    has_successor: bool,
+    /// No job lacks an allocation that it lost with this node, and the pool can do without the node.
+    is_harmless: bool,
+}
 
 impl Check for NodeDown {
-    fn name(&self) -> &'static str {
-        NAME
-    }
+    const INFO: CheckInfo = CheckInfo {
+        rank: CheckRank::SideEffect,
+        plural: Some(PluralPhrase { present: "went down", past: "went down" }),
+        blocks_others: true,
+        ..CheckInfo::new(
+            "node_down",
+            "a node that is down or disconnected, unless it was drained first",
+            SeverityRule::WarningIf(
+                "a newer node has its name, or if its allocations were replaced, at least four nodes of its pool are up, and no other node failed \
+                 within a minute of it",
+            ),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a node that is down or disconnected, unless it was drained first",
-            severity: ManualSeverity::WarningIf("a newer node has its name"),
-        }
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::SideEffect
-    }
-
-    fn of_several(&self, _: Tense) -> Option<&'static str> {
-        Some("went down")
-    }
-
-    fn blocks_others(&self) -> bool {
-        true
-    }
-
-    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
-        if !node.is_down() {
+    fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
+        if !has_failed(node) {
             return None;
         }
-        let cause = causes::nodes::silence(node, node.cluster.now.index);
-        let unknown = || node.cluster.onset(node.row.indexes.modify, node.row.status_updated_at.saturating_mul(SECOND));
-        let since = cause.as_ref().map_or_else(unknown, |cause| cause.at());
-        // To drain a node and then shut it down is how one retires it.
-        let last = node.tracked.last(&[DrainFinished, MadeEligible]);
-        if last.is_some_and(|turn| turn.kind == DrainFinished && turn.at.index < since.index)
-            && node.row.eligibility == "ineligible"
-        {
-            return None;
-        }
-        symptom(move || {
+        found(move || {
+            let cause = causes::nodes::silence(node, node.cluster.now.index);
+            let since = down_since(node, cause.as_ref());
             let is_successor = |other: CheckedNode<'_>| {
                 other.tracked.name == node.tracked.name
                     && !other.is_down()
                     && other.row.indexes.create > node.row.indexes.create
             };
-            let is_replaced = node.cluster.nodes().any(is_successor);
-            let successor = move |t: Tense| {
-                if is_replaced { format!(", and a newer node {} its name", t.has()) } else { String::new() }
-            };
-            Diagnosis::error(since, move |t| format!("{} {}{}", t.is(), node.row.status, successor(t)))
-                .warning_if(is_replaced)
+            let has_successor = node.cluster.nodes().any(is_successor);
+            let is_harmless = !has_successor && is_harmless(node);
+            Diagnosis::error(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
+                .warning_if(has_successor || is_harmless)
                 .because(|| cause)
         })
     }
+
+    fn words(&self, tense: Tense) -> String {
+        let rest = match self {
+            NodeDown { has_successor: true, .. } => format!(", and a newer node {} its name", tense.has()),
+            NodeDown { is_harmless: true, .. } => {
+                format!(", but no job {} allocations because of it", tense.pick("lacks", "lacked"))
+            }
+            _ => String::new(),
+        };
+        format!("{} {}{rest}", tense.is(), self.status)
+    }
+}
+
+fn down_since(node: CheckedNode<'_>, silence: Option<&ProblemCause>) -> Mark {
+    let updated = node.row.status_updated_at.saturating_mul(1_000_000_000);
+    silence.map_or_else(|| node.cluster.onset(node.row.indexes.modify, updated), ProblemCause::at)
+}
+
+/// To drain a node and then shut it down is how one retires it, so such a node has not failed.
+fn has_failed(node: CheckedNode<'_>) -> bool {
+    let is_retired = || {
+        let drained = node.tracked.last(&[DrainFinished, MadeEligible]).filter(|turn| turn.kind == DrainFinished);
+        let since = || down_since(node, causes::nodes::silence(node, node.cluster.now.index).as_ref());
+        node.row.eligibility == "ineligible" && drained.is_some_and(|turn| turn.at.index < since().index)
+    };
+    node.is_down() && !is_retired()
+}
+
+fn is_harmless(node: CheckedNode<'_>) -> bool {
+    let (cluster, id) = (node.cluster, &node.row.id);
+    let is_unanswered = |alloc: CheckedAlloc<'_>| {
+        alloc.row.client_status != "unknown"
+            && !alloc.row.is_server_terminal()
+            && alloc.row.job.as_ref().is_none_or(|job| !job.system)
+    };
+    let is_simultaneous = |other: CheckedNode<'_>| {
+        other.row.status_updated_at.abs_diff(node.row.status_updated_at) <= JOINT_LOSS.as_secs().unsigned_abs()
+    };
+    let peers = cluster.nodes().filter(|other| other.tracked.pool == node.tracked.pool && !other.is_down());
+    peers.count() >= FEWEST_PEERS
+        && !cluster.nodes().any(|other| other.row.id != *id && is_simultaneous(other) && has_failed(other))
+        && !cluster.health.allocs_on(id).filter_map(|alloc| cluster.alloc(alloc)).any(is_unanswered)
+        && cluster.health.jobs_hurt_by(id).next().is_none()
 }

@@ -1,45 +1,40 @@
 //! A node keeps going down and coming back.
 
 use super::*;
+use crate::health::series::EventSeries;
 
-pub const NAME: &str = "node_flapping";
-
-/// So many times in a row, at most [`LONGEST_GAP`] apart.
+/// A node flaps once it has gone down this many times in one series.
 const TIMES: usize = 3;
-const LONGEST_GAP: i64 = 10 * MINUTE;
 
-pub struct NodeFlapping;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeFlapping {
+    count: usize,
+    nanos: i64,
+}
 
 impl Check for NodeFlapping {
-    fn name(&self) -> &'static str {
-        NAME
-    }
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "are flapping", past: "were flapping" }),
+        ..CheckInfo::new(
+            "node_flapping",
+            "a node that went down three times, each within 10 minutes of the last",
+            SeverityRule::Error,
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a node that went down three times, each within 10 minutes of the last",
-            severity: ManualSeverity::Error,
-        }
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("are flapping", "were flapping"))
-    }
-
-    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
-        let silences: Vec<Mark> = node.tracked.silences().collect();
-        let streak = silences.chunk_by(|a, b| b.since(*a).is_some_and(|gap| gap <= LONGEST_GAP)).last()?;
-        let (first, last, times) = (*streak.first()?, *streak.last()?, streak.len());
-        let longest = streak.iter().zip(streak.iter().skip(1)).filter_map(|(a, b)| b.since(*a)).max()?;
-        if times < TIMES || node.cluster.has_passed(longest.saturating_mul(3).clamp(MINUTE, LONGEST_GAP), last) {
+    fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
+        let series = EventSeries::last_of(node.tracked.silences(), NODE_FAILURES)?;
+        if series.count < TIMES || node.cluster.has_passed(series.calm(), series.last) {
             return None;
         }
-        symptom(move || {
-            let within = crate::words::time_span(last.since(first).unwrap_or(0));
-            Diagnosis::error(first, move |t| format!("{} flapping: it went down {times} times in {within}", t.is()))
-                .extent(times)
-                .because(move || causes::nodes::silence(node, first.index))
+        found(move || {
+            Diagnosis::error(series.first, NodeFlapping { count: series.count, nanos: series.span() })
+                .extent(series.count)
+                .because(move || causes::nodes::silence(node, series.first.index))
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{} flapping: it went down {} times in {}", tense.is(), self.count, time_span(self.nanos))
     }
 }

@@ -1,42 +1,43 @@
 //! A node is up, but the scheduler may not use it.
 
 use super::*;
-use crate::doctor::tracker::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
+use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
 
-pub struct NodeIneligible;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeIneligible {
+    was_drained: bool,
+}
 
 impl Check for NodeIneligible {
-    fn name(&self) -> &'static str {
-        "node_ineligible"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "are ineligible", past: "were ineligible" }),
+        ..CheckInfo::new(
+            "node_ineligible",
+            "a node that is up but ineligible, also because the leader rejected its plans",
+            SeverityRule::Warning,
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a node that is up but ineligible, also because the leader rejected its plans",
-            severity: ManualSeverity::Warning,
-        }
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("are ineligible", "were ineligible"))
-    }
-
-    fn node<'e>(&self, node: CheckedNode<'e>) -> Option<Symptom<'e>> {
+    fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
         if node.row.eligibility != "ineligible" || node.row.drain.is_some() || node.is_down() {
             return None;
         }
-        symptom(move || {
+        found(move || {
             let turn = node.tracked.last(&[MadeIneligible, DrainFinished, DrainChanged]);
             let since = turn.map_or_else(|| node.cluster.onset(node.row.indexes.modify, 0), |turn| turn.at);
             let since =
                 if since.time.is_none() && since.index == node.cluster.now.index { node.cluster.now } else { since };
-            let after = if turn.is_some_and(|turn| turn.kind != MadeIneligible) { " after its drain" } else { "" };
-            Diagnosis::warning(since, move |t| {
-                format!("{} ineligible{after}, and {} no new allocations", t.is(), t.pick("gets", "got"))
-            })
+            Diagnosis::warning(
+                since,
+                NodeIneligible { was_drained: turn.is_some_and(|turn| turn.kind != MadeIneligible) },
+            )
             .because(move || causes::nodes::ineligibility(node))
             .next_nomad("node eligibility -enable", "", &short(&node.row.id))
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let after = if self.was_drained { " after its drain" } else { "" };
+        format!("{} ineligible{after}, and {} no new allocations", tense.is(), tense.pick("gets", "got"))
     }
 }

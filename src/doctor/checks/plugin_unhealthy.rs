@@ -4,29 +4,25 @@ use super::*;
 use crate::acts::job_name;
 use crate::fsm::table::TableName;
 
-/// An instance is unhealthy while it starts.
-const GRACE: i64 = MINUTE;
-
-pub struct PluginUnhealthy;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PluginUnhealthy {
+    NoController { volumes: usize },
+    NoNode { volumes: usize },
+    OnNodes(NameList),
+}
 
 impl Check for PluginUnhealthy {
-    fn name(&self) -> &'static str {
-        "plugin_unhealthy"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        blocks_others: true,
+        ..CheckInfo::new(
+            "plugin_unhealthy",
+            "a CSI plugin that has been unhealthy for a minute",
+            SeverityRule::WarningIf("it has healthy instances left, or no volumes"),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a CSI plugin that has been unhealthy for a minute",
-            severity: ManualSeverity::WarningIf("it has healthy instances left, or no volumes"),
-        }
-    }
-
-    fn blocks_others(&self) -> bool {
-        true
-    }
-
-    fn row<'e>(&self, key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let (plugin, since) = (row.plugin()?, *cluster.tracker.storage.unhealthy_plugins.get(key)?);
         let infos = plugin.controllers.infos.iter().chain(&plugin.nodes.infos);
         let unhealthy = Vec::from_iter(infos.filter(|(_, info)| !info.healthy).map(|(node, _)| node));
@@ -37,28 +33,39 @@ impl Check for PluginUnhealthy {
                 .filter_map(|(_, row)| row.volume())
                 .filter(|volume| volume.plugin_id == plugin.id)
         };
-        if !cluster.has_lasted(GRACE, since) || (unhealthy.is_empty() && volumes().next().is_none()) {
+        if !cluster.has_lasted(PLUGIN_START, since) || (unhealthy.is_empty() && volumes().next().is_none()) {
             return None;
         }
-        symptom(move || {
-            let lacks_controller = plugin.controller_required && plugin.controllers.healthy == 0;
-            let lacking =
-                if lacks_controller { Some("controller") } else { (plugin.nodes.healthy == 0).then_some("node") };
-            let (nodes, count) = (listed(unhealthy.iter().map(|node| cluster.former_name(node))), volumes().count());
-            let text = move |t: Tense| match lacking {
-                Some(part) => format!("{} no healthy {part} for {}", t.has(), counted(count, "volume")),
-                None => format!("{} unhealthy on {nodes}", t.is()),
+        found(move || {
+            let volumes = volumes().count();
+            let symptom = if plugin.controller_required && plugin.controllers.healthy == 0 {
+                PluginUnhealthy::NoController { volumes }
+            } else if plugin.nodes.healthy == 0 {
+                PluginUnhealthy::NoNode { volumes }
+            } else {
+                PluginUnhealthy::OnNodes(NameList::of(unhealthy.iter().map(|node| cluster.former_name(node))))
             };
+            let is_mild = volumes == 0 || matches!(symptom, PluginUnhealthy::OnNodes(_));
             let jobs = [&plugin.controllers, &plugin.nodes].into_iter().flat_map(|half| half.infos.values());
             let job = jobs
                 .filter(|info| !info.healthy)
                 .find_map(|info| cluster.state.alloc(&info.alloc_id))
                 .map(|alloc| job_name(&alloc.job_key));
-            let mut diagnosis = Diagnosis::error(since, text)
-                .warning_if(lacking.is_none() || count == 0)
-                .needing(ProblemObject::Job, job);
+            let mut diagnosis = Diagnosis::error(since, symptom).warning_if(is_mild).needing(ProblemObject::Job, job);
             diagnosis.evidence.nodes.extend(unhealthy.iter().map(ToString::to_string));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        match self {
+            PluginUnhealthy::NoController { volumes } => {
+                format!("{} no healthy controller for {}", tense.has(), counted(volumes, "volume"))
+            }
+            PluginUnhealthy::NoNode { volumes } => {
+                format!("{} no healthy node for {}", tense.has(), counted(volumes, "volume"))
+            }
+            PluginUnhealthy::OnNodes(nodes) => format!("{} unhealthy on {nodes}", tense.is()),
+        }
     }
 }

@@ -2,26 +2,22 @@
 
 use super::*;
 
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RegistrationRejected;
 
 impl Check for RegistrationRejected {
-    fn name(&self) -> &'static str {
-        "registration_rejected"
-    }
+    const INFO: CheckInfo = CheckInfo::new("registration_rejected", "`RejectJobRegistration`", SeverityRule::Warning);
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "`RejectJobRegistration`", severity: ManualSeverity::Warning }
-    }
-
-    fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let switch = cluster.tracker.scheduler.rejecting.as_ref()?;
-        symptom(move || {
-            Diagnosis::warning(switch.at, |t| {
-                format!("{} job registration, except with a management token", t.pick("rejects", "rejected"))
-            })
-            .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
-            .next("nomad operator scheduler set-config -reject-job-registration=false")
+        found(move || {
+            Diagnosis::warning(switch.at, RegistrationRejected)
+                .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
+                .next("nomad operator scheduler set-config -reject-job-registration=false")
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{} job registration, except with a management token", tense.pick("rejects", "rejected"))
     }
 }

@@ -2,41 +2,46 @@
 
 use super::*;
 
-pub struct ReschedulesExhausted;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ReschedulesExhausted {
+    attempts: i64,
+    failure: Option<FailedTaskFacts>,
+}
 
 impl Check for ReschedulesExhausted {
-    fn name(&self) -> &'static str {
-        "reschedules_exhausted"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        rank: CheckRank::Stage,
+        ..CheckInfo::new(
+            "reschedules_exhausted",
+            "a failed allocation that its policy does not replace",
+            SeverityRule::Error,
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "a failed allocation that its policy does not replace", severity: ManualSeverity::Error }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::Stage
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (alloc, attempts) = job.unsettled.iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
-        symptom(move || {
+        found(move || {
             let failing = alloc.failures().next();
-            let failure = failing.map(|failing| format!(": {failing}")).unwrap_or_default();
-            let text = move |t: Tense| match attempts {
-                0 => format!("failed, and its policy {} no rescheduling{failure}", t.pick("allows", "allowed")),
-                _ => format!("failed, and {} exhausted its {}{failure}", t.has(), counted(attempts, "reschedule")),
-            };
-            Diagnosis::error(alloc.tracked.changed, text)
-                .with_error(failing.map(|failing| job.error_of(failing)))
-                .because(move || causes::tasks::of_failure(job, failing?))
-                .in_allocs([alloc.row])
-                .next_why(&alloc.row.id)
+            Diagnosis::error(
+                alloc.tracked.changed,
+                ReschedulesExhausted { attempts, failure: failing.map(|failing| failing.facts()) },
+            )
+            .with_error(failing.map(|failing| job.error_of(failing)))
+            .because(move || causes::tasks::of_failure(job, failing?))
+            .in_allocs([alloc.row])
+            .next_why(&alloc.row.id)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let failure = self.failure.as_ref().map(|failure| format!(": {failure}")).unwrap_or_default();
+        match self.attempts {
+            0 => format!("failed, and its policy {} no rescheduling{failure}", tense.pick("allows", "allowed")),
+            attempts => {
+                format!("failed, and {} exhausted its {}{failure}", tense.has(), counted(attempts, "reschedule"))
+            }
+        }
     }
 }
 

@@ -1,49 +1,59 @@
-//! The newest children of a periodic or parameterized job all failed.
+//! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::doctor::causes::tasks::{last_write, untried_parent, variables_read};
+use crate::acts::templates::variables_read;
+use crate::doctor::causes::tasks::{last_write, untried_parent};
 use crate::doctor::causes::versions::EXECUTION;
+use crate::health::runs::RunOutcome;
 
-pub struct RunsFailing;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunsFailing {
+    count: usize,
+    /// How the last of these runs ended.
+    outcome: RunOutcome,
+}
 
 impl Check for RunsFailing {
-    fn name(&self) -> &'static str {
-        "runs_failing"
-    }
+    const INFO: CheckInfo = CheckInfo::new(
+        "runs_failing",
+        "a parent whose newest children all failed, were killed or timed out",
+        SeverityRule::WarningIf("only one did"),
+    );
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a parent whose newest children all failed",
-            severity: ManualSeverity::WarningIf("only one did"),
-        }
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
-        let runs = job.tracked.failed_runs.as_deref().filter(|_| !job.row.stop && job.row.is_parent())?;
-        symptom(move || {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let runs = job.tracked.runs().failing.as_ref().filter(|_| !job.row.stop && job.row.is_parent())?;
+        found(move || {
             let (key, last) = (&job.row.key, &runs.last);
-            let failure =
-                if last.words.is_empty() { String::new() } else { format!(": task {} {}", last.task, last.words) };
-            let text = match runs.count {
-                1 => format!("failed in its last run{failure}"),
-                count => format!("failed in its last {count} runs{failure}"),
-            };
-            let mut diagnosis = Diagnosis::error(runs.since, move |_| text.clone())
-                .with_error(
-                    last.message.as_ref().map(|text| SharedError::telling(text, &[&key.id, &last.group, &last.task])),
-                )
+            let failure = if let RunOutcome::Failed(failure) = &last.end.outcome { failure.as_ref() } else { None };
+            let task = failure.map_or("", |failure| &failure.task);
+            let message = failure.and_then(|failure| failure.trouble.message());
+            let symptom = RunsFailing { count: runs.count, outcome: last.end.outcome.clone() };
+            let mut diagnosis = Diagnosis::error(runs.since, symptom)
+                .with_error(message.map(|text| SharedError::telling(text, &[&key.id, &last.group, task])))
                 .extent(runs.count)
                 .warning_if(runs.count == 1)
                 .in_child(&last.child);
-            diagnosis.evidence.allocations.push(last.alloc.to_string());
+            diagnosis.evidence.allocations.push(last.end.alloc.to_string());
             diagnosis.because(move || {
+                if let RunOutcome::Killed(_) = last.end.outcome {
+                    return run_unfinished::killer(job.cluster, &last.end).filter(|_| runs.count == 1);
+                }
                 let version = untried_parent(job.cluster, key, &last.group, &EXECUTION, runs.first_launch);
-                let last_success = Some(job.tracked.last_success).filter(|index| index.0 > 0);
+                let last_success = Some(job.tracked.runs().last_success).filter(|index| index.0 > 0);
                 let after = version.as_ref().map(|version| version.index).or(last_success)?;
-                let read = variables_read(key, &job.spec(), &last.group, &last.task);
+                let read = variables_read(key, &job.spec(), &last.group, task);
                 last_write(job.cluster, read, |write| write.index > after && runs.since.is_after(write)).or(version)
             })
         })
+    }
+
+    fn words(&self, _: Tense) -> String {
+        let runs = if self.count == 1 { "run".to_owned() } else { format!("{} runs", self.count) };
+        match &self.outcome {
+            RunOutcome::Failed(Some(failure)) => format!("failed in its last {runs}: {failure}"),
+            RunOutcome::Failed(None) => format!("failed in its last {runs}"),
+            other if self.count == 1 => format!("did not complete its last run, which {}", other.words()),
+            other => format!("did not complete its last {runs}; the last one {}", other.words()),
+        }
     }
 }

@@ -5,30 +5,29 @@ use super::*;
 pub const SETTING: &str = "PauseEvalBroker";
 pub const REMEDY: &str = "nomad operator scheduler set-config -pause-eval-broker=false";
 
-pub struct SchedulerPaused;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SchedulerPaused {
+    pending_evals: usize,
+}
 
 impl Check for SchedulerPaused {
-    fn name(&self) -> &'static str {
-        "scheduler_paused"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        blocks_others: true,
+        ..CheckInfo::new("scheduler_paused", "`PauseEvalBroker`", SeverityRule::Warning)
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "`PauseEvalBroker`", severity: ManualSeverity::Warning }
-    }
-
-    fn blocks_others(&self) -> bool {
-        true
-    }
-
-    fn scheduler<'e>(&self, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let pause = cluster.tracker.scheduler.paused.as_ref()?;
-        symptom(move || {
-            let pending = counted(cluster.tracker.scheduler.pending_evals, "pending evaluation");
-            Diagnosis::warning(pause.at, move |t| format!("{} paused, with {pending}", t.is()))
-                .extent(cluster.tracker.scheduler.pending_evals)
+        found(move || {
+            let pending_evals = cluster.tracker.scheduler.pending_evals;
+            Diagnosis::warning(pause.at, SchedulerPaused { pending_evals })
+                .extent(pending_evals)
                 .because(|| Some(cluster.switch(pause, SETTING)))
                 .next(REMEDY)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{} paused, with {}", tense.is(), counted(self.pending_evals, "pending evaluation"))
     }
 }

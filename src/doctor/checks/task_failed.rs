@@ -3,51 +3,52 @@
 use super::*;
 use crate::doctor::failures::FailingTask;
 
-pub struct TaskFailed;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TaskFailed {
+    failure: FailedTaskFacts,
+    scope: FailureScope,
+    will_retry: bool,
+}
 
 impl Check for TaskFailed {
-    fn name(&self) -> &'static str {
-        "task_failed"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        rank: CheckRank::Stage,
+        is_vague: true,
+        ..CheckInfo::new(
+            "task_failed",
+            "a failed task that no other check explains",
+            SeverityRule::WarningIf("it will be tried again"),
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a failed task that no other check explains",
-            severity: ManualSeverity::WarningIf("it will be tried again"),
-        }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn rank(&self) -> CheckRank {
-        CheckRank::Stage
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let is_down = |failing: &FailingTask<'e>| {
-            let has_own_check = || {
-                job.is_in_failed_deployment(failing.alloc)
-                    || reschedules_exhausted::attempts(job, failing.alloc).is_some()
-            };
+            let deployment = job.cluster.state.deployment(&failing.alloc.row.deployment_id);
             failing.task.running_since.is_none()
                 && !failing.run.failure.is_at_start()
                 && !job.is_child()
-                && !has_own_check()
+                && deployment.is_none_or(|deployment| deployment.status != "failed")
+                && reschedules_exhausted::attempts(job, failing.alloc).is_none()
         };
         if job.failing_tasks().iter().any(|failing| crash_loop::is_looping(job, failing)) {
             return None;
         }
         let tasks = Vec::from_iter(job.failing_tasks().iter().copied().filter(is_down));
         let first = *tasks.iter().min_by_key(|failing| job.will_retry(failing.alloc))?;
-        symptom(move || {
+        found(move || {
             let will_retry = job.will_retry(first.alloc);
-            let outlook =
-                move |t: Tense| if will_retry { String::new() } else { format!(", and {} not restarted", t.is()) };
-            job.diagnose_failures(first, &tasks, move |t| format!("failed: {first}{}", outlook(t)))
-                .warning_if(will_retry)
+            let symptom = TaskFailed { failure: first.facts(), scope: job.scope_of(first, &tasks), will_retry };
+            job.diagnose_failures(first, &tasks, symptom).warning_if(will_retry)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let outlook = if self.will_retry { String::new() } else { format!(", and {} not restarted", tense.is()) };
+        format!("failed: {}{outlook}", self.failure)
+    }
+
+    fn scope(&self) -> Option<&FailureScope> {
+        Some(&self.scope)
     }
 }

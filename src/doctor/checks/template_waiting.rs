@@ -1,38 +1,61 @@
 //! A task does not start because its template waits for a value.
 
+use std::fmt;
+
 use super::*;
-use crate::doctor::causes::tasks::{VARIABLE, of_template, variable_key};
+use crate::acts::templates::variable_key;
+use crate::doctor::causes::tasks::{VARIABLE, of_template};
 use crate::fsm::table::TableName;
 
-pub struct TemplateWaiting;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TemplateWaiting {
+    task: String,
+    missing: NameList<MissingValue>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum MissingValue {
+    /// The client's name for the value, such as `vault.read(kv/web)`.
+    Other(String),
+    Variable {
+        path: String,
+        exists: bool,
+    },
+}
+
+impl fmt::Display for MissingValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MissingValue::Other(name) => f.write_str(name),
+            MissingValue::Variable { path, exists: false } => write!(f, "the variable {path}"),
+            MissingValue::Variable { path, exists: true } => {
+                write!(f, "the variable {path} (it exists, so the task may not be allowed to read it)")
+            }
+        }
+    }
+}
 
 impl Check for TemplateWaiting {
-    fn name(&self) -> &'static str {
-        "template_waiting"
-    }
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "are blocked", past: "were blocked" }),
+        ..CheckInfo::new(
+            "template_waiting",
+            "a template that waits for a variable, secret or service",
+            SeverityRule::Error,
+        )
+    };
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "a template that waits for a variable, secret or service", severity: ManualSeverity::Error }
-    }
-
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("are blocked", "were blocked"))
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let live = job.unsettled.iter().filter(|alloc| !alloc.row.is_terminal() && !job.row.stop);
         let tasks = live.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (*alloc, task)));
         let waits: Vec<_> = tasks.filter_map(|(alloc, task)| Some((alloc, task, task.waiting.as_deref()?))).collect();
         let (alloc, task, wait) = *waits.iter().min_by_key(|(.., wait)| wait.since.index)?;
-        symptom(move || {
+        found(move || {
             let message = job.spec_of(alloc).map(|spec| wait.message.without_secrets_of(&spec));
             let missing = message.as_deref().map_or("a value", |text| text.trim_start_matches("Missing: "));
-            let missing = listed(missing.split(", ").map(|value| match value.strip_prefix(VARIABLE) {
+            let missing = NameList::of(missing.split(", ").map(|value| match value.strip_prefix(VARIABLE) {
                 Some(variable) => {
                     let key = variable_key(variable.split(')').next().unwrap_or(variable), &job.row.key);
                     let row = job
@@ -40,20 +63,20 @@ impl Check for TemplateWaiting {
                         .state
                         .row(TableName::Variables, &key)
                         .filter(|row| row.indexes.create < alloc.row.indexes.create);
-                    let hint =
-                        if row.is_some() { " (it exists, so the task may not be allowed to read it)" } else { "" };
-                    format!("the variable {}{hint}", key.id)
+                    MissingValue::Variable { path: key.id.to_string(), exists: row.is_some() }
                 }
-                None => value.to_owned(),
+                None => MissingValue::Other(value.to_owned()),
             }));
             let error = job.telling_error(&format!("a template is missing {missing}"), alloc, &task.name);
-            Diagnosis::error(wait.since, move |t| {
-                format!("{0} blocked: a template of task {1} {0} missing {missing}", t.is(), task.name)
-            })
-            .because(move || of_template(job, alloc, task))
-            .with_error(error)
-            .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
-            .next_why(&alloc.row.id)
+            Diagnosis::error(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
+                .because(move || of_template(job, alloc, task))
+                .with_error(error)
+                .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
+                .next_why(&alloc.row.id)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{0} blocked: a template of task {1} {0} missing {2}", tense.is(), self.task, self.missing)
     }
 }

@@ -1,45 +1,39 @@
 //! An ACL token that was in regular use has expired. Refused requests leave no entry.
 
 use super::*;
-use crate::doctor::tracker::tokens::REMEMBERED;
-use crate::words::times;
 
-/// A token that is made for one run of a pipeline is used for a shorter time.
-const REGULAR_USE: i64 = MINUTE;
-
-pub struct TokenExpired;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TokenExpired {
+    requests: usize,
+    last_use: Mark,
+}
 
 impl Check for TokenExpired {
-    fn name(&self) -> &'static str {
-        "token_expired"
-    }
-
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "an ACL token that sent requests over a minute or more, until shortly before it expired. It \
+    const INFO: CheckInfo = CheckInfo::new(
+        "token_expired",
+        "an ACL token that sent requests over a minute or more, until shortly before it expired. It \
                     ends after a day, or when another token takes its name or its work",
-            severity: ManualSeverity::Warning,
-        }
-    }
+        SeverityRule::Warning,
+    );
 
-    fn token<'e>(&self, token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn token<'e>(token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let uses = token.uses.filter(|_| !token.is_replaced)?;
-        let (used_for, unused_for) = (uses.last.since(uses.first)?, token.expires.since(uses.last)?);
-        let was_in_use = used_for >= REGULAR_USE && unused_for <= used_for.saturating_mul(3);
-        if !was_in_use || !cluster.has_passed(0, token.expires) || cluster.has_passed(REMEMBERED, token.expires) {
+        let (used_for, unused_for) = (uses.last.elapsed(uses.first)?, token.expires.elapsed(uses.last)?);
+        let was_in_use = used_for >= REGULAR_TOKEN_USE && unused_for <= used_for.saturating_mul(3);
+        if !was_in_use || !cluster.has_come(token.expires) || cluster.has_passed(EXPIRED_TOKEN_MEMORY, token.expires) {
             return None;
         }
-        symptom(move || {
-            let last = uses.last.time.map(|time| format!("{}, ", times::in_utc(time))).unwrap_or_default();
-            let text = move |_| {
-                format!(
-                    "expired while it was in use: it sent {}, the last at {last}entry {}",
-                    counted(uses.count, "request"),
-                    uses.last.index
-                )
-            };
-            Diagnosis::warning(Mark { time: token.expires.time, ..cluster.by_now() }, text)
+        found(move || {
+            Diagnosis::warning(
+                Mark { time: token.expires.time, ..cluster.by_now() },
+                TokenExpired { requests: uses.count, last_use: uses.last },
+            )
         })
+    }
+
+    fn words(&self, _: Tense) -> String {
+        let time = self.last_use.time.map(|time| format!("{}, ", times::in_utc(time))).unwrap_or_default();
+        let requests = counted(self.requests, "request");
+        format!("expired while it was in use: it sent {requests}, the last at {time}entry {}", self.last_use.index)
     }
 }

@@ -1,46 +1,67 @@
 //! Less works than a job asks for, and no other check says why. This is what finds the faults that have no check.
 
 use super::*;
-use crate::doctor::needs::Objection;
-use crate::doctor::tracker::counts::AllocPhase;
+use crate::doctor::unfit_node::UnfitNode;
 use crate::doctor::waits::AllocWait;
 use crate::fsm::id::Id;
-use crate::words::times;
+use crate::health::counts::AllocPhase;
+use crate::health::needs::Objection;
 
-/// How long allocations may take to be placed while the scheduler has nothing to do for the job.
-const TO_PLACE: i64 = 10 * SECOND;
-/// How long they may take to be placed otherwise, and to start their first task.
-const TO_START: i64 = MINUTE;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TooFewRunning {
+    NotStarted {
+        wait: AllocWait,
+        nodes: NameList,
+    },
+    /// The nodes are those from which a system job is missing.
+    NotPlaced {
+        wait: PlacementWait,
+        nodes: NameList,
+    },
+}
 
-pub struct TooFewRunning;
+/// What an allocation that has not been placed waits for.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PlacementWait {
+    Node(UnfitNode),
+    DelayedEvaluation(Timestamp),
+    Evaluation { trigger: String, status: String },
+    Deployment { status: String },
+    Nothing,
+}
 
-impl Check for TooFewRunning {
-    fn name(&self) -> &'static str {
-        "too_few_running"
-    }
-
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "any difference that no other check explains, with the last task event or the evaluation that \
-                    it waits for",
-            severity: ManualSeverity::WarningIf("the job has been short for less than 5 minutes"),
+impl PlacementWait {
+    fn words(&self, tense: Tense) -> String {
+        let is = tense.is();
+        match self {
+            PlacementWait::Node(unfit) => unfit.words(tense),
+            PlacementWait::DelayedEvaluation(due) => format!("its next evaluation {is} due at {}", times::in_utc(*due)),
+            PlacementWait::Evaluation { trigger, status } => format!("its {trigger} evaluation {is} {status}"),
+            PlacementWait::Deployment { status } => format!("its deployment {is} {status}"),
+            PlacementWait::Nothing => {
+                format!("no evaluation {is} pending, and the state {} not show why", tense.pick("does", "did"))
+            }
         }
     }
+}
 
-    fn role(&self) -> CheckRole {
-        CheckRole::LastResort
-    }
+impl Check for TooFewRunning {
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::LastResort,
+        rank: CheckRank::Stage,
+        plural: Some(PluralPhrase { present: "lack working allocations", past: "lacked working allocations" }),
+        is_vague: true,
+        ..CheckInfo::new(
+            "too_few_running",
+            "any difference that no other check explains, with the last task event or the evaluation that \
+                    it waits for",
+            SeverityRule::WarningIf("the job has been short for less than 5 minutes"),
+        )
+    };
 
-    fn rank(&self) -> CheckRank {
-        CheckRank::Stage
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("lack working allocations", "lacked working allocations"))
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if job.row.stop || job.row.is_parent() {
             return None;
         }
@@ -48,21 +69,36 @@ impl Check for TooFewRunning {
         let oldest =
             starting.iter().copied().min_by_key(|alloc| (alloc.is_between_runs(), alloc.tracked.idle_since().time));
         if let Some(stuck) = oldest.filter(|alloc| is_stuck(job, *alloc)) {
-            return symptom(move || not_started(job, stuck, &starting, stuck.tracked.idle_since()));
+            return found(move || not_started(job, stuck, &starting, stuck.tracked.idle_since()));
         }
         let since = job.short_since().filter(|_| !job.is_explained.get())?;
         let unplaced = job.unplaced_group();
-        let has_passed = |nanos| job.cluster.has_passed(nanos, since);
+        let has_passed = |time| job.cluster.has_passed(time, since);
         let is_due = match unplaced {
-            _ if job.was_short => true,
-            Some(_) => has_passed(TO_PLACE) && (has_passed(TO_START) || !is_busy(job)),
-            None => has_passed(TO_WARN),
+            _ if job.open.has_outage => true,
+            Some(_) => has_passed(TIME_TO_PLACE) && (has_passed(TIME_TO_START) || !is_busy(job)),
+            // A run that has waited for room gets the usual time to start.
+            None => !job.is_child() && has_passed(WARN_AFTER),
         };
-        let since = job.tracked.allocs.short_by.filter(|_| since.or_earlier).unwrap_or(since);
+        let since =
+            job.tracked.allocs.outage.as_ref().filter(|_| since.or_earlier).map_or(since, |outage| outage.since);
         match (unplaced, oldest) {
             _ if !is_due => None,
-            (None, Some(alloc)) => symptom(move || not_started(job, alloc, &starting, since)),
-            (group, _) => symptom(move || not_placed(job, group, since)),
+            (None, Some(alloc)) => found(move || not_started(job, alloc, &starting, since)),
+            (group, _) => found(move || not_placed(job, group, since)),
+        }
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        match self {
+            TooFewRunning::NotStarted { wait, nodes } => {
+                format!("{} not started: {}; on {nodes}", tense.has(), wait.words(tense))
+            }
+            TooFewRunning::NotPlaced { wait, nodes } => match (wait.words(tense), nodes.len()) {
+                (reason, 0) => format!("{} allocations: {reason}", tense.pick("lacks", "lacked")),
+                (reason, 1 | 2) => format!("{} missing from {nodes}: {reason}", tense.is()),
+                (reason, count) => format!("{} missing from {count} nodes: {reason}; on {nodes}", tense.is()),
+            },
         }
     }
 }
@@ -79,7 +115,7 @@ fn is_needed(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
 
 fn is_stuck(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
     let is_untouched = alloc.tracked.phase == Some(AllocPhase::Pending) && !alloc.tracked.has_run;
-    job.cluster.has_passed(if is_untouched { TO_START } else { TO_WARN }, alloc.tracked.idle_since())
+    job.cluster.has_passed(if is_untouched { TIME_TO_START } else { WARN_AFTER }, alloc.tracked.idle_since())
 }
 
 fn is_busy(job: &CheckedJob<'_>) -> bool {
@@ -94,9 +130,9 @@ fn not_started<'e>(
 ) -> Diagnosis<'e> {
     let wait = AllocWait::of(job, first);
     let error = wait.error(job, first);
-    let nodes = listed(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
-    let is_overdue = job.cluster.has_passed(TO_FAIL, first.tracked.idle_since()) || job.is_overdue();
-    Diagnosis::error(since, move |t| format!("{} not started: {}; on {nodes}", t.has(), wait.words(t)))
+    let nodes = NameList::of(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
+    let is_overdue = job.cluster.has_passed(FAIL_AFTER, first.tracked.idle_since()) || job.is_overdue();
+    Diagnosis::error(since, TooFewRunning::NotStarted { wait, nodes })
         .warning_if(!is_overdue || first.is_between_runs())
         .because(move || causes::tasks::of_delay(job, first, since))
         .with_error(error)
@@ -112,30 +148,23 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let needs = job.tracked.needs.as_ref().zip(group).and_then(|(needs, group)| needs.group(group));
     let objection = node.zip(needs).and_then(|(node, needs)| Some((node, needs.objections(node.tracked).next()?)));
     let pending = job.unfinished_evals().min_by_key(|eval| (eval.indexes.create, &eval.id));
-    let due = pending
-        .and_then(|eval| cluster.delay_of(eval))
-        .filter(|due| !cluster.has_passed(0, *due))
-        .and_then(|due| due.time);
-    let (deployment, count) = (job.active_deployment(), absent.len());
-    let nodes = listed(absent.iter().map(|node| cluster.former_name(node)));
-    let text = move |t: Tense| {
-        let reason = match (objection, due, deployment, pending) {
-            (Some((node, objection)), ..) => format!("{} {}", node.tracked.name, objection.words(node.tracked, t)),
-            (_, Some(due), ..) => format!("its next evaluation {} due at {}", t.is(), times::in_utc(due)),
-            (.., Some(eval)) => format!("its {} evaluation {} {}", eval.triggered_by, t.is(), eval.status),
-            (_, _, Some(deployment), _) => format!("its deployment {} {}", t.is(), deployment.status),
-            _ => format!("no evaluation {} pending, and the state {} not show why", t.is(), t.pick("does", "did")),
-        };
-        match count {
-            0 => format!("{} allocations: {reason}", t.pick("lacks", "lacked")),
-            1 | 2 => format!("{} missing from {nodes}: {reason}", t.is()),
-            _ => format!("{} missing from {count} nodes: {reason}; on {nodes}", t.is()),
+    let due =
+        pending.and_then(|eval| cluster.delay_of(eval)).filter(|due| !cluster.has_come(*due)).and_then(|due| due.time);
+    let nodes = NameList::of(absent.iter().map(|node| cluster.former_name(node)));
+    let deployment = job.deployments().pop().filter(|last| last.is_active() || job.has_failed_deployment());
+    let wait = match (objection, due, pending, deployment) {
+        (Some((node, objection)), ..) => PlacementWait::Node(UnfitNode::of(node.tracked, objection)),
+        (_, Some(due), ..) => PlacementWait::DelayedEvaluation(due),
+        (_, _, Some(eval), _) => {
+            PlacementWait::Evaluation { trigger: eval.triggered_by.to_string(), status: eval.status.to_string() }
         }
+        (.., Some(deployment)) => PlacementWait::Deployment { status: deployment.status.to_string() },
+        _ => PlacementWait::Nothing,
     };
     let broken = objection
         .filter(|(_, objection)| matches!(objection, Objection::Driver(_)))
         .map(|(node, _)| node.tracked.name.clone());
-    let mut diagnosis = Diagnosis::error(since, text)
+    let mut diagnosis = Diagnosis::error(since, TooFewRunning::NotPlaced { wait, nodes })
         .warning_if(is_busy && !job.is_overdue())
         .needing(ProblemObject::Node, broken)
         .needing_scheduler(pending.is_some_and(|eval| eval.status == "pending") && due.is_none());

@@ -4,35 +4,25 @@ use super::*;
 use crate::acts::placement::{self, UnplacedGroup};
 use crate::doctor::obstacles::Obstacles;
 
-pub struct Unplaceable;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Unplaceable {
+    obstacles: Obstacles,
+}
 
 impl Check for Unplaceable {
-    fn name(&self) -> &'static str {
-        "unplaceable"
-    }
-
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow {
-            finds: "a group that fits no node, with the resource, constraint or driver, or the holder of the port \
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "cannot be placed", past: "could not be placed" }),
+        quotes_nodes: true,
+        ..CheckInfo::new(
+            "unplaceable",
+            "a group that fits no node, with the resource, constraint or driver, or the holder of the port \
                     or volume. A reason that later acts have outdated is marked as old",
-            severity: ManualSeverity::WarningIf("a child waits for room while its siblings run"),
-        }
-    }
+            SeverityRule::WarningIf("a child waits for room while its siblings run"),
+        )
+    };
 
-    fn role(&self) -> CheckRole {
-        CheckRole::ExplainsShortfall
-    }
-
-    fn of_several(&self, tense: Tense) -> Option<&'static str> {
-        Some(tense.pick("cannot be placed", "could not be placed"))
-    }
-
-    fn quotes_nodes(&self) -> bool {
-        true
-    }
-
-    fn job<'e>(&self, job: &'e CheckedJob<'e>) -> Option<Symptom<'e>> {
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let unplaced = job.tracked.unplaced.as_ref().filter(|_| !job.row.stop)?;
         let (cluster, last) = (job.cluster, unplaced.last.index);
         let eval = cluster.state.eval(&unplaced.latest).or_else(|| cluster.state.eval(&unplaced.blocked))?;
@@ -43,13 +33,24 @@ impl Check for Unplaceable {
                 && job.tracked.allocs.last_placed < last
                 && job.unplaced_group().is_some()
         };
-        // Constraints are how a system job chooses its nodes.
-        let is_choosy =
-            || job.rows().any(|alloc| !alloc.is_server_terminal()) && !groups().iter().any(UnplacedGroup::lacks_room);
-        if (unplaced.is_superseded && !is_given_up()) || (job.is_on_every_node() && is_choosy()) {
+        // Constraints are how a system job chooses its nodes. They do not explain why it lacks a node that fits.
+        let has_fitting_node = || {
+            let mut lacking =
+                job.tracked.allocs.groups.iter().flat_map(|group| group.lacking.keys().map(move |id| (group, id)));
+            let needs = job.needs();
+            job.rows().any(|alloc| !alloc.is_server_terminal())
+                || lacking.any(|(group, id)| {
+                    needs
+                        .group(&group.name)
+                        .zip(cluster.node(id))
+                        .is_some_and(|(needs, node)| needs.may_fit(node.tracked))
+                })
+        };
+        let only_filters = || has_fitting_node() && !groups().iter().any(UnplacedGroup::lacks_room);
+        if (unplaced.is_superseded && !is_given_up()) || (job.is_on_every_node() && only_filters()) {
             return None;
         }
-        symptom(move || {
+        found(move || {
             let groups = groups();
             let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
             let is_queued =
@@ -57,15 +58,22 @@ impl Check for Unplaceable {
             let first = groups.first().filter(|_| !is_queued).map(|group| group.name.clone());
             let obstacles = Obstacles::of(job, groups, unplaced.last);
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
-            let text = move |t: Tense| format!("{} be placed: {}", t.pick("cannot", "could not"), obstacles.words(t));
-            let mut diagnosis = Diagnosis::error(unplaced.since, text)
+            let needs_evaluation = obstacles.needs_evaluation();
+            let mut diagnosis = Diagnosis::error(unplaced.since, Unplaceable { obstacles })
                 .warning_if(is_queued)
                 .with_error(error.filter(|_| !is_queued))
                 .because(move || causes::placement::of(job, &first?, unplaced.since))
                 .in_eval(&eval.id);
+            if needs_evaluation {
+                diagnosis = diagnosis.next_nomad("job eval", &job.row.key.namespace, &job.row.key.id);
+            }
             diagnosis.needs = needed;
             diagnosis.evidence.nodes = nodes;
             if job.tracked.allocs.is_empty() { diagnosis } else { diagnosis.with_counts() }
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{} be placed: {}", tense.pick("cannot", "could not"), self.obstacles.words(tense))
     }
 }

@@ -2,32 +2,38 @@
 
 use super::*;
 
-pub struct VolumeUnreachable;
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct VolumeUnreachable {
+    node: String,
+    is_gone: bool,
+}
 
 impl Check for VolumeUnreachable {
-    fn name(&self) -> &'static str {
-        "volume_unreachable"
-    }
+    const INFO: CheckInfo = CheckInfo::new(
+        "volume_unreachable",
+        "a dynamic host volume on a node that is down or gone",
+        SeverityRule::Warning,
+    );
 
-    #[cfg(test)]
-    fn manual(&self) -> ManualRow {
-        ManualRow { finds: "a dynamic host volume on a node that is down or gone", severity: ManualSeverity::Warning }
-    }
-
-    fn row<'e>(&self, _: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<Symptom<'e>> {
+    fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let volume = row.host_volume()?;
         let node = cluster.node(&volume.node_id);
         if node.is_some_and(|node| node.row.status != "down") {
             return None;
         }
-        symptom(move || {
+        found(move || {
             let cause = causes::storage::of_node(cluster, &volume.node_id);
-            let (name, fate) = (cluster.former_name(&volume.node_id), if node.is_some() { "down" } else { "gone" });
+            let name = cluster.former_name(&volume.node_id);
             let needed = node.map(|_| name.clone());
-            let text = move |t: Tense| format!("{0} on node {name}, which {0} {fate}", t.is());
-            let mut diagnosis = Diagnosis::warning(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), text);
+            let symptom = VolumeUnreachable { node: name, is_gone: node.is_none() };
+            let mut diagnosis =
+                Diagnosis::warning(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), symptom);
             diagnosis.evidence.nodes.push(volume.node_id.to_string());
             diagnosis.needing(ProblemObject::Node, needed).because(|| cause)
         })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!("{0} on node {1}, which {0} {2}", tense.is(), self.node, if self.is_gone { "gone" } else { "down" })
     }
 }

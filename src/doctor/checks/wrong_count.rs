@@ -34,6 +34,8 @@ pub fn problem(fault: &Fault) -> Problem {
         cause,
         next: format!("raftscope audit{}", if fault.wrong_now { "" } else { " --all" }),
         evidence: ProblemEvidence::default(),
+        stages: Vec::new(),
+        shortfall: None,
         id: String::new(),
         incident: String::new(),
         links: ProblemLinks::default(),

@@ -6,9 +6,9 @@ use foldhash::HashMap;
 
 use super::nodes::{self, SharedPlace};
 use super::{objects, rank, telling};
-use crate::doctor::checks::{self, CheckRank};
-use crate::doctor::problem::MINUTE;
+use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
 use crate::doctor::{Problem, ProblemObject};
+use crate::health::thresholds::REPORT_DELAY;
 use crate::types::Index;
 
 /// So many of an object's latest problems are searched for the one that another follows from.
@@ -129,8 +129,11 @@ fn leaders(problems: &[Problem]) -> Vec<Option<usize>> {
         });
         let needed = || {
             let needed = problem.links.needs.as_ref().filter(|_| is_open_to_links(problem))?;
-            let broken = candidates(needed.kind, needed.name.clone())
-                .filter(|(_, other)| checks::named(&other.check).is_some_and(|check| check.blocks_others()));
+            let broken = candidates(needed.kind, needed.name.clone()).filter(|(_, other)| {
+                CheckId::named(&other.check)
+                    .map(CheckId::info)
+                    .is_some_and(|info| info.blocks_others || info.role != CheckRole::Other)
+            });
             broken.min_by_key(|(_, other)| telling(other))
         };
         let own = || {
@@ -153,10 +156,10 @@ fn has_same_error(a: &Problem, b: &Problem) -> bool {
 /// Both are problems of one object, and `other` has the earlier rank.
 fn results_from(problem: &Problem, other: &Problem) -> bool {
     let was_there = (other.since.index..=end(other)).contains(&problem.since.index)
-        || other.since.since(problem.since).is_some_and(|delay| (0..MINUTE).contains(&delay));
+        || other.since.elapsed(problem.since).is_some_and(|delay| !delay.is_negative() && delay < REPORT_DELAY);
     match rank(problem) {
         // Each time that a node goes down has a cause of its own.
-        _ if problem.object_kind == ProblemObject::Node => other.check == checks::FLAPPING,
+        _ if problem.object_kind == ProblemObject::Node => other.check == CheckId::NodeFlapping.name(),
         _ if !is_open_to_links(problem) => false,
         CheckRank::SideEffect => true,
         _ if problem.links.error.is_some() && other.links.error.is_some() => has_same_error(problem, other),

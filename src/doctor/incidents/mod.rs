@@ -11,8 +11,8 @@ use std::collections::{BTreeSet, HashMap};
 
 use serde::Serialize;
 
-use super::checks::{self, CheckRank};
-use super::problem::short_hash;
+use super::checks::{CheckId, CheckRank};
+use super::identity::short_hash;
 use super::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
 use grouping::Bond;
 
@@ -72,7 +72,7 @@ struct Described {
 }
 
 pub(super) fn rank(problem: &Problem) -> CheckRank {
-    checks::named(&problem.check).map_or(CheckRank::Fault, |check| check.rank())
+    CheckId::named(&problem.check).map_or(CheckRank::Fault, |check| check.info().rank)
 }
 
 /// The problem that says most about an incident sorts first: that of a node before those of its jobs.

@@ -2,11 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use jiff::SignedDuration;
+
 use super::grouping::Bond;
 use super::nodes::{self, SharedPlace};
 use super::objects;
-use crate::doctor::problem::{MINUTE, SECOND};
-use crate::doctor::{Problem, ProblemCause, ProblemObject, checks};
+use crate::doctor::checks::CheckId;
+use crate::doctor::{Problem, ProblemCause, ProblemObject};
+use crate::health::thresholds::SUDDEN_LOSS;
 use crate::words::{Tense, counted, first_of, time_span};
 
 pub(super) struct Parts<'a> {
@@ -76,7 +79,7 @@ pub(super) fn of(parts: &Parts<'_>) -> Option<Wording> {
         impact(parts.current, None, tense)
     };
     let has_recovered = rest.is_empty()
-        && first.check == checks::DOWN
+        && first.check == CheckId::NodeDown.name()
         && parts.all.iter().any(|problem| problem.object_kind == ProblemObject::Job);
     let rest = if has_recovered && first.open { "; their allocations were replaced".to_owned() } else { rest };
     Some(Wording { text: shared + &rest, names: names(parts.leads), names_cause: false })
@@ -85,7 +88,7 @@ pub(super) fn of(parts: &Parts<'_>) -> Option<Wording> {
 /// `20 jobs cannot start`.
 fn several(leads: &[&Problem], tense: Tense) -> String {
     let checks = BTreeSet::from_iter(leads.iter().map(|problem| &*problem.check));
-    let check = checks.first().filter(|_| checks.len() == 1).and_then(|name| checks::named(name));
+    let check = checks.first().filter(|_| checks.len() == 1).and_then(|name| CheckId::named(name));
     let noun = match leads.first().map(|lead| lead.object_kind) {
         Some(ProblemObject::Job) => "job",
         Some(ProblemObject::Node) => "node",
@@ -95,7 +98,7 @@ fn several(leads: &[&Problem], tense: Tense) -> String {
     format!(
         "{} {}",
         counted(objects(leads).len(), noun),
-        check.and_then(|check| check.of_several(tense)).unwrap_or(tense.pick("fail", "failed"))
+        check.and_then(|check| check.info().plural_words(tense)).unwrap_or(tense.pick("fail", "failed"))
     )
 }
 
@@ -114,9 +117,9 @@ fn within(leads: &[&Problem]) -> String {
         .max_by_key(|at| at.time)
         .zip(starts().min_by_key(|at| at.time))
         .and_then(|(last, first)| last.since(first));
-    let is_event = leads.iter().all(|lead| lead.check == checks::DOWN);
-    span.filter(|span| is_event && *span < 10 * MINUTE)
-        .map(|span| format!(" within {}", if span <= SECOND { "a second".to_owned() } else { time_span(span) }))
+    let is_event = leads.iter().all(|lead| lead.check == CheckId::NodeDown.name());
+    span.filter(|span| is_event && SignedDuration::from_nanos(*span) < SUDDEN_LOSS)
+        .map(|span| format!(" within {}", if span <= 1_000_000_000 { "a second".to_owned() } else { time_span(span) }))
         .unwrap_or_default()
 }
 
@@ -189,9 +192,9 @@ fn impact(problems: &[&Problem], mentioned: Option<&Problem>, tense: Tense) -> S
         .min_by_key(|problem| problem.since.index);
     let is_of_all =
         |first: &&&Problem| objects(problems.iter().filter(|problem| problem.check == first.check)).len() == jobs;
-    let check = first.filter(is_of_all).and_then(|first| checks::named(&first.check));
+    let check = first.filter(is_of_all).and_then(|first| CheckId::named(&first.check));
     let state = check
-        .and_then(|check| check.of_several(tense))
+        .and_then(|check| check.info().plural_words(tense))
         .map_or_else(|| format!("{} affected", are(jobs, tense)), str::to_owned);
     let affected = format!("; {} {state}", counted(jobs, noun));
     match down.len() {

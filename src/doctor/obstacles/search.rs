@@ -2,21 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use super::Detail;
+use super::{Detail, LaterAct, NodeArrival};
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::acts::{job_name, short};
 use crate::doctor::checked_job::CheckedJob;
-use crate::doctor::diagnosis::listed;
 use crate::doctor::links::NeededObject;
-use crate::doctor::needs::{GroupNeeds, Objection};
-use crate::doctor::stored::named;
-use crate::doctor::tracker::acts::{ActTarget, RecentAct};
-use crate::doctor::tracker::nodes::NodeTurnKind;
+use crate::doctor::name_list::NameList;
+use crate::doctor::tracker::storage::VolumeHolder;
+use crate::doctor::unfit_node::Unfitness;
 use crate::doctor::view::{CheckedNode, ClusterView};
 use crate::doctor::{Mark, ProblemObject, causes};
 use crate::fsm::row::Alloc;
 use crate::fsm::table::{TableName, global};
+use crate::health::acts::{ActTarget, RecentAct};
+use crate::health::needs::{GroupNeeds, Objection};
+use crate::health::nodes::NodeTurnKind;
+use crate::health::stored::named;
 use crate::rows::Row;
+use crate::words::counted;
 
 pub(super) struct ClusterSearch<'s, 'e> {
     pub job: &'e CheckedJob<'e>,
@@ -45,7 +48,7 @@ impl<'e> ClusterSearch<'_, 'e> {
         let cluster = self.job.cluster;
         let nodes = cluster.nodes().filter(|node| node.takes_work() && self.needs.may_fit(node.tracked));
         nodes.flat_map(move |node| {
-            cluster.tracker.allocs_on(&node.row.id).filter_map(move |id| Some((node, &**cluster.state.alloc(id)?)))
+            cluster.health.allocs_on(&node.row.id).filter_map(move |id| Some((node, &**cluster.state.alloc(id)?)))
         })
     }
 
@@ -65,15 +68,16 @@ impl<'e> ClusterSearch<'_, 'e> {
             Obstacle::PortTaken { port, .. } => {
                 // A system job's own allocations hold the port on the nodes that need no other.
                 let is_own = |alloc: &Alloc| self.job.is_on_every_node() && alloc.job_key == self.job.row.key;
-                let holders = self.neighbours().filter(|(_, alloc)| !is_own(alloc)).filter(|(_, alloc)| {
-                    cluster.tracker.alloc(&alloc.id).ports.iter().any(|held| held.number == *port)
-                });
+                let holders = self
+                    .neighbours()
+                    .filter(|(_, alloc)| !is_own(alloc))
+                    .filter(|(_, alloc)| cluster.health.alloc(&alloc.id).ports.iter().any(|held| held.number == *port));
                 let reserving = self
                     .nodes()
                     .filter(|node| node.tracked.reserves(*port))
                     .map(|node| format!("a reservation of {}", node.tracked.name));
                 match Detail::of_names(holders.map(|(_, alloc)| job_name(&alloc.job_key)).chain(reserving)) {
-                    Detail::Names(names) => Detail::Names(format!("by {names}")),
+                    Detail::Names(names) => Detail::Holders(names),
                     nothing => nothing,
                 }
             }
@@ -89,8 +93,7 @@ impl<'e> ClusterSearch<'_, 'e> {
             }
             Obstacle::NoNodes => {
                 let pool = Some(&self.needs.pool).filter(|pool| !["", "default"].contains(&pool.as_str()));
-                let pool = pool.map(|pool| format!("; node pool {pool}")).unwrap_or_default();
-                Detail::Names(format!("datacenter {}{pool}", self.needs.datacenters.join(", ")))
+                Detail::Reach { datacenters: self.needs.datacenters.clone(), pool: pool.cloned() }
             }
             Obstacle::Constraint { text, .. } if text.contains("host volume") => Detail::of_names(self.host_volumes()),
             Obstacle::Constraint { text, .. } if text.contains("claims") => Detail::of_names(self.claims()),
@@ -98,22 +101,37 @@ impl<'e> ClusterSearch<'_, 'e> {
         }
     }
 
+    /// The sum of one of the `Resources` of the group's tasks.
+    fn total(&self, resource: &str) -> i64 {
+        let tasks = named(self.spec, "TaskGroups", &self.needs.name).list("Tasks");
+        tasks.iter().map(|task| task["Resources"].int(resource)).fold(0, i64::saturating_add)
+    }
+
     fn demand(&self, resource: &str) -> Option<String> {
         let group = named(self.spec, "TaskGroups", &self.needs.name);
-        let sum = |key| group.list("Tasks").iter().map(|task| task["Resources"].int(key)).fold(0, i64::saturating_add);
         match resource {
-            "memory" => Some(format!("{} MB", sum("MemoryMB"))),
-            "cpu" if sum("Cores") == 0 => Some(format!("{} MHz", sum("CPU"))),
+            "memory" => Some(format!("{} MB", self.total("MemoryMB"))),
+            "cpu" if self.total("Cores") == 0 => Some(format!("{} MHz", self.total("CPU"))),
+            "cores" => Some(counted(self.total("Cores"), "core")),
             "disk" => Some(format!("{} MB", group["EphemeralDisk"].int("SizeMB"))),
             _ => None,
         }
     }
 
+    /// Whether the group asks for more cores or memory than the node has in all.
+    fn is_too_small(&self, node: CheckedNode<'_>) -> bool {
+        let has_less = |property: &str, needed: i64| {
+            node.tracked.property(property).and_then(|value| value.parse::<i64>().ok()).is_some_and(|own| own < needed)
+        };
+        has_less("attr.cpu.numcores", self.total("Cores"))
+            || has_less("attr.memory.totalbytes", self.total("MemoryMB").saturating_mul(1 << 20))
+    }
+
     /// A node on which a port is given out twice takes no allocation, not even one without ports.
     fn collisions(&self) -> Vec<String> {
-        let (tracker, mut holders) = (self.job.cluster.tracker, BTreeMap::<_, Vec<String>>::new());
+        let (health, mut holders) = (self.job.cluster.health, BTreeMap::<_, Vec<String>>::new());
         for (node, alloc) in self.neighbours() {
-            for port in &tracker.alloc(&alloc.id).ports {
+            for port in &health.alloc(&alloc.id).ports {
                 let reservation =
                     || Vec::from_iter(node.tracked.reserves(port.number).then(|| "the node's reservation".to_owned()));
                 holders.entry((&node.tracked.name, port)).or_insert_with(reservation).push(job_name(&alloc.job_key));
@@ -132,7 +150,7 @@ impl<'e> ClusterSearch<'_, 'e> {
         let cluster = self.job.cluster;
         let words = self.needs.host_volumes.iter().map(|need| {
             let others = self.neighbours().filter(|(_, alloc)| alloc.job_key != self.job.row.key);
-            match listed(others.filter_map(|(_, alloc)| cluster.host_volume_holder(alloc, &need.source))) {
+            match NameList::of(others.filter_map(|(_, alloc)| cluster.host_volume_holder(alloc, &need.source))) {
                 holders if holders.is_empty() => need.source.clone(),
                 holders => format!("{}, held by {holders}", need.source),
             }
@@ -176,42 +194,51 @@ impl<'e> ClusterSearch<'_, 'e> {
         broken.or_else(down).map(|name| NeededObject { kind: ProblemObject::Node, name: name.clone() })
     }
 
-    /// The nodes that have become usable since the evaluation.
-    pub fn later_acts(&self, group: &UnplacedGroup) -> Vec<String> {
+    /// The nodes that have become usable since the evaluation, and the volumes that were registered since.
+    pub fn later_acts(&self, group: &UnplacedGroup) -> Vec<LaterAct> {
         let (cluster, had_none) = (self.job.cluster, group.obstacles == [Obstacle::NoNodes]);
         let is_usable = |node: &CheckedNode<'_>| {
             node.takes_work()
-                && if had_none { self.needs.reaches(node.tracked) } else { self.needs.may_fit(node.tracked) }
+                && if had_none {
+                    self.needs.reaches(node.tracked)
+                } else {
+                    self.needs.may_fit(node.tracked) && !self.is_too_small(*node)
+                }
         };
         let act = |node: CheckedNode<'_>| {
             let turn = node.tracked.last_arrival().map(|turn| match turn.kind {
-                NodeTurnKind::Joined => (turn.at.index, "joined"),
-                NodeTurnKind::Returned => (turn.at.index, "came back"),
-                _ => (turn.at.index, "became eligible"),
+                NodeTurnKind::Joined => (turn.at.index, NodeArrival::Joined),
+                NodeTurnKind::Returned => (turn.at.index, NodeArrival::CameBack),
+                _ => (turn.at.index, NodeArrival::BecameEligible),
             });
             let made_fit = |act: &&RecentAct| {
                 act.node_changes().iter().any(|change| self.needs.was_unfit_before(change, node.tracked))
             };
             let change = cluster
-                .tracker
+                .health
                 .acts
                 .on(&ActTarget::NodeSetup(node.row.id.clone()))
                 .iter()
                 .rfind(made_fit)
-                .map(|act| (act.at.index, "changed"));
-            let (index, verb) = turn.max(change).filter(|(index, _)| *index > self.evaluated.index)?;
-            Some(format!("node {} {verb} (entry {index})", node.tracked.name))
+                .map(|act| (act.at.index, NodeArrival::Changed));
+            let (entry, change) = turn.max(change).filter(|(index, _)| *index > self.evaluated.index)?;
+            let objection = self.needs.objections(node.tracked).next().map(|why| Unfitness::of(node.tracked, why));
+            Some(LaterAct::Node { name: node.tracked.name.clone(), change, entry, objection })
         };
-        cluster.nodes().filter(is_usable).filter_map(act).collect()
+        let registered = causes::storage::csi_volumes(self.job, &group.name).into_iter().filter_map(|volume| {
+            let entry = cluster.state.row(TableName::CsiVolumes, &volume)?.indexes.create;
+            (entry > self.evaluated.index).then(|| LaterAct::VolumeRegistered { name: volume.id.to_string(), entry })
+        });
+        cluster.nodes().filter(is_usable).filter_map(act).chain(registered).collect()
     }
 }
 
 impl ClusterView<'_> {
-    /// The allocation in words, if it asks for this host volume.
-    pub(in crate::doctor) fn host_volume_holder(&self, alloc: &Alloc, volume: &str) -> Option<String> {
+    /// The allocation as a holder of this host volume, if it asks for the volume.
+    pub(in crate::doctor) fn host_volume_holder(&self, alloc: &Alloc, volume: &str) -> Option<VolumeHolder> {
         let group = alloc.job.as_ref()?.groups.iter().find(|group| group.name == alloc.task_group)?;
         group.host_volumes.iter().find(|request| *request.source == *volume)?;
-        let (id, job, node) = (short(&alloc.id), job_name(&alloc.job_key), self.host_of(alloc));
-        Some(format!("allocation {id} of {job} on {node} since entry {}", alloc.indexes.create))
+        let (job, node) = (Some(job_name(&alloc.job_key)), Some(self.host_of(alloc)));
+        Some(VolumeHolder { alloc: short(&alloc.id), job, node, since: alloc.indexes.create, or_earlier: false })
     }
 }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use crate::acts::senders::Sender;
 use crate::doctor::Mark;
-use crate::doctor::stored::StoredValues;
 use crate::entry::body::details::SchedulerDetails;
 use crate::fsm::row::Eval;
 use crate::fsm::state::State;
 use crate::fsm::table::{TableName, global};
+use crate::health::stored::StoredValues;
 use crate::replay::net::Net;
 
 #[derive(Default)]

@@ -1,8 +1,10 @@
 //! Who holds each CSI volume, how far its release has come, and since when a plugin has been unhealthy.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 
 use super::Tracker;
 use crate::acts::storage::ClaimState;
@@ -15,7 +17,7 @@ use crate::fsm::csi::Plugin;
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 
 #[derive(Default)]
 pub struct TrackedStorage {
@@ -36,13 +38,35 @@ pub struct TrackedClaim {
     pub releases: usize,
 }
 
+/// An allocation that uses a volume. Its job and node are given by name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct VolumeHolder {
+    pub alloc: String,
+    pub job: Option<String>,
+    pub node: Option<String>,
+    pub since: Index,
+    pub or_earlier: bool,
+}
+
+/// `allocation fb095db2 of orders on birch since entry 53`.
+impl fmt::Display for VolumeHolder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let job = self.job.as_ref().map(|job| format!(" of {job}")).unwrap_or_default();
+        let node = self.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let bound = if self.or_earlier { " or earlier" } else { "" };
+        write!(f, "allocation {}{job}{node} since entry {}{bound}", self.alloc, self.since)
+    }
+}
+
 impl TrackedClaim {
-    /// `allocation fb095db2 of orders on birch since entry 53`.
-    pub(in crate::doctor) fn holder(&self, alloc: &Id, cluster: &ClusterView<'_>) -> String {
-        let job = self.job.as_ref().map(|job| format!(" of {}", job_name(job))).unwrap_or_default();
-        let node = self.node.as_ref().map(|node| format!(" on {}", cluster.former_name(node))).unwrap_or_default();
-        let bound = if self.taken.or_earlier { " or earlier" } else { "" };
-        format!("allocation {}{job}{node} since entry {}{bound}", short(alloc), self.taken.index)
+    pub(in crate::doctor) fn holder(&self, alloc: &Id, cluster: &ClusterView<'_>) -> VolumeHolder {
+        VolumeHolder {
+            alloc: short(alloc),
+            job: self.job.as_ref().map(job_name),
+            node: self.node.as_ref().map(|node| cluster.former_name(node)),
+            since: self.taken.index,
+            or_earlier: self.taken.or_earlier,
+        }
     }
 }
 
@@ -68,7 +92,11 @@ impl Tracker {
         for id in BTreeSet::from_iter(holders) {
             let alloc = state.alloc(id);
             let mut claim = old.remove(id).unwrap_or_else(|| TrackedClaim {
-                taken: if at.or_earlier && alloc.is_some() { self.alloc(id).changed.at_the_latest() } else { at },
+                taken: if at.or_earlier && alloc.is_some() {
+                    self.health.alloc(id).changed.at_the_latest()
+                } else {
+                    at
+                },
                 job: alloc.map(|alloc| alloc.job_key.clone()),
                 node: alloc.map(|alloc| alloc.node_id.clone()),
                 ended: None,
@@ -81,7 +109,7 @@ impl Tracker {
                     .zip(volume)
                     .map(|(row, v)| Mark::at(row.indexes.modify, v.modify_time));
                 let ended = alloc
-                    .map(|_| self.alloc(id).changed)
+                    .map(|_| self.health.alloc(id).changed)
                     .or(written)
                     .filter(|ended| at.or_earlier && ended.time.is_some());
                 claim.ended.get_or_insert(ended.map_or(at, Mark::at_the_latest));
@@ -103,7 +131,7 @@ impl Tracker {
     /// The allocation ended or was deleted.
     pub(super) fn holder_ended(&mut self, alloc: &Id, state: &State) {
         for volume in self.storage.volumes_of.get(alloc).cloned().unwrap_or_default() {
-            self.volume_changed(&volume, state, self.now);
+            self.volume_changed(&volume, state, self.health.now());
         }
     }
 
@@ -111,7 +139,7 @@ impl Tracker {
         let (volume, alloc) = (job_key(&request.namespace, &request.volume_id), Id::new(&request.allocation_id));
         let claim = self.storage.claims.get_mut(&volume).and_then(|claims| claims.get_mut(&alloc));
         if let Some(claim) = claim.filter(|_| ClaimState::of(request.state) != ClaimState::Taken) {
-            claim.first_release.get_or_insert(self.now);
+            claim.first_release.get_or_insert(self.health.now());
             claim.releases += 1;
         }
     }
@@ -126,7 +154,7 @@ impl Tracker {
     }
 
     pub(super) fn load_storage(&mut self, state: &State) {
-        let at = self.now.at_the_latest();
+        let at = self.health.now().at_the_latest();
         let keys = |table| state.rows(table).map(|(key, _)| key);
         for key in Vec::from_iter(keys(TableName::CsiVolumes).chain(self.storage.claims.keys()).cloned()) {
             self.volume_changed(&key, state, at);

@@ -5,18 +5,15 @@ use std::sync::Arc;
 use foldhash::HashMap;
 
 use super::Tracker;
-use super::acts::ActTarget;
 use crate::doctor::Mark;
-use crate::doctor::problem::MINUTE;
-use crate::doctor::stored::StoredValues;
 use crate::doctor::targets::CheckTarget;
 use crate::entry::body::details::TokenDetails;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
+use crate::health::acts::ActTarget;
+use crate::health::stored::StoredValues;
+use crate::health::thresholds::EXPIRED_TOKEN_MEMORY;
 use crate::types::Index;
-
-/// By then somebody has replaced an expired token, or does not need it.
-pub const REMEMBERED: i64 = 24 * 60 * MINUTE;
 
 #[derive(Default)]
 pub struct TrackedTokens {
@@ -86,7 +83,7 @@ impl Tracker {
     }
 
     pub(super) fn token_used(&mut self, accessor: &str, target: Option<ActTarget>) {
-        let now = self.now;
+        let now = self.health.now();
         let earlier = target.as_ref().and_then(|target| self.tokens.by_target.get(target));
         let has_expired =
             |other: &&Arc<str>| self.tokens.get(other).is_some_and(|token| now.since(token.expires) > Some(0));
@@ -115,8 +112,9 @@ impl Tracker {
 
     pub(super) fn forget_expired_tokens(&mut self) {
         let TrackedTokens { tokens, by_name, by_target } = &mut self.tokens;
-        tokens
-            .retain(|_, token| self.now.since(token.expires) < Some(if token.uses.is_some() { REMEMBERED } else { 0 }));
+        let now = self.health.now();
+        let memory = |token: &TrackedToken| token.uses.map(|_| EXPIRED_TOKEN_MEMORY).unwrap_or_default();
+        tokens.retain(|_, token| now.elapsed(token.expires) < Some(memory(token)));
         by_name.retain(|_, accessor| tokens.contains_key(accessor));
         by_target.retain(|_, accessor| tokens.contains_key(accessor));
     }

@@ -3,7 +3,9 @@
 mod entries;
 mod errors;
 mod events;
+pub(super) mod health;
 mod names;
+mod older_health;
 pub(super) mod problems;
 mod specs;
 mod standing;

@@ -106,6 +106,13 @@ fn unnamed(conn: &Connection, text: &str) -> Sqlite<Vec<Target>> {
                     WHERE job >= ?1 AND job < ?1 || char(0x10ffff) LIMIT ?2";
         found.extend(conn.rows(sql, params![beginning, MOST_IDS], target)?);
     }
+    // A child that only a snapshot shows has no event.
+    if name.contains("/dispatch-") || name.contains("/periodic-") {
+        let [_, _, id] = &beginnings;
+        let sql = "SELECT DISTINCT 'job', namespace, job, '', '' FROM job_row
+                    WHERE from_snapshot AND (substr(job, 1, length(?1)) = ?1 OR substr(job, 1, length(?2)) = ?2) LIMIT ?3";
+        found.extend(conn.rows(sql, params![name, id, MOST_IDS], target)?);
+    }
     for table in ["event", "undone_event"] {
         let sql =
             format!("SELECT DISTINCT {columns} FROM {table} WHERE object >= ?1 AND object < ?1 || char(0x10ffff)");

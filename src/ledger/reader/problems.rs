@@ -19,11 +19,11 @@ impl LedgerFile {
             let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
             let mut problems = Vec::new();
             for mut problem in conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))? {
-                if problem.until.is_none_or(|end| end.index > until) {
-                    (problem.open, problem.until) = (true, None);
+                if problem.closed().is_none_or(|closed| closed > until) {
+                    (problem.open, problem.until, problem.links.closed) = (true, None, None);
                     if has_revisions {
                         let Some(then) = revisions::of(conn, &problem, until)? else { continue };
-                        problem = then;
+                        problem = then.worded();
                     }
                 }
                 problem.measure(now);
@@ -82,10 +82,14 @@ pub(in crate::ledger) fn mark(conn: &Connection, index: Index) -> Sqlite<Mark> {
                     ORDER BY idx DESC LIMIT 1";
         time = conn.value(sql, [int(index.0)])?;
     }
+    if time.is_none() {
+        // A snapshot has a time even if the ledger lacks its entry.
+        time = conn.value("SELECT time FROM health WHERE idx = ? AND time NOT NULL", [int(index.0)])?;
+    }
     Ok(Mark { index, time: time.and_then(|time| time.parse().ok()), or_earlier: false })
 }
 
 pub(in crate::ledger) fn problem_at(row: &Row<'_>, column: usize) -> Sqlite<Problem> {
-    let problem = serde_json::from_str(&row.get::<_, String>(column)?);
+    let problem = serde_json::from_str(&row.get::<_, String>(column)?).map(Problem::worded);
     problem.map_err(|error| rusqlite::Error::FromSqlConversionFailure(column, Type::Text, error.into()))
 }

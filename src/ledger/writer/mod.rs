@@ -7,6 +7,7 @@ mod cluster;
 mod commit;
 mod entries;
 mod events;
+mod health;
 mod indexes;
 mod names;
 mod problems;
@@ -51,6 +52,7 @@ pub struct LedgerWriter<'b> {
     sources: RunSources,
     stretches: SavedStretches,
     problems: Option<SavedProblems>,
+    health: health::PendingHealth,
     revisions: PendingRevisions,
     indexes: PostponedIndexes,
     /// Those of the log; without them, no tokens are saved.
@@ -111,6 +113,7 @@ impl Ledger {
             sources: RunSources::default(),
             stretches: SavedStretches::default(),
             problems: None,
+            health: health::PendingHealth::default(),
             revisions: PendingRevisions::default(),
             indexes,
             bodies: None,

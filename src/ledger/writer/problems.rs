@@ -51,7 +51,7 @@ impl Seam {
     }
 
     fn close(self, row: &mut ProblemRow) {
-        (row.problem.open, row.problem.until) = (false, Some(self.end));
+        (row.problem.open, row.problem.until, row.problem.links.closed) = (false, Some(self.end), None);
     }
 }
 
@@ -66,10 +66,10 @@ impl ProblemRow {
 }
 
 fn outlasts(problem: &Problem, idx: i64) -> bool {
-    problem.until.is_none_or(|until| int(until.index.0) > idx)
+    problem.closed().is_none_or(|closed| int(closed.0) > idx)
 }
 
-/// The problems of one check and object.
+/// The problems with one key.
 #[derive(Default)]
 struct Accounts {
     kept: Vec<ProblemRow>,
@@ -80,19 +80,25 @@ struct Accounts {
 impl Accounts {
     fn merge(&mut self, start: Seam, end: Option<Seam>) {
         let Accounts { kept, new } = self;
-        let kept_at = |seam: Seam| kept.iter().find(|row| row.holds_at(seam.idx));
-        if let Some(earlier) = kept_at(start) {
-            match new.first_mut().filter(|row| row.holds_at(start.idx) && start.joins(&earlier.problem, &row.problem)) {
-                Some(row) => *row = earlier.continued(&row.problem),
-                None => {
-                    let mut row = earlier.clone();
-                    start.close(&mut row);
-                    new.insert(0, row);
-                }
+        // An older schema can have several problems for one outage. Each of them keeps its ID until the outage ends.
+        let first = new.first().filter(|row| row.holds_at(start.idx)).cloned();
+        let (mut earlier_rows, mut is_continued) = (Vec::new(), false);
+        for earlier in kept.iter().filter(|row| row.holds_at(start.idx)) {
+            let later = first.as_ref().filter(|row| start.joins(&earlier.problem, &row.problem));
+            let mut row = later.map_or_else(|| earlier.clone(), |later| earlier.continued(&later.problem));
+            if later.is_none() {
+                start.close(&mut row);
             }
+            is_continued |= later.is_some();
+            earlier_rows.push(row);
         }
+        new.splice(..usize::from(is_continued), earlier_rows);
         let Some(end) = end else { return };
-        match (new.last_mut().filter(|row| row.holds_at(end.idx)), kept_at(end)) {
+        let mut later_rows = kept.iter().filter(|row| row.holds_at(end.idx));
+        let next = later_rows.next();
+        let others = Vec::from_iter(later_rows.filter(|row| new.iter().all(|own| own.id != row.id)).cloned());
+        new.splice(..0, others);
+        match (new.last_mut().filter(|row| row.holds_at(end.idx)), next) {
             (Some(row), Some(later)) if end.joins(&row.problem, &later.problem) => *row = row.continued(&later.problem),
             (row, later) => {
                 row.into_iter().for_each(|row| end.close(row));
@@ -114,6 +120,7 @@ impl LedgerWriter<'_> {
         if !self.has_base {
             return;
         }
+        self.finish_health();
         self.write_problem_revisions(Vec::new());
         if self.first_revised() == Some(self.base) {
             let (base, end) = (index(self.base), index(self.end));
@@ -125,7 +132,7 @@ impl LedgerWriter<'_> {
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
-        problems.iter_mut().for_each(|problem| problem.seconds = None);
+        problems.iter_mut().for_each(|problem| (problem.seconds, problem.shortfall) = (None, None));
         if from <= self.last || saved.is_none_or(|saved| saved.problems != problems) {
             self.attempt(|writer| Ok(writer.merge_problems(&problems, from)?));
         }
@@ -133,7 +140,7 @@ impl LedgerWriter<'_> {
     }
 
     /// Whether an older schema left this out for entries after the base.
-    fn lacks(&self, what: Unrecorded) -> bool {
+    pub(super) fn lacks(&self, what: Unrecorded) -> bool {
         what.through(&self.ledger.conn).is_ok_and(|last| last.is_some_and(|last| int(last.0) > self.base))
     }
 
@@ -152,7 +159,7 @@ impl LedgerWriter<'_> {
     }
 
     /// The first entry whose revisions the next commit replaces.
-    fn first_revised(&self) -> Option<i64> {
+    pub(super) fn first_revised(&self) -> Option<i64> {
         let is_whole = self.problems.is_none()
             && (self.is_base_news() || (self.lacks(Unrecorded::Revisions) && self.has_changes()));
         if is_whole { Some(self.base) } else { self.problems_from().map(|from| from + 1) }
@@ -184,16 +191,20 @@ impl LedgerWriter<'_> {
         let conn = &self.ledger.conn;
         let (start, end) = (self.seam(from)?, self.ledger_resumes()?.map(|idx| self.seam(idx)).transpose()?);
         let sql =
-            "SELECT id, found_idx, json FROM problem WHERE (until_idx IS NULL OR until_idx > ?) AND found_idx <= ?";
+            "SELECT id, found_idx, json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
         let kept = conn.rows(sql, [from, end.map_or(i64::MAX, |end| end.idx)], |row| {
             Ok(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem: problem_at(row, 2)? })
         })?;
-        let key = |problem: &Problem| (problem.check.clone(), problem.namespace.clone(), problem.object.clone());
         let mut accounts: HashMap<_, Accounts> = HashMap::new();
-        kept.into_iter().for_each(|row| accounts.entry(key(&row.problem)).or_default().kept.push(row));
+        for row in kept {
+            // What an older schema stored as a problem of its own can be a stage of an outage now.
+            let outage = || problems.iter().find(|new| int(new.since.index.0) <= from && new.includes(&row.problem));
+            let key = row.problem.links.facts.is_none().then(outage).flatten().unwrap_or(&row.problem).key();
+            accounts.entry(key).or_default().kept.push(row);
+        }
         for problem in problems {
             let row = ProblemRow { id: None, found: int(problem.since.index.0).max(from), problem: problem.clone() };
-            accounts.entry(key(problem)).or_default().new.push(row);
+            accounts.entry(problem.key()).or_default().new.push(row);
         }
         let mut changed = Vec::new();
         for account in accounts.values_mut() {
@@ -204,7 +215,7 @@ impl LedgerWriter<'_> {
             changed.extend(account.new.iter().filter(|row| !account.kept.contains(row)));
         }
         // A new row must not take the ID of one that is yet to be written back.
-        changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, key(&row.problem)));
+        changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, row.problem.key()));
         changed.into_iter().try_for_each(|row| self.insert_problem(row))?;
         Unrecorded::Problems.filled(conn, index(from), index(self.end))
     }
@@ -226,20 +237,22 @@ impl LedgerWriter<'_> {
     fn insert_problem(&self, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {
         let (conn, Problem { check, namespace, object, since, until, .. }) = (&self.ledger.conn, problem);
         // A problem that comes back with the same start had not ended after all.
-        let resumed =
-            "DELETE FROM problem WHERE object = ? AND check_name = ? AND namespace IS ? AND idx = ?4 AND time IS ?5
-                          AND until_idx BETWEEN ?4 AND ?6";
+        let resumed = "DELETE FROM problem
+                        WHERE object = ?1 AND (check_name = ?2 OR json ->> 'id' = ?7) AND namespace IS ?3 AND idx = ?4
+                          AND time IS ?5 AND until_idx BETWEEN ?4 AND ?6";
         let time = since.time.map(time_text);
-        conn.run(resumed, params![object, check, namespace, int(since.index.0), time, found])?;
+        conn.run(resumed, params![object, check, namespace, int(since.index.0), time, found, problem.id])?;
         let sql = "INSERT INTO problem (id, check_name, severity, namespace, object, idx, time, until_idx, until_time,
                                         lasts, text, cause_idx, cause_by, cause_text, found_idx, json, closed_idx)
                    SELECT ?1, p ->> 'check', p ->> 'severity', p ->> 'namespace', p ->> 'object', p ->> '$.since.index', ?2,
                           p ->> '$.until.index', ?3, p ->> 'open', p ->> 'text', p ->> '$.cause.index', p ->> '$.cause.by',
-                          p ->> '$.cause.text', ?4, p, p ->> '$.until.index'
+                          p ->> '$.cause.text', ?4, p, ?6
                      FROM (SELECT ?5 AS p)";
         // Texts and numbers always become JSON.
         let json =
             problem.serialize_stored(serde_json::value::Serializer).map(|json| json.to_string()).unwrap_or_default();
-        conn.run(sql, params![id, time, until.and_then(|until| until.time).map(time_text), found, json]).map(drop)
+        let (until_time, closed) =
+            (until.and_then(|until| until.time).map(time_text), problem.closed().map(|at| int(at.0)));
+        conn.run(sql, params![id, time, until_time, found, json, closed]).map(drop)
     }
 }

@@ -88,11 +88,14 @@ impl LedgerWriter<'_> {
     fn merge_stretches(&mut self, all: &[FoundStretch]) -> Sqlite<()> {
         let SavedStretches { earlier, open: mut before, .. } = std::mem::take(&mut self.stretches);
         let mut earlier = earlier.map_or_else(|| self.earlier_stretches(), Ok)?;
-        let old: Vec<&SummedUp> =
-            all.iter().map(|found| &found.stretch).filter(|s| int(s.act.at.index.0) <= self.last).collect();
+        let old = Vec::from_iter(all.iter().filter(|found| int(found.stretch.act.at.index.0) <= self.last));
         // Only a run that saw all of a stretch can revise it.
         let is_revised = |row: &mut StretchRow| {
-            let is_outdated = || row.lasts && old.iter().any(|stretch| row.overlaps(&stretch.act, int(stretch.last.0)));
+            let overlapping = || old.iter().filter(|found| row.overlaps(&found.stretch.act, int(found.stretch.last.0)));
+            let is_unchanged = |found: &&FoundStretch| {
+                found.lasts && int(found.stretch.last.0) == row.last && Event::from(&found.stretch.act).kind == row.kind
+            };
+            let is_outdated = || row.lasts && overlapping().next().is_some() && !overlapping().any(is_unchanged);
             row.first > self.base && row.last <= self.end && (self.sources.has_won(row.first) || is_outdated())
         };
         for row in earlier.extract_if(.., is_revised) {

@@ -34,7 +34,7 @@ impl RestartTraces {
 }
 
 impl Collector {
-    /// Forgets the restarts and shortfalls that no later entry can change, so read them first. `state` is that of the
+    /// Forgets the restarts that no later entry can change, so read them first. `state` is that of the
     /// replay. Does nothing, and returns false, if few entries have come since the last time.
     pub fn forget_settled(&mut self, state: &State) -> bool {
         if self.last.index.0.saturating_sub(self.swept.0) < SWEEP_ENTRIES {
@@ -52,8 +52,7 @@ impl Collector {
         self.books.retain(|book| !settled.contains(&book.job));
         self.stops.forget(&settled);
         self.rings.forget_settled(state, &settled);
-        self.counts
-            .forget_settled(state, self.last, |job| self.jobs.contains_key(job) || self.records.0.contains_key(job));
+        self.counts.forget_settled(state, |job| self.jobs.contains_key(job) || self.records.0.contains_key(job));
         let nodes: HashSet<&Id> =
             self.jobs.values().flat_map(|traces| &traces.signals).map(|signal| &signal.node).collect();
         self.clocks.retain(|node| state.node(node).is_some() || nodes.contains(node));

@@ -1,12 +1,16 @@
 //! Each check fires, ends, and leaves a healthy look-alike alone.
 
-use super::{DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, POST_MORTEM, names, problem, problems, says};
+use super::{
+    DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, POST_MORTEM, VAULT_NIGHT, VERDICTS, names, problem, problems, says,
+};
 use crate::support::commands::{fixture, run_to};
 
 const CLAIM: &str = "night-2/claim/server.tar.gz";
+const CLONED: &str = "reports/cloned-node/raft.tar.gz";
 const DUPLICATE: &str = "night-2/duplicate-name/server.tar.gz";
 const EARLY: &str = "long-night/early.tar.gz";
 const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
+const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
@@ -15,8 +19,14 @@ const STALLED: &str = "night-2/stalled/server.tar.gz";
 /// An object right after an entry.
 struct At(&'static str, u64);
 
+/// Whether the check finds its symptom, in a problem of its own or in a stage of an outage.
 fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
-    names(&problems(log, &["--until", &entry.to_string()])).contains(&format!("{check} {object}"))
+    problems(log, &["--until", &entry.to_string()]).iter().filter(|problem| problem["object"] == object).any(
+        |problem| {
+            let mut stages = problem["stages"].as_array().into_iter().flatten();
+            problem["check"] == check || stages.any(|stage| stage["check"] == check && stage["until"].is_null())
+        },
+    )
 }
 
 macro_rules! checks {
@@ -66,7 +76,6 @@ checks! {
     missing_volume in CLAIM: "postgres-data" at 37 until 50, not "minio-data" at 37,
     duplicate_name in DUPLICATE: "queue" at 61 until 79, not "queue" at 50,
     wrong_count in NIGHT_2: "resize" at 307 until 1259, not "settle" at 460,
-    deployment_stalled in EARLY: "mailer" at 1019 until 1028, not "reviews" at 1300,
     evals_failing in RECONNECT: "till" at 44 until 47, not "till" at 43,
     misplaced in POST_MORTEM: "checkout" at 170 until 321, not "cart" at 170,
     frequent_elections in FLAPPING: "servers" at 30 until 22, not "servers" at 28,
@@ -76,13 +85,28 @@ checks! {
     token_expired in EARLY: "ci-legacy" at 1196 until 1195, not "ci-deploy" at 1196,
     launches_missed in DEPENDENCIES: "tick" at 221 until 223, not "tick" at 100,
     plugin_unhealthy in DEPENDENCIES: "mockdisk" at 279 until 112, not "mockdisk" at 130,
+    frequent_restarts in VAULT_NIGHT: "flag-proxy" at 1600 until 880, not "ratings" at 1600,
+    frequent_rollbacks in VAULT_NIGHT: "recommend" at 1600 until 1100, not "catalog" at 1600,
+    voter_lost in VAULT_NIGHT: "servers" at 1479 until 1478, not "servers" at 900,
+    run_unfinished in KILLED: "reindex" at 45 until 29, not "export" at 45,
+    node_id_shared in CLONED: "f35b44ea" at 87 until 62, not "f35b44ea" at 61,
+    still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
+    schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
+}
+
+/// The only recording of it has no state from before or after the stall.
+#[test]
+fn deployment_stalled() {
+    assert!(is_open("deployment_stalled", LONG_NIGHT, At("checkout", 3810)));
+    assert!(!is_open("deployment_stalled", LONG_NIGHT, At("reviews", 3810)), "it fires for a wait for promotion");
+    assert!(!is_open("deployment_stalled", EARLY, At("mailer", 1019)), "it fires for the end of an outage");
 }
 
 #[test]
 fn every_check_is_tested() {
     for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/doctor/checks")).unwrap() {
         let name = file.unwrap().file_name().into_string().unwrap().replace(".rs", "");
-        assert!(name == "mod" || COVERED.contains(&&*name), "{name}");
+        assert!(["mod", "info", "deployment_stalled"].contains(&&*name) || COVERED.contains(&&*name), "{name}");
     }
 }
 

@@ -25,13 +25,13 @@ fn filters_choose_problems_and_hide_no_outage_silently() {
     for (filter, expected) in [
         ("by=contractor", &["crash_loop payments", "template_waiting mailer"][..]),
         ("parent=db-backup", &["runs_failing db-backup"]),
-        ("node=bb100fa1", &["allocs_lost cache", "node_down worker-c"]),
+        ("node=bb100fa1", &["unplaceable cache", "node_down worker-c"]),
         ("index=400..437", &["registration_rejected scheduler"]),
     ] {
         assert_eq!(names(&problems(NIGHT_1, &["--filter", filter])), expected);
     }
     let healthy = run_to(0, &["doctor", "--filter", "job=api", &fixture(NIGHT_1)]).stdout;
-    assert!(healthy.contains("Not listed: 14 open problems"), "{healthy}");
+    assert!(healthy.contains("Not listed: 13 open problems"), "{healthy}");
     refused(&["doctor", "--filter", "job=paymnts", &fixture(NIGHT_1)], &["not found", "payments"]);
 }
 

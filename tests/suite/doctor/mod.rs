@@ -7,7 +7,9 @@ mod coverage;
 mod incidents;
 mod long_night;
 mod nights;
+mod outages;
 mod subjects;
+mod verdicts;
 
 use serde_json::Value;
 
@@ -18,11 +20,13 @@ const NIGHT_2: &str = "night-2/server.tar.gz";
 
 const LONG_NIGHT: &str = "long-night/server.tar.gz";
 const DEPENDENCIES: &str = "dependencies/server.tar.xz";
+const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
+const VERDICTS: &str = "verdicts/server.tar.xz";
 const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
 
 /// The document for complete evidence. The exit code must fit it.
 fn report(evidence: &str, options: &[&str]) -> Value {
-    let ran = run(&[&["doctor", "--format", "json", &fixture(evidence)], options].concat());
+    let ran = run(&[&["doctor", "--format", "json"], options, &[&fixture(evidence)]].concat());
     let report = ran.json();
     check_schema("doctor", &report);
     assert_eq!(report["complete"], true, "{evidence}");

@@ -36,9 +36,14 @@ fn has_facts(problem: &Value, incident: &Value) -> bool {
 fn unmatched(truth: &Truth, problems: &[Value]) -> Vec<String> {
     let is_matched = |incident: &Value| {
         about(problems, incident).into_iter().any(|p| {
+            // A label has the start of one symptom, and the outage can have begun before it.
+            let mut parts = p["stages"].as_array().into_iter().flatten().chain([p]);
             has_facts(p, incident)
-                && [&p["open"], &p["since"]["index"], &p["cause"]["index"], &p["cause"]["by"]]
-                    == ["open_at_end", "since_index", "cause_index", "by"].map(|key| &incident[key])
+                && p["open"] == incident["open_at_end"]
+                && parts.any(|part| {
+                    [&part["since"]["index"], &part["cause"]["index"], &part["cause"]["by"]]
+                        == ["since_index", "cause_index", "by"].map(|key| &incident[key])
+                })
         })
     };
     truth.incidents.iter().filter(|i| !is_matched(i)).map(|i| i["object"].as_str().unwrap().to_owned()).collect()

@@ -10,7 +10,7 @@ fn first_line(name: &str, options: &[&str], path: &str) -> String {
 #[test]
 fn a_job_a_node_or_a_volume_without_a_problem() {
     let log = fixture("post-mortem/acl.tar.xz");
-    let recovered = "shop/orders-db has been healthy since 2026-12-25 18:20:58 UTC, entry 298: 1 of 1 running.";
+    let recovered = "shop/orders-db has been healthy since 2026-12-25 18:20:47 UTC, entry 281: 1 of 1 running.";
     assert_eq!(first_line("orders-db", &[], &log), recovered);
     assert_eq!(first_line("orders-db", &["--until", "21"], &log), "shop/orders-db is being deployed: 0 of 1 running.");
     assert!(
@@ -45,7 +45,7 @@ fn a_ledger_answers_too() {
     run_to(0, &["audit", "--db", &ledger, &fixture("post-mortem/acl.tar.xz")]);
     assert_eq!(
         first_line("orders-db", &[], &ledger),
-        "shop/orders-db has been healthy since 2026-12-25 18:20:58 UTC, entry 298."
+        "shop/orders-db has been healthy since 2026-12-25 18:20:47 UTC, entry 281: 1 of 1 running."
     );
 }
 
@@ -68,4 +68,7 @@ fn a_ledger_of_an_earlier_release_knows_who_scaled_or_stopped_a_job() {
     assert!(ask("promo").starts_with("shop/promo was stopped by "), "{}", ask("promo"));
     // It was purged at 1442, and registered again.
     assert!(ask("coupons").ends_with("entry 1827."), "{}", ask("coupons"));
+    // That schema did not record what ran.
+    let coupons = run(&["doctor", "--json", "coupons", ledger.to_str().unwrap()]).json();
+    assert!(coupons["condition"].is_null() && coupons["healthy_since"].is_null(), "{coupons}");
 }

@@ -167,7 +167,7 @@ fn an_act_says_what_it_changed_and_no_more() {
             "413 | scheduler configuration changed: RejectJobRegistration false → true | oncall",
         ],
     );
-    let failed = "220 | cart | 0 of 1 running for 1 s, during the deployment of version 1, which failed | server";
+    let failed = "217 | cart | 0 of 1 running for 2 s, during the deployment of version 1, which failed | server";
     assert_has(&of(&["cart"], NIGHT), &[failed]);
     assert!(why("271", NIGHT).contains("sent by client"));
     assert!(run_to(0, &["history", "contractor", &fixture(NIGHT)]).stdout.contains("data/etl"));

@@ -21,6 +21,7 @@ const MODULES: &[&str] = &[
     "filter",
     "questions",
     "compare",
+    "health",
     "restarts",
     "history",
     "audit",
@@ -31,6 +32,7 @@ const MODULES: &[&str] = &[
     "api",
     "render",
     "metrics",
+    "diagnosis",
     "report",
     "cli",
 ];

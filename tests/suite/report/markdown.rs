@@ -45,13 +45,13 @@ fn it_has_what_happened_the_impact_a_timeline_and_what_is_unknown() {
     let impact = rows(section(&report, "Impact by job"));
     let of =
         |job: &str| impact.iter().find(|row| row[0] == job).unwrap_or_else(|| panic!("{impact:#?}"))[1..6].join(" | ");
-    assert_eq!(of("shop/orders-db"), "0 of 1 | 2 min | 2 min | 19:18:30 | 19:20:58");
+    assert_eq!(of("shop/orders-db"), "0 of 1 | 2 min | 2 min | 19:18:30 | 19:20:47");
     assert_eq!(of("shop/search"), "0 of 1 | 11 min | 11 min | 19:22:54 | still open");
     let timeline = Vec::from_iter(rows(section(&report, "Timeline")).iter().map(|row| row[..4].join(" | ")));
     let story = [
         "19:18:29 | 171 | cause | alice@example.com: node worker-b began draining: kernel patch CHG-1234",
         "19:18:29 | 171 | problem began | worker-b: drain unfinished",
-        "19:18:32 | 192 | problem began | shop/cart: crash loop",
+        "19:18:30 | 181 | problem began | shop/cart: crash loop",
         "19:20:46 | 266 | act | alice@example.com: node worker-b made eligible",
         "19:20:47 | 281 | problem ended | shop/orders-db: unplaceable",
     ];

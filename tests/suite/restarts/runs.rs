@@ -106,7 +106,7 @@ fn a_run_is_one_act_in_the_history_of_the_cluster() {
 fn a_shortfall_has_the_wanted_count_of_its_worst_moment() {
     let events = history(&["checkout", &fixture(DRAINED)]);
     let drain = texts(events.iter().filter(|event| event["index"] == 171), "text");
-    assert_eq!(drain, ["1 of 3 running for 2 min, during the drain of node worker-b"]);
+    assert_eq!(drain, ["down to 1 of 3 running for 2 min, during the drain of node worker-b"]);
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
     let (log, backup) = (fixture(NIGHT), fixture("night-1/backup.snap"));
     let [early, late] = [&["--until", "420", &log][..], &[&backup]];
     let whole = ledger_of(&[&[&log]]);
-    let payments = "crash_loop|payments|232||206|contractor";
+    let payments = "crash_loop|payments|228||206|contractor";
     assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
     for runs in [[early, late], [late, early]] {
         ledger_of(&runs).assert_like(&whole, &[PROBLEMS]);

@@ -5,8 +5,24 @@ use serde_json::Value;
 use super::TestLedger;
 use crate::support::commands::{fixture, run};
 use crate::support::dice::{Dice, seed};
+use crate::support::full;
 
 const MOMENTS: usize = 6;
+const MOST_JOBS: usize = 40;
+const WITH_JOBS: [&str; 12] = [
+    "night-1/server.tar.gz",
+    "night-1/backup.snap",
+    "night-3/server.tar.gz",
+    "vault-night/server.tar.gz",
+    "verdicts/server.tar.xz",
+    "dependencies/server.tar.xz",
+    "post-mortem/acl-end.tar.xz",
+    "reports/batch-killed-by-drain/raft.tar.gz",
+    "reports/dispatched-schedule/raft.tar.gz",
+    "reports/periodic-missed/raft.tar.gz",
+    "reports/task-outcomes/1.11.3.snap",
+    "reports/restore-drops-nodes/same-indexes.tar.gz",
+];
 
 fn assert_same_answers(name: &str) {
     let (log, ledger) = (fixture(name), TestLedger::new());
@@ -31,19 +47,53 @@ fn assert_same_answers(name: &str) {
         let answer = |command: &[&str], path: &str| run(&[command, &["--json", "--until", &at, path]].concat());
         let [of_log, of_ledger] = [&log, &ledger.path].map(|path| {
             let doctor = answer(&["doctor", "--all"], path);
-            let problems = serde_json::from_str::<Value>(&doctor.stdout.replace(path.as_str(), "PATH")).unwrap();
+            let diagnosis = serde_json::from_str::<Value>(&doctor.stdout.replace(path.as_str(), "PATH")).unwrap();
             let history = |what: &[&str]| answer(&[&["history", "--since", &since], what].concat(), path).stdout;
             let histories =
                 [history(&[]), history(&[job])].map(|text| serde_json::from_str(&text).unwrap_or(Value::Null));
-            (problems["problems"].clone(), histories)
+            (diagnosis, histories)
         });
-        let lists = [(of_log.0, of_ledger.0)].into_iter().chain(of_log.1.into_iter().zip(of_ledger.1));
+        assert_eq!(of_log.0, of_ledger.0, "{name} at {at}");
+        let lists = of_log.1.into_iter().zip(of_ledger.1);
         // The log knows no job that is yet to come.
         for (of_log, of_ledger) in lists.filter(|(of_log, _)| !of_log.is_null()) {
             let [of_log, of_ledger] = [of_log, of_ledger].map(|list| list.as_array().unwrap().clone());
             of_log.iter().zip(&of_ledger).for_each(|(a, b)| assert_eq!(a, b, "{name} at {at}, {job}"));
             assert_eq!(of_log.len(), of_ledger.len(), "{name} at {at}, {job}");
         }
+    }
+}
+
+/// Asks about each job, at a moment around one of the changes in its health or at any later one. A plain `cargo test`
+/// asks about three jobs.
+fn assert_same_verdicts(log: &str, dice: &mut Dice) {
+    let ledger = TestLedger::new();
+    ledger.add(&[log]);
+    let last: usize =
+        ledger.ask("SELECT max(idx) FROM (SELECT idx FROM entry UNION SELECT idx FROM health)").trim().parse().unwrap();
+    let sql = "SELECT group_concat(idx), namespace || '/' || object FROM health WHERE object_kind = 'job' GROUP BY 2";
+    let jobs = ledger.ask(sql);
+    let mut jobs = Vec::from_iter(jobs.lines().map(|line| line.split_once('|').unwrap()));
+    assert!(!jobs.is_empty(), "{log}");
+    for _ in 0..if full() { MOST_JOBS } else { 3 }.min(jobs.len()) {
+        let (changes, job) = jobs.swap_remove(dice.below(jobs.len()));
+        let changes = Vec::from_iter(changes.split(',').map(|index| index.parse::<usize>().unwrap()));
+        let change = changes[dice.below(changes.len())];
+        let reach = if dice.below(2) == 0 { 3 } else { usize::MAX };
+        let at = (change + dice.below(reach.min(last - change + 1))).to_string();
+        let [of_log, of_ledger] = [log, &ledger.path].map(|path| {
+            let answer = run(&["doctor", "--all", "--json", "--until", &at, job, path]);
+            (answer.code, serde_json::from_str::<Value>(&answer.stdout.replace(path, "PATH")).unwrap())
+        });
+        assert_eq!(of_log, of_ledger, "{log} at {at}, {job}");
+    }
+}
+
+#[test]
+fn every_job_has_the_same_verdict() {
+    let mut dice = Dice(seed(0x5eed_0054));
+    for name in WITH_JOBS {
+        assert_same_verdicts(&fixture(name), &mut dice);
     }
 }
 

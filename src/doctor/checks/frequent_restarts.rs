@@ -1,0 +1,79 @@
+//! Tasks are restarted again and again although nobody asks for it, even if the job is up at this moment.
+
+use super::*;
+use crate::acts::tasks::RestartReason;
+use crate::acts::templates::variables_read;
+use crate::doctor::causes::tasks::last_write;
+use crate::health::restart_history::{RestartTally, RestartTrigger};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FrequentRestarts {
+    tasks: NameList,
+    /// The restarts of all these tasks, in all allocations.
+    count: usize,
+    /// The evidence may not have every restart of the series.
+    is_partial: bool,
+    nanos: i64,
+    last: RestartTrigger,
+    has_one_reason: bool,
+}
+
+impl Check for FrequentRestarts {
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "keep restarting", past: "kept restarting" }),
+        rank: CheckRank::Result,
+        ..CheckInfo::new(
+            "frequent_restarts",
+            "a task that was restarted three times without a request, each within 30 minutes of the last, with the \
+             client's reason. A crash loop counts once, and a template's restart only within 90 seconds of the last",
+            SeverityRule::Warning,
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let allocs = job.tracked.allocs.restarting_often.iter().filter_map(|id| job.cluster.alloc(id));
+        let tasks = allocs.flat_map(|alloc| alloc.tracked.tasks.iter().map(move |task| (alloc, task)));
+        let mut all = Vec::from_iter(tasks.filter_map(|(alloc, task)| Some((alloc, task, task.frequent_restarts()?))));
+        all.retain(|(.., own)| !job.cluster.has_passed(own.series.calm(), own.series.last));
+        let &(alloc, task, newest) = all.iter().max_by_key(|(.., own)| own.series.last.time)?;
+        let live = all.iter().map(|(.., own)| RestartTally::of(own)).reduce(RestartTally::plus)?;
+        found(move || {
+            let RestartTally { count, first, last, reason } =
+                live.with_earlier(job.tracked.allocs.ended_restarts.as_deref().copied());
+            let symptom = FrequentRestarts {
+                tasks: NameList::of(all.iter().map(|(_, task, _)| task.name.to_string())),
+                count,
+                is_partial: first.or_earlier,
+                nanos: last.since(first).unwrap_or(0),
+                last: newest.last.clone(),
+                has_one_reason: reason.is_some(),
+            };
+            let write_before = move |restart: Mark| {
+                let read = variables_read(&job.row.key, &*job.spec_of(alloc)?, &alloc.row.task_group, &task.name);
+                last_write(job.cluster, read, |write| restart.is_after(write) && restart.is_within(REPORT_DELAY, write))
+            };
+            let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
+            Diagnosis::warning(first, symptom)
+                .extent(count)
+                .last_seen(newest.series.last)
+                .because(move || {
+                    is_by_template.then(|| write_before(first).or_else(|| write_before(newest.series.last)))?
+                })
+                .in_allocs(all.iter().map(|(alloc, ..)| alloc.row))
+                .next_why(&alloc.row.id)
+        })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let FrequentRestarts { tasks, count, .. } = self;
+        let noun = if tasks.len() == 1 { "task" } else { "tasks" };
+        let at_least = if self.is_partial { "at least " } else { "" };
+        let when = if self.has_one_reason && self.last.reason != RestartReason::Crash { "each" } else { "the last" };
+        format!(
+            "{} restarting: {noun} {tasks} restarted {at_least}{count} times in {}, {when} time because {}",
+            tense.pick("keeps", "kept"),
+            time_span(self.nanos),
+            self.last.words()
+        )
+    }
+}

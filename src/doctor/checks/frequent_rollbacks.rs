@@ -1,0 +1,42 @@
+//! One new version after another fails, and the servers roll each back.
+
+use super::*;
+
+/// A second attempt after a failed deploy is usual.
+const FREQUENT: usize = 3;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FrequentRollbacks {
+    count: usize,
+    nanos: i64,
+    /// The last version that was rolled back.
+    version: u64,
+}
+
+impl Check for FrequentRollbacks {
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "keep being rolled back", past: "kept being rolled back" }),
+        ..CheckInfo::new(
+            "frequent_rollbacks",
+            "three automatic rollbacks, each within an hour of the last, until a new version is deployed successfully",
+            SeverityRule::Warning,
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let rollbacks = job.tracked.rollout.rollbacks.as_deref()?;
+        let series = rollbacks.series;
+        if series.count < FREQUENT || job.cluster.has_passed(series.calm(), series.last) {
+            return None;
+        }
+        found(move || {
+            let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
+            Diagnosis::warning(series.first, symptom).extent(series.count).last_seen(series.last)
+        })
+    }
+
+    fn words(&self, _: Tense) -> String {
+        let FrequentRollbacks { count, nanos, version } = self;
+        format!("was rolled back {count} times in {}, the last time from version {version}", time_span(*nanos))
+    }
+}

@@ -1,0 +1,91 @@
+//! What is known of a check without running it.
+
+use crate::words::Tense;
+
+pub struct CheckInfo {
+    /// The `check` of its problems, on which scripts rely.
+    pub name: &'static str,
+    /// What the check finds, for the table in `docs/doctor.md`.
+    #[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
+    pub finds: &'static str,
+    #[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
+    pub severity: SeverityRule,
+    pub role: CheckRole,
+    pub rank: CheckRank,
+    pub plural: Option<PluralPhrase>,
+    /// True if its problem also breaks whatever depends on the object. An outage always does.
+    pub blocks_others: bool,
+    /// True if a change of any node can change its facts.
+    pub quotes_nodes: bool,
+    /// True if its symptom is mostly the first or last moment of one that says more.
+    pub is_vague: bool,
+    /// True if its problems are listed under the node's ID, because the node has no steady name.
+    pub is_listed_by_id: bool,
+}
+
+#[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
+pub enum SeverityRule {
+    Error,
+    Warning,
+    /// The problem is an error unless this condition holds.
+    WarningIf(&'static str),
+}
+
+/// The plural phrase for an incident's headline, such as "are crash-looping".
+pub struct PluralPhrase {
+    pub present: &'static str,
+    pub past: &'static str,
+}
+
+/// The part that a check has in the outage of a job. The checks run in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CheckRole {
+    /// The symptom says why the job lacks working allocations, so it is a stage of the job's outage.
+    ExplainsShortfall,
+    /// The symptom is a stage of the outage if the job is short when it appears, or else a problem of its own.
+    MayExplainShortfall,
+    /// The symptom is a failed deployment. It is a stage of the outage in which it failed, or else a problem of its own.
+    Deployment,
+    /// The check reports any shortfall that no other check explains.
+    LastResort,
+    Other,
+}
+
+/// How far a check's problems are from the fault. Those of a later rank join the incident of an earlier one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CheckRank {
+    Fault,
+    /// The problem can be a fault of its own, or a stage of another.
+    Stage,
+    /// The problem mostly results from a fault of the same object.
+    Result,
+    /// Whatever else is wrong with the object explains the problem.
+    SideEffect,
+}
+
+impl CheckRole {
+    pub fn is_about_allocations(self) -> bool {
+        matches!(self, CheckRole::ExplainsShortfall | CheckRole::LastResort)
+    }
+}
+
+impl CheckInfo {
+    pub const fn new(name: &'static str, finds: &'static str, severity: SeverityRule) -> Self {
+        CheckInfo {
+            name,
+            finds,
+            severity,
+            role: CheckRole::Other,
+            rank: CheckRank::Fault,
+            plural: None,
+            blocks_others: false,
+            quotes_nodes: false,
+            is_vague: false,
+            is_listed_by_id: false,
+        }
+    }
+
+    pub fn plural_words(&self, tense: Tense) -> Option<&'static str> {
+        self.plural.as_ref().map(|phrase| tense.pick(phrase.present, phrase.past))
+    }
+}

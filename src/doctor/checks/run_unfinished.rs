@@ -1,0 +1,46 @@
+//! A batch job was killed or timed out, and nothing will run it again. Nomad calls its allocation complete.
+
+use super::*;
+use crate::doctor::ProblemCause;
+use crate::health::runs::{RunEnd, RunOutcome};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunUnfinished {
+    outcome: RunOutcome,
+}
+
+impl Check for RunUnfinished {
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        plural: Some(PluralPhrase { present: "did not complete", past: "did not complete" }),
+        ..CheckInfo::new(
+            "run_unfinished",
+            "a batch job that was killed or timed out, and will not run again",
+            SeverityRule::WarningIf("it is a sysbatch job"),
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let is_unfinished = |end: &&RunEnd| matches!(end.outcome, RunOutcome::Killed(_) | RunOutcome::TimedOut);
+        let end = job.tracked.ended.as_deref().filter(|_| !job.row.stop).filter(is_unfinished)?;
+        found(move || {
+            let alloc = job.cluster.alloc(&end.alloc);
+            Diagnosis::error(end.at, RunUnfinished { outcome: end.outcome.clone() })
+                .warning_if(job.is_on_every_node())
+                .because(move || killer(job.cluster, end))
+                .in_allocs(alloc.map(|alloc| alloc.row))
+                .next_why(&end.alloc)
+        })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let again = tense.pick("will not run it again", "did not run it again");
+        format!("did not complete: it {}, and Nomad {again}", self.outcome.words())
+    }
+}
+
+/// The drain, preemption or node failure that ended a run.
+pub fn killer<'e>(cluster: &'e ClusterView<'e>, end: &RunEnd) -> Option<ProblemCause> {
+    let alloc = cluster.alloc(&end.alloc).filter(|_| matches!(end.outcome, RunOutcome::Killed(_)))?;
+    causes::placement::displacement(cluster, alloc, end.at.index)
+}

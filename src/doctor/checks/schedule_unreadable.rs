@@ -1,0 +1,37 @@
+//! raftscope cannot tell when a periodic job is due, so it cannot tell whether launches are missing.
+
+use super::*;
+use crate::acts::schedule::is_readable;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ScheduleUnreadable;
+
+impl Check for ScheduleUnreadable {
+    const INFO: CheckInfo = CheckInfo::new(
+        "schedule_unreadable",
+        "a periodic job whose schedule or time zone raftscope cannot read, so that it cannot find missed launches",
+        SeverityRule::Warning,
+    );
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        if !job.is_scheduled() || is_readable(&job.spec()["Periodic"]) {
+            return None;
+        }
+        found(move || {
+            let key = &job.row.key;
+            Diagnosis::warning(job.tracked.submitted, ScheduleUnreadable).next_nomad(
+                "job status",
+                &key.namespace,
+                &key.id,
+            )
+        })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        format!(
+            "{} a schedule that raftscope cannot read, so its launches {} not checked",
+            tense.has(),
+            tense.pick("are", "were")
+        )
+    }
+}

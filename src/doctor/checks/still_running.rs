@@ -1,0 +1,126 @@
+//! Something runs that should not: it was told to stop, its version was rolled back, or its parent was stopped.
+
+use super::*;
+use crate::health::acts::{ActReason, ActTarget};
+use crate::health::rollouts::rollback_target;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StillRunning {
+    ToldToStop {
+        allocs: NameList,
+        nodes: NameList,
+        /// What the client said when it began to stop the first of them.
+        message: Option<String>,
+    },
+    RolledBack {
+        version: u64,
+        allocs: NameList,
+    },
+    /// These dispatched children of a stopped job are periodic, and go on launching runs.
+    Schedules(NameList),
+}
+
+impl Check for StillRunning {
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "still run", past: "still ran" }),
+        ..CheckInfo::new(
+            "still_running",
+            "an allocation that runs a minute after it was told to stop, or after the rollback of its version is done; \
+             a dispatched periodic job whose parent was stopped",
+            SeverityRule::Warning,
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        told_to_stop(job).or_else(|| rolled_back(job)).or_else(|| schedules(job))
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let runs = tense.pick("still runs", "still ran");
+        let named =
+            |allocs: &NameList| format!("{} {allocs}", if allocs.len() == 1 { "allocation" } else { "allocations" });
+        match self {
+            StillRunning::ToldToStop { allocs, nodes, message } => {
+                let message = message.as_ref().map(|message| format!("; its client said \"{message}\""));
+                format!("{runs} {} on {nodes}, which Nomad told to stop{}", named(allocs), message.unwrap_or_default())
+            }
+            StillRunning::RolledBack { version, allocs } => {
+                format!("{runs} version {version}, which was rolled back, in {}", named(allocs))
+            }
+            StillRunning::Schedules(children) => {
+                let launches = tense.pick(if children.len() == 1 { "launches" } else { "launch" }, "launched");
+                format!("{} stopped, but its dispatched {children} still {launches} runs on a schedule", tense.is())
+            }
+        }
+    }
+}
+
+fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+    let cluster = job.cluster;
+    // A replacement that waits for its predecessor says so in the job's outage.
+    let is_awaited = |alloc: &CheckedAlloc<'_>| {
+        cluster.state.alloc(&alloc.row.next).is_some_and(|next| {
+            next.client_status == "pending" && !next.is_terminal() && next.node_id == alloc.row.node_id
+        })
+    };
+    let is_overdue = |alloc: &CheckedAlloc<'_>| {
+        alloc.tracked.stopped.is_some_and(|stopped| cluster.has_passed(TIME_TO_STOP, stopped))
+            && cluster.node(&alloc.row.node_id).is_some_and(|node| !node.is_down())
+            && !is_awaited(alloc)
+    };
+    let allocs =
+        Vec::from_iter(cluster.health.stopping(&job.row.key).filter_map(|id| cluster.alloc(id)).filter(is_overdue));
+    let first = *allocs.iter().min_by_key(|alloc| alloc.row.alloc_modify_index)?;
+    let since = first.tracked.stopped?;
+    found(move || {
+        let symptom = StillRunning::ToldToStop {
+            allocs: NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id))),
+            nodes: NameList::of(allocs.iter().map(|alloc| cluster.host_of(alloc.row))),
+            message: job.kill_message(first),
+        };
+        Diagnosis::warning(since, symptom)
+            .extent(allocs.len())
+            .because(move || cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index))
+            .in_allocs(allocs.iter().map(|alloc| alloc.row))
+            .next_why(&first.row.id)
+    })
+}
+
+fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+    let (cluster, outdated, since) = (job.cluster, &job.tracked.allocs.outdated, job.tracked.submitted);
+    if outdated.is_empty() || job.row.stop || job.active_deployment().is_some() {
+        return None;
+    }
+    let act = cluster.health.acts.at(&ActTarget::Job(job.row.key.clone()), job.row.job_modify_index);
+    let target = match act.and_then(|act| act.reason.as_ref()) {
+        Some(ActReason::RevertedTo(version)) => *version,
+        _ => rollback_target(deployment_reverted::rolled_back(job)?)?,
+    };
+    let mut allocs = Vec::from_iter(outdated.iter().filter_map(|id| cluster.alloc(id)));
+    allocs.retain(|alloc| alloc.version() > target);
+    let first = *allocs.iter().max_by_key(|alloc| (alloc.version(), &alloc.row.id))?;
+    allocs.retain(|alloc| alloc.version() == first.version());
+    if !cluster.has_passed(TIME_TO_STOP, since) {
+        return None;
+    }
+    found(move || {
+        let names = NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id)));
+        Diagnosis::warning(since, StillRunning::RolledBack { version: first.version(), allocs: names })
+            .extent(allocs.len())
+            .in_allocs(allocs.iter().map(|alloc| alloc.row))
+            .next_why(&first.row.id)
+    })
+}
+
+fn schedules<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+    let children = &job.tracked.runs().schedules;
+    let first = children.first().filter(|_| job.row.stop)?;
+    found(move || {
+        let names = NameList::of(children.iter().map(|child| child.id.to_string()));
+        Diagnosis::warning(job.tracked.submitted, StillRunning::Schedules(names))
+            .because(|| job.cluster.job_removal(&job.row.key))
+            .in_child(first)
+            .next_nomad("job status", &first.namespace, &first.id)
+    })
+}

@@ -1,0 +1,42 @@
+//! A voter has left the raft configuration, and those that remain can tolerate fewer failures.
+
+use super::*;
+
+/// With this many voters or fewer, the loss of one more stops the cluster.
+const WITHOUT_RESERVE: usize = 2;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct VoterLost {
+    addresses: NameList,
+    voters: usize,
+}
+
+impl Check for VoterLost {
+    const INFO: CheckInfo = CheckInfo::new(
+        "voter_lost",
+        "the removal of a voter that leaves an even number or only one, until there are as many as before, or an odd \
+         number of at least three",
+        SeverityRule::WarningIf("more than two voters are left"),
+    );
+
+    fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        let (voters, loss) = (cluster.tracker.voters.count(), cluster.tracker.voters.loss.as_ref()?);
+        found(move || {
+            let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters };
+            Diagnosis::error(loss.since, symptom)
+                .warning_if(voters > WITHOUT_RESERVE)
+                .extent(loss.addresses.len())
+                .next("nomad operator raft list-peers")
+        })
+    }
+
+    fn words(&self, tense: Tense) -> String {
+        let noun = if self.addresses.len() == 1 { "voter" } else { "voters" };
+        let risk = match self.voters <= WITHOUT_RESERVE {
+            true => format!("; one more failure {} the cluster", tense.pick("stops", "would have stopped")),
+            false => String::new(),
+        };
+        let left = counted(self.voters, "voter");
+        format!("lost the {noun} {}, and {} {left} left{risk}", self.addresses, tense.pick("have", "had"))
+    }
+}

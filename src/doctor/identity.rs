@@ -1,0 +1,125 @@
+//! What makes two descriptions the same problem, within one replay and across replays, and which ID that problem has.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use sha2::{Digest, Sha256};
+
+use super::Problem;
+use super::checks::CheckId;
+use crate::health::capacity::LowestCapacity;
+use crate::types::{Index, JobKey};
+
+/// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.
+const OUTAGE: &str = "outage";
+
+/// An object has at most one open problem with a given key.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) struct ProblemKey {
+    /// `outage`, or the name of a check.
+    pub topic: String,
+    pub namespace: Option<String>,
+    pub object: String,
+}
+
+/// The topic of a problem while the doctor follows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) enum ProblemTopic {
+    Outage,
+    Check(CheckId),
+}
+
+impl Problem {
+    pub(crate) fn topic(&self) -> &str {
+        let is_outage = match &self.links.facts {
+            Some(facts) => facts.is_outage,
+            None => {
+                self.evidence.jobs.is_empty()
+                    && CheckId::named(&self.check).is_some_and(|check| check.info().role.is_about_allocations())
+            }
+        };
+        if is_outage { OUTAGE } else { &self.check }
+    }
+
+    /// Whether the problem has, or has had, the symptom of this check.
+    fn has_stage(&self, check: &str) -> bool {
+        self.links.facts.iter().flat_map(|facts| &facts.stages).any(|stage| stage.symptom.check().name() == check)
+    }
+
+    /// Whether the other problem is about the same object, and has a symptom that is a stage of this one.
+    pub(crate) fn includes(&self, other: &Problem) -> bool {
+        (&self.object, &self.namespace) == (&other.object, &other.namespace) && self.has_stage(&other.check)
+    }
+
+    /// The checks that an older ledger can have for a problem with this topic.
+    pub(crate) fn checks_of_topic(&self) -> Vec<&str> {
+        let is_of_outage = |check: &&CheckId| check.info().role.is_about_allocations() || self.has_stage(check.name());
+        let of_outages = CheckId::ALL.iter().filter(is_of_outage);
+        if self.topic() == OUTAGE { of_outages.map(|check| check.name()).collect() } else { vec![&self.check] }
+    }
+
+    pub(crate) fn key(&self) -> ProblemKey {
+        ProblemKey { topic: self.topic().to_owned(), namespace: self.namespace.clone(), object: self.object.clone() }
+    }
+
+    /// The entry at which the problem was known to have ended. That is after its end if its tasks had to run steadily.
+    pub(crate) fn closed(&self) -> Option<Index> {
+        self.until.map(|until| self.links.closed.unwrap_or(until.index))
+    }
+
+    /// The ID follows from the start, so it is the same on every server that shows the start.
+    pub(super) fn own_id(&self) -> String {
+        let topic = match &*self.check {
+            _ if self.links.facts.is_some() => self.topic(),
+            // Ledgers of schema 9 store no IDs, and their problems must keep those that were printed for them.
+            "crash_loop" => "task_failed",
+            check => check,
+        };
+        short_hash(&[topic, &self.object_name(), &self.since.index.to_string()])
+    }
+
+    /// Keeps the problem's ID, start and cause, and takes all else from what a later replay says of it.
+    pub(crate) fn continued(&self, later: &Problem) -> Problem {
+        let cause = self.cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index));
+        let mut problem = Problem { since: self.since, cause, id: self.id.clone(), ..later.clone() };
+        problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
+        problem
+    }
+}
+
+/// Gives each problem an ID of its own. Of several descriptions of one problem, the last stands for all.
+pub(super) fn assign_ids(problems: &mut Vec<Problem>) {
+    drop_stored_preludes(problems);
+    problems.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
+    problems.sort_by_cached_key(|problem| {
+        (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
+    });
+    let mut taken = HashSet::new();
+    problems.retain_mut(|problem| {
+        if problem.open && taken.contains(&problem.id) {
+            problem.id = short_hash(&[&problem.id, &problem.check]);
+        }
+        taken.insert(problem.id.clone())
+    });
+}
+
+/// Ledgers before schema 11 store the first failure of a crash loop as a problem of its own, which was never listed.
+fn drop_stored_preludes(problems: &mut Vec<Problem>) {
+    let is_vague = |problem: &Problem| CheckId::named(&problem.check).is_some_and(|check| check.info().is_vague);
+    let job = |problem: &Problem| JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
+    let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
+    for problem in problems.iter().filter(|problem| !is_vague(problem)) {
+        starts.entry(job(problem)).or_default().insert(problem.since.index);
+    }
+    problems.retain(|problem| {
+        let next = || starts.get(&job(problem))?.range(problem.since.index..).next();
+        problem.links.facts.is_some()
+            || !is_vague(problem)
+            || problem.until.zip(next()).is_none_or(|(until, next)| *next > until.index)
+    });
+}
+
+/// Twelve hexadecimal digits.
+pub(super) fn short_hash(parts: &[&str]) -> String {
+    Sha256::digest(parts.join("\0")).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+}

@@ -1,0 +1,44 @@
+//! Notes the facts of each problem whenever they change, so that a ledger can answer for any moment.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::Problem;
+use super::episodes::EpisodeKey;
+use crate::types::Index;
+
+/// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProblemRevision {
+    pub at: Index,
+    #[serde(serialize_with = "Problem::serialize_stored")]
+    pub problem: Problem,
+}
+
+#[derive(Default)]
+pub(super) struct Revisions {
+    list: Vec<ProblemRevision>,
+    /// The last revision of each open episode.
+    latest: BTreeMap<EpisodeKey, Problem>,
+    /// The episodes that were examined since the last revision.
+    pub examined: BTreeSet<EpisodeKey>,
+}
+
+impl Revisions {
+    pub fn note(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
+        if self.latest.get(key) != Some(&problem) {
+            self.list.push(ProblemRevision { at, problem: problem.clone() });
+            self.latest.insert(key.clone(), problem);
+        }
+    }
+
+    pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
+        self.latest.remove(key);
+        self.list.push(ProblemRevision { at, problem });
+    }
+
+    pub fn take(&mut self) -> Vec<ProblemRevision> {
+        std::mem::take(&mut self.list)
+    }
+}

@@ -1,0 +1,301 @@
+//! When each allocation was placed, started and stopped, and how its tasks have fared.
+
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::Mark;
+use super::counts::AllocPhase;
+use super::nodes::NodeTurnKind;
+use super::recount::is_finished_run;
+use super::stored::{StoredValues, read_at};
+use super::tasks::{EventContext, TrackedTask};
+use super::thresholds::UNRELATED_FAILURES;
+use super::{HealthRecord, TrackedRequest};
+use crate::acts::job_key;
+use crate::acts::tasks::{ClientMessage, TaskWait};
+use crate::entry::body::alloc::{AllocBody, ApplyPlanResults, DesiredTransitions};
+use crate::entry::body::details::{AllocDetails, RescheduleTracker};
+use crate::entry::body::task_events::AllocTasks;
+use crate::fsm::id::{Id, Word};
+use crate::fsm::row::{Alloc, Origin, Source};
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+#[derive(Debug, Default)]
+pub struct TrackedAlloc {
+    pub name: Arc<str>,
+    /// At index 0 until a plan or a snapshot shows it.
+    pub placed: Mark,
+    /// The last change of its client status.
+    pub changed: Mark,
+    /// When the scheduler told it to stop.
+    pub stopped: Option<Mark>,
+    /// When it became part of its deployment, if that was after it was placed.
+    pub updated: Option<Mark>,
+    /// When its client first called it healthy.
+    pub healthy: Option<Mark>,
+    pub ports: Box<[HeldPort]>,
+    pub has_run: bool,
+    pub tasks: Vec<TrackedTask>,
+    /// How its job counts it; `None` if its job does not.
+    pub phase: Option<AllocPhase>,
+    /// When it last stopped working; `None` if it works, or never has.
+    pub interrupted: Option<Mark>,
+    /// A drain has marked it for migration.
+    pub is_drained: bool,
+    status: Word,
+    version: u64,
+    /// For reports without a state.
+    job: Option<Origin>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HeldPort {
+    pub number: i64,
+    pub address: Box<str>,
+}
+
+impl TrackedAlloc {
+    /// Since when it has not worked, if it does not.
+    pub fn idle_since(&self) -> Mark {
+        self.interrupted.unwrap_or(self.placed)
+    }
+
+    /// When its tasks will have run long enough to count as steady; `None` if none of them has failed.
+    /// A client can still call a task running when it has exited again. Such a task counts from `recovered`.
+    pub(super) fn steady_from(&self, recovered: Mark) -> Option<Mark> {
+        let of_task =
+            |task: &TrackedTask| Some(task.running_since.unwrap_or(recovered).after(task.probation(self.version)?));
+        self.tasks.iter().filter_map(of_task).max_by_key(|steady| steady.time)
+    }
+
+    /// Since when the allocation, and those that it replaces, have not worked steadily.
+    pub(super) fn down_since(&self, now: Mark) -> Option<Mark> {
+        // A poststop task waits for its turn while the allocation works.
+        let is_down = |task: &&TrackedTask| {
+            (task.running_since.is_none() || task.has_trouble(now))
+                && !(self.has_run && task.pending == Some(TaskWait::Turn))
+        };
+        let marks = self.tasks.iter().filter(is_down).filter_map(|task| task.down_since);
+        self.stopped.into_iter().chain(marks).reduce(Mark::earliest)
+    }
+
+    /// Whether the client stopped a task that was still at work, or one that had yet to start.
+    pub(super) fn was_killed(&self, row: &Alloc) -> bool {
+        self.kill_message().is_some() || (row.is_server_terminal() && !self.has_run && !self.tasks.is_empty())
+    }
+
+    /// What the client said when it began to stop a task of this allocation.
+    pub fn kill_message(&self) -> Option<&ClientMessage> {
+        self.tasks.iter().find_map(|task| task.killed.as_ref())
+    }
+
+    /// Why the client called this allocation unhealthy.
+    pub fn unhealthy_message(&self) -> Option<&ClientMessage> {
+        self.tasks.iter().find_map(|task| task.unhealthy.as_ref())
+    }
+
+    /// The 2 of `web.app[2]`.
+    pub fn number(&self) -> Option<i64> {
+        self.name.strip_suffix(']')?.rsplit_once('[')?.1.parse().ok()
+    }
+
+    /// If `at` is inexact, each event keeps its own time.
+    fn read(&mut self, mut tasks: AllocTasks<'_>, at: Mark, stored: &StoredValues<'_>) {
+        let origin = self.job;
+        let job = &|| stored.job(origin?);
+        tasks.tasks.0.sort_by(|a, b| a.0.cmp(&b.0));
+        if !tasks.tasks.0.is_empty() {
+            // A new version can lack a task that was handed down.
+            let is_reported = |task: &TrackedTask| tasks.tasks.0.iter().any(|(name, _)| **name == *task.name);
+            self.tasks.retain(is_reported);
+        }
+        for (name, state) in &tasks.tasks.0 {
+            if self.tasks.iter().all(|task| *task.name != **name) {
+                self.tasks.reserve_exact(1);
+                self.tasks.push(TrackedTask::named(name));
+            }
+            if let Some(task) = self.tasks.iter_mut().find(|task| *task.name == **name) {
+                self.has_run |= task.read(state, EventContext { at, placed: self.placed, version: self.version, job });
+            }
+        }
+    }
+
+    fn describe(&mut self, details: &AllocDetails<'_>) {
+        let ports = details.resources.shared.ports.iter();
+        self.ports = ports.map(|port| HeldPort { number: port.number, address: (*port.address).into() }).collect();
+        self.name = (*details.name).into();
+    }
+
+    /// Completes a record that only reports have filled.
+    fn adopt(&mut self, placed: Mark, stored: &StoredValues<'_>) {
+        self.placed = placed;
+        for task in &mut self.tasks {
+            if let Some(run) = &mut task.run {
+                run.word(|| stored.job(self.job?));
+                run.version = self.version;
+                run.first_attempt.iter_mut().for_each(|attempt| attempt.placed = placed.index);
+            }
+            if let Some(good) = &mut task.good {
+                good.placed = placed.index;
+                good.started = if good.lasted.is_some() { good.started } else { placed };
+            }
+        }
+    }
+
+    fn set_status(&mut self, status: &str, at: Mark) {
+        if !status.is_empty() && self.status != status {
+            (self.status, self.changed) = (Word::new(status), at);
+        }
+    }
+}
+
+impl HealthRecord {
+    fn place(&mut self, id: Id, previous: &Id, at: Mark) -> &mut TrackedAlloc {
+        let before = self.alloc(previous);
+        let tasks = before.tasks.iter().map(|task| task.handed_down(before.placed.index, before.stopped, at)).collect();
+        self.allocs.entry(id).or_insert(TrackedAlloc { placed: at, tasks, ..TrackedAlloc::default() })
+    }
+
+    /// Nomad does not link a failed allocation to a replacement that had to wait for room.
+    fn predecessor(&self, linked: Id, job: &JobKey, name: &str, state: Option<&State>) -> Id {
+        let Some(state) = state.filter(|_| linked.is_empty()) else { return linked };
+        let last = self.job(job).allocs.last_named(name).and_then(|id| state.alloc(id));
+        last.filter(|last| last.client_status == "failed").map_or(linked, |last| last.id.clone())
+    }
+
+    /// A run of failures may have begun in an allocation that was collected before the evidence begins.
+    fn doubt_first_failures(&mut self, id: &Id, reschedules: &RescheduleTracker<'_>) {
+        let is_unseen = |alloc: &TrackedAlloc| {
+            alloc.placed.index == Index(0)
+                || alloc.tasks.iter().filter_map(|task| task.run.as_ref()).any(|run| run.first.or_earlier)
+        };
+        let unseen = reschedules.events.iter().filter(|event| is_unseen(self.alloc(&Id::new(&event.previous))));
+        let times: Vec<i64> = unseen.map(|event| event.time).collect();
+        let tasks = self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks);
+        for run in tasks.filter_map(|task| task.run.as_mut()) {
+            let is_just_before = |time: &i64| {
+                run.first.nanos().is_some_and(|first| {
+                    (0..UNRELATED_FAILURES.as_nanos()).contains(&first.saturating_sub(*time).into())
+                })
+            };
+            run.first.or_earlier |= times.iter().any(is_just_before);
+        }
+    }
+
+    /// The plan that stops an allocation does not name the drain, so the drain's mark is remembered.
+    pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>) {
+        let is_drain = transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain");
+        for (id, _) in &transitions.allocs.0 {
+            if let Some(tracked) = self.allocs.get_mut(&Id::new(id)) {
+                tracked.is_drained |= is_drain;
+            }
+        }
+    }
+
+    /// Without a state, nothing shows the job of most allocations, so they are all followed.
+    fn is_followed(&self, id: &str, state: Option<&State>) -> bool {
+        state.is_none_or(|state| state.alloc(&Id::new(id)).is_some_and(|alloc| self.covers(&alloc.job_key)))
+    }
+
+    pub(super) fn plan(&mut self, plan: &ApplyPlanResults<'_>, request: TrackedRequest<'_>) {
+        let now = self.now;
+        for body in plan.stopped.iter().chain(&plan.preempted) {
+            if !self.is_followed(&body.id, request.state) {
+                continue;
+            }
+            let tracked = self.allocs.entry(Id::new(&body.id)).or_default();
+            tracked.stopped.get_or_insert(now);
+            tracked.set_status(&body.client_status, now);
+        }
+        for body in plan.updated.iter().chain(&plan.allocs) {
+            if !self.is_followed(&body.id, request.state) {
+                continue;
+            }
+            let is_new = body.alloc_modify_index == 0;
+            let details: AllocDetails<'_> = read_at(request.data, body.at);
+            let tracked = match is_new {
+                true => {
+                    let job = job_key(&body.namespace, &body.job_id);
+                    let previous =
+                        self.predecessor(Id::new(&body.previous_allocation), &job, &details.name, request.state);
+                    self.place(Id::new(&body.id), &previous, now)
+                }
+                false => self.allocs.entry(Id::new(&body.id)).or_default(),
+            };
+            if is_new || body.client_status == "unknown" {
+                tracked.set_status(&body.client_status, now);
+            }
+            tracked.describe(&details);
+            if let Some(job) = body.job.as_ref().or(plan.job.as_ref()) {
+                if !is_new && tracked.version != job.version {
+                    tracked.updated = Some(now);
+                }
+                tracked.version = job.version;
+                tracked.job = Some(Origin { source: Source::Entry(now.index), offset: job.at });
+            }
+        }
+    }
+
+    pub(super) fn report(&mut self, body: &AllocBody<'_>, request: TrackedRequest<'_>) {
+        if !self.is_followed(&body.id, request.state) {
+            return;
+        }
+        let id = Id::new(&body.id);
+        let row = request.state.and_then(|state| state.alloc(&id));
+        let tracked = self.allocs.entry(id).or_default();
+        tracked.job = row.and_then(|row| row.job.as_ref()).map(|job| job.origin).or(tracked.job);
+        // The first report about an allocation that is older than the log repeats old events.
+        let at = Mark { or_earlier: tracked.placed.index == Index(0) && tracked.tasks.is_empty(), ..self.now };
+        tracked.set_status(&body.client_status, at);
+        let is_healthy = body.deployment_status.is_some_and(|health| health.healthy == Some(true));
+        tracked.healthy = is_healthy.then(|| tracked.healthy.unwrap_or(at));
+        tracked.read(read_at(request.data, body.at), at, request.stored);
+    }
+
+    pub(super) fn load_allocs(&mut self, state: &State, stored: &StoredValues<'_>) {
+        // Runs whose allocations all succeeded are most of a large state, and nothing needs their tasks.
+        let is_eventful = |alloc: &&Arc<Alloc>| {
+            alloc.client_status != "complete"
+                || alloc.is_server_terminal()
+                || state.job(&alloc.job_key).is_some_and(|job| !is_finished_run(job))
+        };
+        let jobs = state.allocs().filter(is_eventful).map(|alloc| &alloc.job_key);
+        let jobs = HashSet::from_iter(jobs.filter(|job| self.covers(job)));
+        let mut last_failed: HashMap<(&JobKey, Arc<str>), &Id> = HashMap::default();
+        let mut allocs = Vec::from_iter(state.allocs().filter(|alloc| jobs.contains(&alloc.job_key)));
+        allocs.sort_by_key(|alloc| alloc.indexes.create);
+        for alloc in allocs {
+            let value = stored.value(alloc.origin);
+            let details: AllocDetails<'_> = value.read();
+            let placed = Mark::at(alloc.indexes.create, details.create_time);
+            let changed = Mark::at(alloc.indexes.modify, alloc.modify_time).at_the_latest();
+            let slot = (&alloc.job_key, Arc::from(&*details.name));
+            let unlinked = last_failed.remove(&slot).filter(|_| alloc.previous.is_empty());
+            if alloc.client_status == "failed" && alloc.job.as_ref().is_some_and(|job| !job.system) {
+                last_failed.insert(slot, &alloc.id);
+            }
+            let drain = self.nodes.get(&alloc.node_id).and_then(|node| node.last(&[NodeTurnKind::DrainStarted]));
+            let is_drained = alloc.transition.migrate == Some(true)
+                && drain.is_some_and(|drain| (alloc.indexes.create..=alloc.indexes.modify).contains(&drain.at.index));
+            let tracked = self.place(alloc.id.clone(), unlinked.unwrap_or(&alloc.previous), placed);
+            tracked.is_drained |= is_drained;
+            tracked.describe(&details);
+            tracked.job = alloc.job.as_ref().map(|job| job.origin);
+            tracked.version = alloc.job.as_ref().map_or(0, |job| job.version);
+            if tracked.placed.index == Index(0) {
+                tracked.adopt(placed, stored);
+            }
+            tracked.set_status(alloc.client_status.as_str(), changed);
+            let stopped = alloc.is_server_terminal().then_some(Mark { index: alloc.alloc_modify_index, ..changed });
+            tracked.stopped = tracked.stopped.or(stopped);
+            let health = alloc.health.filter(|health| health.healthy == Some(true) && !health.timestamp.is_zero());
+            let healthy = health.map(|health| Mark::at(health.modify_index, health.timestamp.unix_nanos()));
+            tracked.healthy = tracked.healthy.or(healthy);
+            tracked.read(value.read(), changed, stored);
+            self.doubt_first_failures(&alloc.id, &details.reschedules);
+        }
+        self.allocs.retain(|id, _| state.alloc(id).is_some());
+    }
+}

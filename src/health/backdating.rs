@@ -1,0 +1,117 @@
+//! Dates what a snapshot shows. A snapshot has a difference between what a job wants and what works, but not its start.
+//!
+//! The difference began no later than the last change that bears on it. The entries before the snapshot, and the events
+//! of its tasks, can show that it began earlier.
+
+use std::sync::Arc;
+
+use super::acts::ActTarget;
+use super::counts::{AllocPhase, JobAllocs};
+use super::nodes::TrackedNode;
+use super::recount::belongs_to;
+use super::stored::StoredValues;
+use super::{HealthRecord, Mark};
+use crate::entry::body::details::EvalDetails;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Eval, Job};
+use crate::fsm::state::State;
+
+impl HealthRecord {
+    /// When the job got its current version.
+    fn submission(&self, job: &Job, state: &State, stored: &StoredValues<'_>) -> Mark {
+        let index = job.job_modify_index;
+        if let Some(act) = self.acts.at(&ActTarget::Job(job.key.clone()), index) {
+            return act.at;
+        }
+        let needs = self.job(&job.key).needs.clone().unwrap_or_else(|| stored.needs(job.origin));
+        // A revert keeps the old version's time, but brings an evaluation.
+        let eval = state.evals_of(&job.key).find(|eval| eval.indexes.create == index);
+        let asked = eval.map(|eval| stored.value(eval.origin).read::<EvalDetails<'_>>().create_time);
+        Mark::at(index, asked.unwrap_or(0).max(job.submit_time.unwrap_or(needs.submit_time)))
+    }
+
+    /// The earliest moment since which an allocation that the job needs has not worked steadily.
+    fn first_loss(&self, job: &Job, state: &State) -> Option<Mark> {
+        let allocs = &self.job(&job.key).allocs;
+        let rows = allocs.unsettled.iter().filter_map(|id| state.alloc(id));
+        let losses = rows.filter_map(|row| {
+            let (tracked, group) = (self.alloc(&row.id), allocs.group(&row.task_group)?);
+            let count = job.groups.iter().find(|spec| spec.name == row.task_group)?.count;
+            let is_newest = allocs.slot(row, tracked)?.placed == row.indexes.create;
+            let is_needed = group.lacking.contains_key(&row.node_id)
+                || (group.short_since.is_some() && tracked.number().is_some_and(|number| number < count));
+            tracked.down_since(self.now).filter(|_| is_newest && is_needed)
+        });
+        losses.min_by_key(|loss| (loss.time.is_none(), loss.time, loss.index))
+    }
+
+    pub(super) fn backdate(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
+        let (now, submitted) = (self.now, self.submission(job, state, stored));
+        let first_loss = self.first_loss(job, state);
+        let own = || state.allocs_of(&job.key).filter(|alloc| belongs_to(alloc, job));
+        for row in own() {
+            let Some(tracked) = self.allocs.get_mut(&row.id) else { continue };
+            let has_worked = tracked.tasks.iter().any(|task| task.restarts > 0);
+            if has_worked && tracked.phase.is_some_and(AllocPhase::is_starting) {
+                tracked.interrupted.get_or_insert(Mark::at(row.indexes.modify, row.modify_time).at_the_latest());
+            }
+        }
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return };
+        tracked.submitted = submitted;
+        let is_unanswered = |eval: &Arc<Eval>| eval.indexes.create == job.job_modify_index && !eval.is_terminal();
+        // Without the allocations that were lost, only the snapshot itself shows that the job is short.
+        let is_start_hidden = !tracked.allocs.has_every_slot(job) && !state.evals_of(&job.key).any(is_unanswered);
+        let bound = |mark: &mut Mark, changes: &mut dyn Iterator<Item = Mark>| {
+            if *mark == now {
+                let last =
+                    changes.chain([submitted]).max_by_key(|change| change.time).filter(|last| last.time.is_some());
+                *mark = last.unwrap_or(now).at_the_latest();
+            }
+        };
+        // An allocation that ended or was interrupted may have worked until then.
+        let loss = |row: &Alloc| match self.allocs.get(&row.id) {
+            Some(alloc) if row.is_terminal() => Some(alloc.stopped.unwrap_or(alloc.changed)),
+            Some(alloc) if alloc.phase == Some(AllocPhase::Unknown) => Some(alloc.changed),
+            Some(alloc) if alloc.phase.is_some_and(AllocPhase::is_starting) => Some(alloc.idle_since()),
+            _ => None,
+        };
+        let arrival = |node: &Id| {
+            let setup = self.acts.on(&ActTarget::NodeSetup(node.clone())).last().map(|act| act.at);
+            let arrival = self.nodes.get(node).and_then(TrackedNode::last_arrival).map(|turn| turn.at);
+            setup.into_iter().chain([arrival.unwrap_or(now)])
+        };
+        let JobAllocs { groups, misplaced, whole_since, .. } = &mut tracked.allocs;
+        for group in groups.iter_mut() {
+            let allocs = || own().filter(|alloc| alloc.task_group == group.name);
+            let downtime = group.downtime.as_mut().map(|downtime| &mut downtime.from);
+            for mark in group.short_since.iter_mut().chain(downtime) {
+                bound(mark, &mut allocs().filter_map(|row| loss(row)));
+            }
+            let mut losses: foldhash::HashMap<&Id, Vec<Mark>> = Default::default();
+            for row in allocs().filter(|row| group.lacking.contains_key(&row.node_id)) {
+                losses.entry(&row.node_id).or_default().extend(loss(row));
+            }
+            for (node, mark) in &mut group.lacking {
+                bound(mark, &mut losses.remove(node).into_iter().flatten().chain(arrival(node)));
+            }
+        }
+        for (alloc, mark) in misplaced {
+            let node = state.alloc(alloc).and_then(|alloc| state.node(&alloc.node_id));
+            let setup = node.and_then(|node| self.acts.on(&ActTarget::NodeSetup(node.id.clone())).last());
+            // Without its registration, nothing shows when the node changed.
+            bound(mark, &mut setup.map(|act| act.at).or(Some(now)).into_iter());
+        }
+        if let Some(mark) = whole_since {
+            let live = own().filter(|row| !row.is_terminal()).filter_map(|row| self.allocs.get(&row.id));
+            bound(mark, &mut live.flat_map(|alloc| &alloc.tasks).filter_map(|task| task.running_since));
+        }
+        let short_since = tracked.allocs.short_since().filter(|_| !is_start_hidden).unwrap_or(now.at_the_latest());
+        let JobAllocs { groups, outage, .. } = &mut tracked.allocs;
+        if let Some(outage) = outage.as_mut().filter(|outage| outage.since == now) {
+            let downtimes = groups.iter().filter_map(|group| group.downtime).map(|downtime| downtime.from);
+            let is_down = outage.lowest.capacity.working == 0 && !is_start_hidden;
+            let lowest_since = downtimes.max_by_key(|from| from.time).filter(|_| is_down).unwrap_or(now);
+            outage.backdate(first_loss.map_or(short_since, |loss| loss.earliest(short_since)), lowest_since);
+        }
+    }
+}

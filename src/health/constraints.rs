@@ -1,0 +1,128 @@
+//! Judges a job's constraints as the scheduler would, where the node's properties are enough for that.
+
+mod versions;
+
+use std::cmp::Ordering;
+use std::fmt;
+
+use regex_lite::Regex;
+
+use crate::entry::body::details::ConstraintDetails;
+
+#[derive(Debug)]
+pub struct Constraint {
+    left: String,
+    operator: String,
+    right: String,
+    pattern: Option<Regex>,
+}
+
+pub fn is_glob_match(pattern: &str, text: &str) -> bool {
+    if pattern == "*" || !pattern.contains('*') {
+        return pattern == "*" || pattern == text;
+    }
+    let parts: Vec<String> = pattern.split('*').map(regex_lite::escape).collect();
+    Regex::new(&format!("^{}$", parts.join(".*"))).is_ok_and(|pattern| pattern.is_match(text))
+}
+
+/// A `distinct_property` constraint.
+#[derive(Debug)]
+pub struct DistinctProperty {
+    /// Such as `${meta.rack}`.
+    pub property: String,
+    /// How many allocations may share one value.
+    pub allowed: usize,
+    /// Whether the allocations of all groups count together.
+    pub is_for_job: bool,
+}
+
+impl DistinctProperty {
+    pub fn of(details: &ConstraintDetails<'_>, is_for_job: bool) -> Option<Self> {
+        (details.operator == "distinct_property").then(|| DistinctProperty {
+            property: details.left.to_string(),
+            allowed: if details.right.is_empty() { 1 } else { details.right.parse().unwrap_or(0) },
+            is_for_job,
+        })
+    }
+}
+
+/// Looks up a text such as `${meta.rack}`. Other text stands for itself.
+pub(super) fn resolve<'v>(text: &'v str, property: impl Fn(&str) -> Option<&'v str>) -> Option<&'v str> {
+    match text.strip_prefix("${") {
+        Some(name) => property(name.strip_suffix('}').unwrap_or(name)),
+        None => Some(text),
+    }
+}
+
+/// `None` for a pattern that comes from the node, or that Go's syntax may read in another way than Rust's.
+fn portable_pattern(text: &str) -> Option<Regex> {
+    let is_portable = text.is_ascii() && !["${", r"\<", r"\>", r"\b{", "{,"].iter().any(|part| text.contains(part));
+    is_portable.then(|| Regex::new(text).ok()).flatten()
+}
+
+impl Constraint {
+    pub fn of(details: &ConstraintDetails<'_>) -> Self {
+        let [left, operator, right] = [&details.left, &details.operator, &details.right].map(ToString::to_string);
+        let pattern = (operator == "regexp").then(|| portable_pattern(&right)).flatten();
+        Constraint { left, operator, right, pattern }
+    }
+
+    /// `property` looks up a name such as `meta.rack`. `None` if only Nomad can judge the constraint.
+    pub fn admits<'v>(&'v self, property: impl Fn(&str) -> Option<&'v str>) -> Option<bool> {
+        let [left, right] = [&self.left, &self.right].map(|side| resolve(side, &property));
+        let has = |set: &str, item: &str| set.split(',').any(|member| member.trim() == item.trim());
+        Some(match (&*self.operator, left.zip(right)) {
+            // Apart from needing the property, these two depend on other allocations and not on the node.
+            ("distinct_hosts", _) => true,
+            ("is_set" | "distinct_property", _) => left.is_some(),
+            ("is_not_set", _) => left.is_none(),
+            // Nomad 1.11 takes a missing property for an empty one here, but that is not documented.
+            ("!=" | "not", None) if left.or(right) == Some("") => return None,
+            ("!=" | "not", _) => left != right,
+            (_, None) => false,
+            ("=" | "==" | "is", Some((left, right))) => left == right,
+            ("regexp", Some((left, _))) => self.pattern.as_ref().filter(|_| left.is_ascii())?.is_match(left),
+            ("set_contains" | "set_contains_all", Some((set, items))) => items.split(',').all(|item| has(set, item)),
+            ("set_contains_any", Some((set, items))) => items.split(',').any(|item| has(set, item)),
+            // Servers add such a constraint to each job that uses Consul or Vault.
+            ("semver", Some((version, bounds))) => versions::meets(version, bounds, true)?,
+            ("version", Some((version, bounds))) => versions::meets(version, bounds, false)?,
+            (operator, Some((left, right))) => {
+                let as_values = satisfies(compare(left, right)?, operator)?;
+                // Early servers compared numbers as text. Every server that knows node pools compares their values.
+                let has_pools = property("node.pool").is_some_and(|pool| !pool.is_empty());
+                (has_pools || satisfies(left.cmp(right), operator)? == as_values).then_some(as_values)?
+            }
+        })
+    }
+}
+
+/// Compares two numbers by value, and anything else as text. `None` for numbers that Go may read in another way.
+fn compare(left: &str, right: &str) -> Option<Ordering> {
+    if let (Ok(left), Ok(right)) = (left.parse::<i64>(), right.parse::<i64>()) {
+        return Some(left.cmp(&right));
+    }
+    let is_hexadecimal = |text: &str| text.trim_start_matches(['+', '-']).to_ascii_lowercase().starts_with("0x");
+    match (left.parse::<f64>(), right.parse::<f64>()) {
+        (Ok(left), Ok(right)) => left.partial_cmp(&right).filter(|_| left.is_finite() && right.is_finite()),
+        _ if is_hexadecimal(left) || is_hexadecimal(right) => None,
+        _ => Some(left.cmp(right)),
+    }
+}
+
+/// `None` if the operator is not about order.
+fn satisfies(order: Ordering, operator: &str) -> Option<bool> {
+    match operator {
+        "<" => Some(order.is_lt()),
+        "<=" => Some(order.is_le()),
+        ">" => Some(order.is_gt()),
+        ">=" => Some(order.is_ge()),
+        _ => None,
+    }
+}
+
+impl fmt::Display for Constraint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(format!("{} {} {}", self.left, self.operator, self.right).trim())
+    }
+}

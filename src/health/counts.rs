@@ -1,0 +1,365 @@
+//! What each group of a job wants, and what works. The counts follow the rows that an entry changes, so a large job
+//! costs no more than a small one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::Mark;
+use super::allocs::TrackedAlloc;
+use super::needs::{GroupNeeds, Objection};
+use super::nodes::TrackedNode;
+use super::outages::{Loss, Outage};
+use super::restart_history::RestartTally;
+use super::runs::FailedTaskFacts;
+use super::tasks::TrackedTask;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Job};
+use crate::types::Index;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AllocPhase {
+    Pending,
+    /// Nomad calls it running, but one of its tasks has yet to start.
+    Waiting,
+    Working,
+    /// Its node is disconnected.
+    Unknown,
+    /// It was told to stop, and its client still calls it running.
+    Stopping,
+    /// It has ended, or was told to stop before it ran.
+    Ended,
+}
+
+impl AllocPhase {
+    /// The phase as far as the row shows it. Only the allocation's tasks can tell `Waiting` from `Working`.
+    pub fn of_row(row: &Alloc) -> Self {
+        match row.client_status.as_str() {
+            "running" if row.is_server_terminal() => AllocPhase::Stopping,
+            _ if row.is_terminal() => AllocPhase::Ended,
+            "pending" => AllocPhase::Pending,
+            "running" => AllocPhase::Working,
+            _ => AllocPhase::Unknown,
+        }
+    }
+
+    pub fn is_running(self) -> bool {
+        matches!(self, AllocPhase::Waiting | AllocPhase::Working)
+    }
+
+    pub fn is_starting(self) -> bool {
+        matches!(self, AllocPhase::Pending | AllocPhase::Waiting)
+    }
+}
+
+/// The allocations of one job, without those of a purged job of the same name.
+#[derive(Debug, Default)]
+pub struct JobAllocs {
+    pub groups: Vec<GroupTally>,
+    slots: HashMap<SlotKey, Slot>,
+    /// Those that a check may have something to say about. The others work, or were replaced.
+    pub unsettled: HashSet<Id>,
+    pub last_placed: Index,
+    /// How many work on each node.
+    pub working_on: HashMap<Id, usize>,
+    /// Those on a node that the job excludes, and since when.
+    pub misplaced: BTreeMap<Id, Mark>,
+    /// Those that run an older version.
+    pub outdated: HashSet<Id>,
+    /// The first with a failed task in the newest deployment that has one.
+    pub first_failure: Option<Box<DeploymentFailure>>,
+    /// The current or last outage.
+    pub outage: Option<Box<Outage>>,
+    /// Since when everything that the job wants has worked without a restart; `None` while something does not work.
+    pub whole_since: Option<Mark>,
+    /// The live allocations with a task that was restarted again and again without a request.
+    pub restarting_often: BTreeSet<Id>,
+    /// The restarts of those that were restarting often when they ended.
+    pub ended_restarts: Option<Box<RestartTally>>,
+    /// The allocation in which a task was last restarted.
+    pub last_restarted: Option<Id>,
+    /// The nodes with which the job has lost allocations since it last had all that it wants.
+    pub(super) lost_on: Vec<Id>,
+    /// The first working allocation that the current entry took away.
+    pub(super) loss: Option<Loss>,
+    /// The current entry reports that a task has been restarted.
+    pub(super) has_restarted: bool,
+    /// The entry that reported the last restart.
+    restarted: Index,
+    is_on_every_node: bool,
+    has_started: bool,
+}
+
+#[derive(Debug)]
+pub struct DeploymentFailure {
+    pub deployment: Id,
+    pub alloc: Id,
+    placed: Index,
+    /// These outlast the garbage collection of the allocation.
+    pub facts: FailedTaskFacts,
+}
+
+#[derive(Debug, Default)]
+pub struct GroupTally {
+    pub name: Arc<str>,
+    pub count: PhaseCounts,
+    /// Since when fewer allocations have worked than the job asks for. A system job has `lacking` instead.
+    pub short_since: Option<Mark>,
+    /// The last time in which no allocation of the group worked.
+    pub downtime: Option<Downtime>,
+    /// The nodes that should run a system job.
+    pub nodes: HashSet<Id>,
+    /// Those on which it does not work, and since when.
+    pub lacking: BTreeMap<Id, Mark>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PhaseCounts {
+    pub pending: i64,
+    /// As Nomad counts them, without those that were told to stop.
+    pub running: i64,
+    pub working: i64,
+    pub stopping: i64,
+}
+
+impl PhaseCounts {
+    /// `step` is 1 to count an allocation, and -1 to take it back.
+    pub fn add(&mut self, phase: AllocPhase, step: i64) {
+        self.pending += step * i64::from(phase == AllocPhase::Pending);
+        self.running += step * i64::from(phase.is_running());
+        self.working += step * i64::from(phase == AllocPhase::Working);
+        self.stopping += step * i64::from(phase == AllocPhase::Stopping);
+    }
+
+    pub fn placed(self) -> i64 {
+        self.pending + self.running
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Downtime {
+    pub from: Mark,
+    pub until: Option<Mark>,
+}
+
+/// The place that an allocation fills, and its replacement after it. Nomad does not always link the two.
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum SlotKey {
+    Name(Arc<str>),
+    /// All allocations of a system job's group have one name.
+    Node {
+        group: Arc<str>,
+        node: Id,
+    },
+}
+
+#[derive(Debug, Default)]
+pub struct Slot {
+    /// Oldest first.
+    pub allocs: Vec<Id>,
+    pub count: PhaseCounts,
+    /// When the newest was placed, and the newest that has begun to run.
+    pub placed: Index,
+    pub started: Index,
+}
+
+impl JobAllocs {
+    pub fn group(&self, name: &str) -> Option<&GroupTally> {
+        self.groups.iter().find(|group| *group.name == *name)
+    }
+
+    fn key(&self, row: &Alloc, tracked: &TrackedAlloc) -> SlotKey {
+        match self.is_on_every_node {
+            true => SlotKey::Node { group: row.task_group.clone(), node: row.node_id.clone() },
+            false => SlotKey::Name(tracked.name.clone()),
+        }
+    }
+
+    pub fn slot(&self, row: &Alloc, tracked: &TrackedAlloc) -> Option<&Slot> {
+        self.slots.get(&self.key(row, tracked))
+    }
+
+    pub fn slot_on(&self, group: &GroupTally, node: &Id) -> Option<&Slot> {
+        self.slots.get(&SlotKey::Node { group: group.name.clone(), node: node.clone() })
+    }
+
+    pub fn last_named(&self, name: &str) -> Option<&Id> {
+        self.slots.get(&SlotKey::Name(name.into()))?.allocs.last()
+    }
+
+    /// Since when less has worked than the job asks for, without a break.
+    pub fn short_since(&self) -> Option<Mark> {
+        let marks = self.groups.iter().flat_map(|group| group.short_since.iter().chain(group.lacking.values()));
+        marks.min_by_key(|at| (at.time, at.index)).copied()
+    }
+
+    /// A snapshot reports no event, although counting its allocations looks like many.
+    pub(super) fn forget_events(&mut self) {
+        (self.loss, self.has_restarted) = (None, false);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.slots.is_empty()
+    }
+
+    /// Whether an allocation, live or not, is there for each that a short group wants.
+    pub(super) fn has_every_slot(&self, job: &Job) -> bool {
+        self.groups.iter().zip(job.groups.iter()).all(|(group, spec)| {
+            let is_there = |number| self.last_named(&format!("{}.{}[{number}]", job.key.id, group.name)).is_some();
+            (group.short_since.is_none() || (0..spec.count).all(is_there))
+                && group.lacking.keys().all(|node| self.slot_on(group, node).is_some())
+        })
+    }
+
+    /// Sets all counts to 0 for a new version of the job, and keeps the times.
+    pub(super) fn reset(&mut self, job: &Job) {
+        let mut old = std::mem::take(&mut self.groups);
+        self.groups = Vec::from_iter(job.groups.iter().map(|group| {
+            let kept = old.iter().position(|old| old.name == group.name).map(|at| old.swap_remove(at));
+            GroupTally { name: group.name.clone(), count: PhaseCounts::default(), ..kept.unwrap_or_default() }
+        }));
+        (self.slots, self.unsettled, self.working_on, self.outdated) = Default::default();
+        self.is_on_every_node = job.kind == "system" || job.kind == "sysbatch";
+    }
+
+    /// Moves an allocation from one phase to another. It has none before it is counted, and after it is deleted.
+    pub(super) fn count(
+        &mut self,
+        row: &Alloc,
+        tracked: &TrackedAlloc,
+        old: Option<AllocPhase>,
+        new: Option<AllocPhase>,
+    ) {
+        let key = self.key(row, tracked);
+        let slot = self.slots.entry(key).or_default();
+        let mut group = self.groups.iter_mut().find(|group| group.name == row.task_group);
+        for (phase, step) in [(old, -1), (new, 1)] {
+            let Some(phase) = phase else { continue };
+            slot.count.add(phase, step);
+            group.iter_mut().for_each(|group| group.count.add(phase, step));
+        }
+        let placed = row.indexes.create;
+        if new.is_none() {
+            slot.allocs.retain(|id| *id != row.id);
+            if slot.allocs.is_empty() {
+                self.slots.remove(&self.key(row, tracked));
+            }
+            self.unsettled.remove(&row.id);
+        } else {
+            slot.allocs.extend(old.is_none().then(|| row.id.clone()));
+            slot.placed = slot.placed.max(placed);
+            if row.client_status != "pending" || tracked.has_run {
+                slot.started = slot.started.max(placed);
+                self.has_started = true;
+            }
+            self.last_placed = self.last_placed.max(placed);
+            self.unsettled.insert(row.id.clone());
+            self.note_failure(row, tracked);
+        }
+        self.note_restarts(row, tracked, new);
+        let is_lost = row.client_status == "lost" || row.client_status == "unknown";
+        if is_lost && !self.is_on_every_node && !self.lost_on.contains(&row.node_id) {
+            self.lost_on.push(row.node_id.clone());
+        }
+        match [old, new].map(|phase| phase == Some(AllocPhase::Working)) {
+            [false, true] => *self.working_on.entry(row.node_id.clone()).or_default() += 1,
+            [true, false] => match self.working_on.get_mut(&row.node_id) {
+                Some(count @ 2..) => *count -= 1,
+                _ => _ = self.working_on.remove(&row.node_id),
+            },
+            _ => {}
+        }
+    }
+
+    fn note_restarts(&mut self, row: &Alloc, tracked: &TrackedAlloc, phase: Option<AllocPhase>) {
+        let restarts = || tracked.tasks.iter().filter_map(|task| task.restart_history.as_deref());
+        if phase.is_some() && !row.is_terminal() && tracked.tasks.iter().any(|task| task.frequent_restarts().is_some())
+        {
+            self.restarting_often.insert(row.id.clone());
+        } else if self.restarting_often.remove(&row.id) {
+            let frequent = tracked.tasks.iter().filter_map(TrackedTask::frequent_restarts);
+            if let Some(own) = frequent.map(RestartTally::of).reduce(RestartTally::plus) {
+                self.ended_restarts = Some(Box::new(own.with_earlier(self.ended_restarts.as_deref().copied())));
+            }
+        }
+        let restarted = restarts().map(|history| history.last.started.index).max();
+        if let Some(restarted) = restarted.filter(|restarted| *restarted > self.restarted) {
+            (self.restarted, self.last_restarted) = (restarted, Some(row.id.clone()));
+            self.has_restarted = !row.health.is_some_and(|health| health.canary);
+        }
+    }
+
+    fn note_failure(&mut self, row: &Alloc, tracked: &TrackedAlloc) {
+        let placed = row.indexes.create;
+        let is_newer = |first: &DeploymentFailure| first.deployment != row.deployment_id && first.placed <= placed;
+        let own_failure =
+            |task: &TrackedTask| Some(task.run.as_ref().filter(|_| task.has_failed_here)?.facts(&task.name));
+        if !row.deployment_id.is_empty()
+            && self.first_failure.as_deref().is_none_or(is_newer)
+            && let Some(facts) = tracked.tasks.iter().find_map(own_failure)
+        {
+            let (deployment, alloc) = (row.deployment_id.clone(), row.id.clone());
+            self.first_failure = Some(Box::new(DeploymentFailure { deployment, alloc, placed, facts }));
+        }
+    }
+
+    /// Whether no check can have anything to say about the allocation, until it changes.
+    pub(super) fn is_settled(&self, row: &Alloc, tracked: &TrackedAlloc, now: Mark) -> bool {
+        let Some(slot) = self.slot(row, tracked) else { return true };
+        if row.is_terminal() {
+            let has_ended_badly =
+                row.client_status == "failed" || row.client_status == "lost" || !row.preempted_by.is_empty();
+            return !has_ended_badly || slot.started > row.indexes.create;
+        }
+        let is_healthy = row.health.is_some_and(|health| health.healthy == Some(true) && !health.canary);
+        tracked.phase == Some(AllocPhase::Working)
+            && (row.deployment_id.is_empty() || is_healthy)
+            && slot.count.placed() == 1
+            && !tracked.tasks.iter().any(|task| task.has_trouble(now))
+    }
+
+    /// Notes the differences that begin or end now.
+    pub(super) fn compare(&mut self, job: &Job, now: Mark) {
+        // A batch job lacks nothing once it has begun to run.
+        let is_waiting = job.status != "dead" && !self.has_started;
+        for (group, wanted) in self.groups.iter_mut().zip(job.groups.iter()) {
+            let is_short = match job.kind.as_str() {
+                _ if job.stop || job.is_parent() => false,
+                "service" => group.count.working < wanted.count,
+                "system" => false,
+                _ => is_waiting && wanted.count > 0 && (job.status == "pending" || group.count.pending > 0),
+            };
+            group.short_since = is_short.then(|| group.short_since.unwrap_or(now));
+            match (&mut group.downtime, group.count.working) {
+                (Some(downtime), 1..) => _ = downtime.until.get_or_insert(now),
+                (Some(Downtime { until: None, .. }), _) | (None, 1..) => {}
+                (downtime, _) => *downtime = Some(Downtime { from: now, until: None }),
+            }
+        }
+    }
+
+    /// Notes whether a group of a system job should run on a node, and does. Returns whether that has changed.
+    /// `node` is `None` if it is gone, or if the caller cannot tell that Nomad would choose it.
+    pub(super) fn cover(&mut self, needs: &GroupNeeds, id: &Id, node: Option<&TrackedNode>, now: Mark) -> bool {
+        let Some(group) = self.groups.iter_mut().find(|group| *group.name == *needs.name) else { return false };
+        let slot = self.slots.get(&SlotKey::Node { group: group.name.clone(), node: id.clone() });
+        let is_known = slot.is_some() || group.nodes.contains(id);
+        let is_wanted = node.is_some_and(|node| {
+            // A job can choose its nodes by a driver, but a driver that breaks is not such a choice.
+            let is_broken = |name| {
+                is_known || node.lacks_every_driver() || node.driver(name).is_some_and(|driver| driver.is_detected)
+            };
+            node.takes_work
+                && needs
+                    .objections(node)
+                    .all(|objection| matches!(objection, Objection::Driver(name) if is_broken(name)))
+        });
+        let has_changed = if is_wanted { group.nodes.insert(id.clone()) } else { group.nodes.remove(id) };
+        if is_wanted && slot.is_none_or(|slot| slot.count.working == 0) {
+            group.lacking.entry(id.clone()).or_insert(now);
+            return true;
+        }
+        group.lacking.remove(id).is_some() || has_changed
+    }
+}

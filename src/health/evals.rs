@@ -1,0 +1,161 @@
+//! What each job's evaluations have shown: failed placements, failures of the scheduler, and floods.
+
+use std::collections::VecDeque;
+
+use super::HealthRecord;
+use super::Mark;
+use super::jobs::TrackedJob;
+use super::stored::StoredValues;
+use super::thresholds::FLOOD_WINDOW;
+use crate::acts::job_key;
+use crate::entry::body::details::EvalDetails;
+use crate::entry::body::eval::EvalBody;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Eval, Job};
+use crate::fsm::state::State;
+
+/// So many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
+const FLOOD: usize = 50;
+
+/// Evaluations that the scheduler gave up, without a complete one after them.
+#[derive(Debug)]
+pub struct FailedEvals {
+    pub since: Mark,
+    pub latest: Id,
+    pub count: usize,
+}
+
+/// Evaluations that could not place everything, without a successful one between them.
+#[derive(Debug)]
+pub struct Unplaced {
+    pub since: Mark,
+    pub last: Mark,
+    pub latest: Id,
+    /// It outlives the others.
+    pub blocked: Id,
+    /// A later evaluation reported no failure. It may not have tried, as after a failed deployment.
+    pub is_superseded: bool,
+}
+
+#[derive(Debug, Default)]
+pub struct EvalRate {
+    /// When those of the last minute were made, up to [`FLOOD`] of them.
+    pub recent: VecDeque<Mark>,
+    /// The nodes whose changes made the latest ones.
+    nodes: VecDeque<Id>,
+    pub flood: Option<Flood>,
+}
+
+#[derive(Debug)]
+pub struct Flood {
+    pub since: Mark,
+    pub count: usize,
+    pub trigger: String,
+}
+
+impl TrackedJob {
+    fn note_placement(&mut self, id: Id, status: &str, at: Mark) {
+        self.unplaced.take_if(|unplaced| unplaced.is_superseded);
+        let (latest, blocked) = Default::default();
+        let new = Unplaced { since: at, last: at, latest, blocked, is_superseded: false };
+        let unplaced = self.unplaced.get_or_insert(new);
+        if status == "blocked" {
+            unplaced.blocked = id.clone();
+        }
+        (unplaced.last, unplaced.latest) = (at, id);
+    }
+
+    fn note_success(&mut self) {
+        self.unplaced.iter_mut().for_each(|unplaced| unplaced.is_superseded = true);
+    }
+
+    fn note_failure(&mut self, id: Id, at: Mark) {
+        let failed =
+            self.failed_evals.get_or_insert_with(|| Box::new(FailedEvals { since: at, latest: Id::Empty, count: 0 }));
+        failed.count += usize::from(failed.latest != id);
+        failed.latest = id;
+    }
+
+    pub(super) fn note_new_eval(&mut self, eval: &Eval, at: Mark) {
+        // A large rollout or drain makes many evaluations, and so do many nodes that each change once.
+        if eval.triggered_by == "deployment-watcher" || eval.triggered_by == "node-drain" {
+            return;
+        }
+        let EvalRate { recent, nodes, flood } = &mut **self.evals.get_or_insert_default();
+        if eval.triggered_by == "node-update" {
+            let times = nodes.iter().filter(|node| **node == eval.node_id).count();
+            nodes.push_front(eval.node_id.clone());
+            nodes.truncate(FLOOD);
+            if times < 2 {
+                return;
+            }
+        }
+        recent.push_back(at);
+        while recent.len() > FLOOD || recent.front().is_some_and(|old| !at.is_within(FLOOD_WINDOW, *old)) {
+            recent.pop_front();
+        }
+        let trigger = || eval.triggered_by.to_string();
+        *flood = recent.front().filter(|_| recent.len() == FLOOD).map(|&since| match flood.take() {
+            Some(flood) => Flood { count: flood.count + 1, trigger: trigger(), ..flood },
+            None => Flood { since, count: FLOOD, trigger: trigger() },
+        });
+    }
+}
+
+impl HealthRecord {
+    pub(super) fn evaluated(&mut self, eval: &EvalBody<'_>) {
+        let (key, now) = (|| job_key(&eval.namespace, &eval.job_id), self.now);
+        match (&*eval.status, eval.failed_groups.0) {
+            ("blocked" | "complete", true) if self.covers(&key()) => {
+                self.job_mut(&key()).note_placement(Id::new(&eval.id), &eval.status, now)
+            }
+            ("complete", false) => self.jobs.get_mut(&key()).into_iter().for_each(|tracked| tracked.note_success()),
+            ("failed", _) => {
+                self.jobs.get_mut(&key()).into_iter().for_each(|job| job.note_failure(Id::new(&eval.id), now))
+            }
+            _ => {}
+        }
+        if let Some(job) = (eval.status == "complete").then(|| self.jobs.get_mut(&key())).flatten() {
+            job.failed_evals = None;
+        }
+    }
+
+    pub(super) fn load_evals(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
+        let mut evals: Vec<_> = state.evals_of(&job.key).filter(|e| e.indexes.create >= job.indexes.create).collect();
+        evals.sort_by_key(|eval| (eval.indexes.modify, &eval.id));
+        let mut tracked = TrackedJob::default();
+        for eval in evals.iter().filter(|eval| ["blocked", "complete", "failed"].contains(&eval.status.as_str())) {
+            let value = stored.value(eval.origin);
+            let body: EvalBody<'_> = value.read();
+            let at = match eval.status == "blocked" {
+                true => Mark::at(eval.indexes.create, value.read::<EvalDetails<'_>>().create_time),
+                false => Mark::at(eval.indexes.modify, body.modify_time),
+            };
+            tracked.failed_evals.take_if(|_| eval.status == "complete");
+            match body.failed_groups.0 {
+                _ if eval.status == "failed" => tracked.note_failure(eval.id.clone(), at),
+                true => tracked.note_placement(eval.id.clone(), eval.status.as_str(), at),
+                false if eval.status == "complete" => tracked.note_success(),
+                false => {}
+            }
+        }
+        let known = &mut self.job_mut(&job.key).failed_evals;
+        *known = tracked.failed_evals.map(|found| known.take().unwrap_or(found));
+        if let Some(mut found) = tracked.unplaced {
+            // Garbage collection may have removed earlier ones, unless the job's first evaluation is still there.
+            found.since.or_earlier = evals.iter().all(|eval| eval.indexes.create > job.indexes.create);
+            let known = &mut self.job_mut(&job.key).unplaced;
+            let logged = known.as_ref().map(|known| known.since);
+            found.since =
+                logged.filter(|at| (job.indexes.create..=found.since.index).contains(&at.index)).unwrap_or(found.since);
+            *known = Some(found);
+        }
+        if evals.len() >= FLOOD && job.parent_id.is_empty() {
+            evals.sort_by_key(|eval| eval.indexes.create);
+            for eval in evals {
+                let at = Mark::at(eval.indexes.create, stored.value(eval.origin).read::<EvalDetails<'_>>().create_time);
+                self.job_mut(&job.key).note_new_eval(eval, at);
+            }
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! What is known of each job, and how an entry or a snapshot updates it.
+
+use std::rc::Rc;
+
+use super::counts::JobAllocs;
+use super::evals::{EvalRate, FailedEvals, Unplaced};
+use super::needs::JobNeeds;
+use super::recount::is_finished_run;
+use super::rollouts::Rollout;
+use super::runs::{ParentRuns, RunEnd};
+use super::stored::StoredValues;
+use super::{HealthRecord, Mark};
+use crate::fsm::row::Job;
+use crate::fsm::state::State;
+use crate::replay::Replayed;
+use crate::types::{Index, JobKey};
+
+#[derive(Debug, Default)]
+pub struct TrackedJob {
+    pub allocs: JobAllocs,
+    /// Only for a service or a system job.
+    pub needs: Option<Rc<JobNeeds>>,
+    /// When the job got its current version.
+    pub submitted: Mark,
+    pub rollout: Rollout,
+    pub failed_evals: Option<Box<FailedEvals>>,
+    pub unplaced: Option<Unplaced>,
+    pub evals: Option<Box<EvalRate>>,
+    /// How a batch job without a parent has ended. It outlives the collection of the job's allocations.
+    pub ended: Option<Box<RunEnd>>,
+    pub(super) runs: Option<Box<ParentRuns>>,
+}
+
+impl TrackedJob {
+    pub fn runs(&self) -> &ParentRuns {
+        static NONE: ParentRuns = ParentRuns {
+            failing: None,
+            last_failed: None,
+            last_success: Index(0),
+            live: 0,
+            schedules: Vec::new(),
+            live_launch: None,
+            overlap_changed: None,
+            late_by: None,
+        };
+        self.runs.as_deref().unwrap_or(&NONE)
+    }
+}
+
+fn is_live(job: &Job) -> bool {
+    job.status != "dead"
+}
+
+impl HealthRecord {
+    pub(super) fn job_mut(&mut self, key: &JobKey) -> &mut TrackedJob {
+        self.jobs.entry(key.clone()).or_default()
+    }
+
+    pub(super) fn job_changes(&mut self, Replayed { net, state, .. }: &Replayed<'_>, stored: &StoredValues<'_>) {
+        let now = self.now;
+        let jobs = Vec::from_iter(net.jobs.iter().filter(|row| self.covers(row.key)));
+        let mut recounted = self.changes.jobs.clone();
+        for row in &jobs {
+            if row.after.is_none() || row.before.is_none() {
+                self.forget_job(row.key);
+            }
+            let Some(job) = row.after.filter(|job| !is_finished_run(job)) else { continue };
+            let is_new_version = row.before.is_none_or(|old| old.job_modify_index != job.job_modify_index);
+            if is_new_version {
+                self.job_mut(row.key).submitted = now;
+            }
+            if is_new_version || row.before.is_some_and(|old| is_finished_run(old)) {
+                self.recount(job, state, stored);
+            }
+            if row.before.is_none() && job.is_parent() {
+                // The children of a purged job can outlive it, and belong to the next job of that name.
+                state.children(row.key).filter(|child| is_live(child)).for_each(|c| self.child_changed(c, true, state));
+            }
+            if is_live(job) {
+                self.job_mut(row.key).ended = None;
+            }
+            recounted.push(row.key.clone());
+        }
+        let mut may_have_ended = Vec::new();
+        for row in &net.allocs {
+            let Some(alloc) = row.after.or(row.before).filter(|alloc| self.covers(&alloc.job_key)) else { continue };
+            self.alloc_changed(alloc, state, stored);
+            if recounted.last() != Some(&alloc.job_key) {
+                recounted.push(alloc.job_key.clone());
+            }
+            if alloc.is_client_terminal() && row.before.is_some_and(|before| !before.is_client_terminal()) {
+                may_have_ended.push(&alloc.job_key);
+            }
+        }
+        for eval in net.evals.iter().filter(|row| row.before.is_none()).filter_map(|row| row.after) {
+            if self.covers(&eval.job) && state.job(&eval.job).is_some_and(|job| job.parent_id.is_empty()) {
+                self.job_mut(&eval.job).note_new_eval(eval, now);
+            }
+        }
+        for row in &net.deployments {
+            if let Some((deployment, job)) = row.after.and_then(|after| Some((after, self.jobs.get_mut(&after.job)?))) {
+                job.rollout.note(row.before.map(|before| &**before), deployment, now);
+            }
+        }
+        recounted.sort();
+        recounted.dedup();
+        recounted.iter().filter_map(|key| state.job(key)).for_each(|job| self.compare(job, state));
+        for row in &jobs {
+            let [was_live, is_live] = [row.before, row.after].map(|job| job.is_some_and(|job| is_live(job)));
+            if let Some(job) = row.after.or(row.before).filter(|_| was_live != is_live) {
+                self.child_changed(job, is_live, state);
+                may_have_ended.push(row.key);
+            }
+            if row.after.is_some_and(|job| is_finished_run(job)) && self.job(row.key).unplaced.is_none() {
+                self.forget_job(row.key);
+            }
+        }
+        may_have_ended.sort();
+        may_have_ended.dedup();
+        may_have_ended.into_iter().filter_map(|key| state.job(key)).for_each(|job| self.note_run_end(job, state));
+    }
+
+    fn forget_job(&mut self, key: &JobKey) {
+        self.abandon_shortfall(key, self.now);
+        self.declare_services(key, None);
+        self.system_jobs.remove(key);
+        if let Some(mut tracked) = self.jobs.remove(key) {
+            self.changes.nodes.append(&mut tracked.allocs.lost_on);
+        }
+    }
+
+    /// Notes the differences between what the job wants and what works that begin or end now.
+    fn compare(&mut self, job: &Job, state: &State) {
+        if let Some(tracked) = self.jobs.get_mut(&job.key) {
+            tracked.allocs.compare(job, self.now);
+            self.follow_outage(job, state);
+        }
+    }
+
+    pub(super) fn load_jobs(&mut self, state: &State, stored: &StoredValues<'_>) {
+        for key in Vec::from_iter(self.jobs.keys().filter(|key| state.job(key).is_none()).cloned()) {
+            self.forget_job(&key);
+        }
+        let mut overlaps = foldhash::HashMap::default();
+        for (key, tracked) in &mut self.jobs {
+            tracked.evals = None;
+            if let Some(runs) = &mut tracked.runs {
+                (runs.live, runs.live_launch, runs.schedules) = Default::default();
+                overlaps.extend(runs.overlap_changed.map(|changed| (key.clone(), changed)));
+            }
+        }
+        let mut jobs = Vec::from_iter(state.jobs().filter(|job| self.covers(&job.key)));
+        jobs.sort_by_key(|job| job.indexes.create);
+        for job in jobs.iter().copied() {
+            let is_counted = |parent: JobKey| {
+                self.job(&parent).runs().failing.as_ref().is_some_and(|runs| runs.last.launch >= job.indexes.create)
+            };
+            if is_live(job) {
+                self.child_changed(job, true, state);
+            } else if !job.parent().is_some_and(is_counted) {
+                self.note_run_end(job, state);
+            }
+            if !job.stop && !is_finished_run(job) {
+                self.load_evals(job, state, stored);
+            }
+            if !is_finished_run(job) {
+                self.recount(job, state, stored);
+                self.job_mut(&job.key).allocs.forget_events();
+                self.compare(job, state);
+                self.backdate(job, state, stored);
+                let (now, tracked) = (self.now, self.job_mut(&job.key));
+                tracked.rollout.load(state.deployments_of(&job.key).map(|row| &**row), tracked.submitted, now);
+            }
+        }
+        for job in jobs.into_iter().filter(|job| job.periodic.is_some()) {
+            let changed = overlaps.get(&job.key).copied().or_else(|| self.last_overlap_change(job, state));
+            self.job_mut(&job.key).runs.get_or_insert_default().overlap_changed = changed;
+        }
+    }
+}

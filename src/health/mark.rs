@@ -1,0 +1,75 @@
+//! A point in the log, with its time.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::evidence::time::GoTime;
+use crate::types::Index;
+
+/// A point in the log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mark {
+    pub index: Index,
+    pub time: Option<Timestamp>,
+    /// The entry is not in the evidence: it was this one or an earlier one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub or_earlier: bool,
+}
+
+impl Mark {
+    /// `nanos` is 0 for an unknown time.
+    pub(crate) fn at(index: Index, nanos: i64) -> Self {
+        let time = Timestamp::from_nanosecond(nanos.into()).ok().filter(|_| nanos > 0);
+        Mark { index, time, or_earlier: false }
+    }
+
+    pub(crate) fn of_go_time(index: Index, time: GoTime) -> Self {
+        Mark::at(index, if time.is_zero() { 0 } else { time.unix_nanos() })
+    }
+
+    pub(crate) fn at_the_latest(self) -> Self {
+        Mark { or_earlier: true, ..self }
+    }
+
+    /// A moment between this entry and the next.
+    pub(crate) fn after(self, duration: Duration) -> Self {
+        Mark { time: self.time.map(|time| time.checked_add(duration).unwrap_or(time)), ..self }
+    }
+
+    pub(crate) fn nanos(self) -> Option<i64> {
+        self.time?.as_nanosecond().try_into().ok()
+    }
+
+    /// The time from `earlier` to this mark, in nanoseconds.
+    pub(crate) fn since(self, earlier: Mark) -> Option<i64> {
+        Some(self.nanos()?.saturating_sub(earlier.nanos()?))
+    }
+
+    /// The time from `earlier` to this mark, for comparisons with a threshold.
+    pub(crate) fn elapsed(self, earlier: Mark) -> Option<SignedDuration> {
+        Some(self.time?.duration_since(earlier.time?))
+    }
+
+    /// Whether both times are known, and this mark is less than `limit` after `earlier`.
+    pub(crate) fn is_within(self, limit: SignedDuration, earlier: Mark) -> bool {
+        self.elapsed(earlier).is_some_and(|elapsed| elapsed < limit)
+    }
+
+    pub(crate) fn max_by_entry(self, other: Mark) -> Mark {
+        if other.index > self.index { other } else { self }
+    }
+
+    /// Returns the earlier of two marks, or this one if neither is earlier.
+    pub(crate) fn earliest(self, other: Mark) -> Mark {
+        if self.is_after(other) { other } else { self }
+    }
+
+    pub(crate) fn is_after(self, other: Mark) -> bool {
+        match self.since(other) {
+            Some(nanos) if self.or_earlier || other.or_earlier => nanos > 0,
+            _ => self.index > other.index,
+        }
+    }
+}

@@ -1,0 +1,264 @@
+//! The record of each job's health: what the job wants, what works, and what became of its tasks and runs.
+//!
+//! [`HealthRecord`] follows a replay. Everything that raftscope says about a job's health is derived from it: the
+//! doctor's problems and verdicts, the shortfalls in a history, the impact in a report, and the metrics.
+//!
+//! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
+//! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
+//! - `outages.rs` turns the counts into stretches in which less works than is wanted.
+//! - `runs.rs` says how the runs of batch jobs ended.
+//!
+//! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
+//! snapshot shows of the past.
+
+pub mod acts;
+pub mod allocs;
+mod backdating;
+pub mod capacity;
+pub mod constraints;
+pub mod counts;
+pub mod evals;
+pub mod jobs;
+mod mark;
+pub mod needs;
+pub mod nodes;
+pub mod outages;
+pub mod recount;
+pub mod restart_history;
+pub mod rollouts;
+pub mod runs;
+pub mod series;
+pub mod services;
+pub mod stored;
+pub mod supply;
+pub mod tasks;
+pub mod thresholds;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use crate::entry::message::Message;
+use crate::fsm::id::Id;
+use crate::fsm::outcome::RowChange;
+use crate::fsm::row::{Alloc, Node};
+use crate::fsm::state::State;
+use crate::replay::Replayed;
+use crate::types::{Index, JobKey};
+use acts::RecentActs;
+use allocs::TrackedAlloc;
+use jobs::TrackedJob;
+pub use mark::Mark;
+use nodes::TrackedNode;
+use outages::ShortfallQueue;
+use services::Providers;
+use stored::StoredValues;
+
+#[derive(Default)]
+pub struct HealthRecord {
+    allocs: HashMap<Id, TrackedAlloc>,
+    jobs: HashMap<JobKey, Box<TrackedJob>>,
+    /// The system jobs that are not stopped.
+    system_jobs: HashSet<JobKey>,
+    /// The allocations of each job that were told to stop, and that their clients still call running.
+    stopping: HashMap<JobKey, BTreeSet<Id>>,
+    pub nodes: HashMap<Id, TrackedNode>,
+    /// The allocations of each node that its client has not ended.
+    on_node: HashMap<Id, HashSet<Id>>,
+    /// How many nodes have each trait.
+    pub traits: HashMap<Arc<str>, usize>,
+    /// The last entry that changed how many nodes have a trait.
+    pub traits_changed: Index,
+    pub providers: Providers,
+    pub acts: RecentActs,
+    /// Every change of the state after this entry was seen.
+    pub replayed_from: Mark,
+    pub changes: HealthChanges,
+    /// Gets each shortfall whenever it begins, deepens or ends.
+    pub listener: Option<ShortfallQueue>,
+    coverage: RecordCoverage,
+    now: Mark,
+    blank_alloc: TrackedAlloc,
+    blank_job: TrackedJob,
+}
+
+/// The jobs that a record follows. Reading the reports about the others would take time for nothing.
+#[derive(Clone, Debug, Default)]
+pub enum RecordCoverage {
+    #[default]
+    AllJobs,
+    OneJob(JobKey),
+}
+
+/// What the current entry has changed, apart from the owners of its rows.
+#[derive(Default)]
+pub struct HealthChanges {
+    pub jobs: Vec<JobKey>,
+    pub nodes: Vec<Id>,
+    /// The allocations that their clients have ended, or that were deleted while they ran.
+    pub departures: Vec<AllocDeparture>,
+}
+
+pub struct AllocDeparture {
+    pub alloc: Id,
+    pub node: Id,
+}
+
+/// A command in the log.
+#[derive(Clone, Copy)]
+pub struct TrackedRequest<'r> {
+    pub message: &'r Message<'r>,
+    pub data: &'r [u8],
+    /// The state after the command; `None` if there was no state to apply it to.
+    pub state: Option<&'r State>,
+    pub stored: &'r StoredValues<'r>,
+}
+
+impl HealthRecord {
+    pub fn new(coverage: RecordCoverage, listener: Option<ShortfallQueue>) -> Self {
+        HealthRecord { coverage, listener, ..HealthRecord::default() }
+    }
+
+    pub fn alloc(&self, id: &Id) -> &TrackedAlloc {
+        self.allocs.get(id).unwrap_or(&self.blank_alloc)
+    }
+
+    pub fn job(&self, key: &JobKey) -> &TrackedJob {
+        self.jobs.get(key).map_or(&self.blank_job, |tracked| tracked)
+    }
+
+    /// The last entry or snapshot that the record has seen.
+    pub fn now(&self) -> Mark {
+        self.now
+    }
+
+    pub fn allocs_on(&self, node: &Id) -> impl Iterator<Item = &Id> + use<'_> {
+        self.on_node.get(node).into_iter().flatten()
+    }
+
+    /// The allocations of a job that still run although they were told to stop.
+    pub fn stopping(&self, job: &JobKey) -> impl Iterator<Item = &Id> + use<'_> {
+        self.stopping.get(job).into_iter().flatten()
+    }
+
+    fn covers(&self, job: &JobKey) -> bool {
+        match &self.coverage {
+            RecordCoverage::AllJobs => true,
+            RecordCoverage::OneJob(only) => only == job,
+        }
+    }
+
+    /// Whether the record has seen every entry up to this one.
+    pub fn has_reached(&self, index: Index) -> bool {
+        self.now.index == index
+    }
+
+    /// What came before a gap or a restore says nothing of the time after it.
+    fn start_over(&mut self) {
+        self.interrupt_shortfalls(self.now);
+        *self = HealthRecord::new(std::mem::take(&mut self.coverage), self.listener.take());
+    }
+
+    /// Moves on to an entry without a state.
+    pub fn advance(&mut self, entry: Mark) {
+        if !self.has_reached(entry.index.prev()) {
+            self.start_over();
+        }
+        self.now = entry;
+    }
+
+    pub fn request(&mut self, request: TrackedRequest<'_>) {
+        match request.message {
+            Message::ApplyPlanResults(plan) => self.plan(plan, request),
+            Message::AllocClientUpdate(update) => update.allocs.iter().for_each(|alloc| self.report(alloc, request)),
+            Message::AllocUpdateDesiredTransition(transitions) => self.transitions(transitions),
+            Message::EvalUpdate(update) => update.evals.iter().for_each(|eval| self.evaluated(eval)),
+            _ => {}
+        }
+    }
+
+    pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>) {
+        (self.now, self.changes) = (now, HealthChanges::default());
+        let (state, data) = (entry.state, entry.record.data);
+        let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
+        self.request(TrackedRequest { message, data, state: Some(state), stored });
+        for change in &entry.step.changes {
+            if let RowChange::Node { id, before } = change
+                && is_changed(before.as_deref(), state.node(id).map(|node| &**node))
+            {
+                self.set_node(id, state.node(id).map(|node| TrackedNode::read(node, stored)));
+                self.node_changed(id, state);
+                self.changes.nodes.push(id.clone());
+            }
+        }
+        self.job_changes(entry, stored);
+        for row in &entry.net.allocs {
+            self.locate(row.before.map(|alloc| &**alloc), row.after.map(|alloc| &**alloc));
+            if row.after.is_none() {
+                self.allocs.remove(row.key);
+            }
+        }
+    }
+
+    /// Notes where an allocation runs, and whether it runs on after it was told to stop.
+    fn locate(&mut self, before: Option<&Alloc>, after: Option<&Alloc>) {
+        match [before, after].map(|alloc| alloc.filter(|alloc| !alloc.is_client_terminal())) {
+            [None, Some(alloc)] => _ = self.on_node.entry(alloc.node_id.clone()).or_default().insert(alloc.id.clone()),
+            [Some(Alloc { id, node_id: node, .. }), None] => {
+                if self.on_node.get_mut(node).is_some_and(|allocs| allocs.remove(id) && allocs.is_empty()) {
+                    self.on_node.remove(node);
+                }
+                self.changes.departures.push(AllocDeparture { alloc: id.clone(), node: node.clone() });
+            }
+            _ => {}
+        }
+        let is_stopping = |alloc: &&Alloc| counts::AllocPhase::of_row(alloc) == counts::AllocPhase::Stopping;
+        match [before, after].map(|alloc| alloc.filter(is_stopping)) {
+            [None, Some(alloc)] => _ = self.stopping.entry(alloc.job_key.clone()).or_default().insert(alloc.id.clone()),
+            [Some(Alloc { id, job_key: job, .. }), None]
+                if self.stopping.get_mut(job).is_some_and(|allocs| allocs.remove(id) && allocs.is_empty()) =>
+            {
+                self.stopping.remove(job);
+            }
+            _ => {}
+        }
+    }
+
+    fn set_node(&mut self, id: &Id, node: Option<TrackedNode>) {
+        let old = self.nodes.remove(id).map(|old| old.traits).unwrap_or_default();
+        let new = node.as_ref().map(|node| &node.traits[..]).unwrap_or_default();
+        if old != new {
+            self.traits_changed = self.now.index;
+            new.iter().for_each(|added| *self.traits.entry(added.clone()).or_default() += 1);
+            for removed in old {
+                match self.traits.get_mut(&removed) {
+                    Some(count @ 2..) => *count -= 1,
+                    _ => _ = self.traits.remove(&removed),
+                }
+            }
+        }
+        self.nodes.extend(node.map(|node| (id.clone(), node)));
+    }
+
+    /// Makes the record fit the state of a snapshot.
+    pub fn load(&mut self, state: &State, stored: &StoredValues<'_>, now: Mark) {
+        if !self.has_reached(now.index) {
+            self.start_over();
+        }
+        (self.now, self.replayed_from) = (now, now);
+        (self.nodes, self.traits, self.on_node, self.stopping) = Default::default();
+        state.nodes().for_each(|node| self.set_node(&node.id, Some(TrackedNode::read(node, stored))));
+        state.allocs().for_each(|alloc| self.locate(None, Some(alloc)));
+        self.load_allocs(state, stored);
+        self.load_jobs(state, stored);
+        self.changes = HealthChanges::default();
+    }
+}
+
+/// Every report of a client rewrites its node, mostly without news.
+fn is_changed(before: Option<&Node>, after: Option<&Node>) -> bool {
+    let Some((a, b)) = before.zip(after) else { return true };
+    (&a.status, &a.eligibility, a.drain, a.origin, &a.events, &a.host_volumes)
+        != (&b.status, &b.eligibility, b.drain, b.origin, &b.events, &b.host_volumes)
+}

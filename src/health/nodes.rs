@@ -1,0 +1,216 @@
+//! A node's properties, and what its last ten events say.
+
+use std::sync::Arc;
+
+use super::Mark;
+use super::constraints::resolve;
+use super::stored::StoredValues;
+use crate::acts::node_changes::shown_meta;
+use crate::acts::{message, short};
+use crate::entry::body::details::{NodeDetails, NodeEventDetails};
+use crate::fsm::row::{Node, NodeEvent};
+use crate::types::Index;
+
+pub struct TrackedNode {
+    pub name: String,
+    pub datacenter: String,
+    pub pool: Arc<str>,
+    pub takes_work: bool,
+    /// By their names in constraints, such as `meta.rack`; sorted. Values can be secret.
+    properties: Vec<(Box<str>, Box<str>)>,
+    /// What it can have in common with other nodes, such as `meta.rack = r7`. None is secret.
+    pub traits: Vec<Arc<str>>,
+    /// Sorted by name. Empty before Nomad 0.8.
+    pub drivers: Vec<NodeDriver>,
+    /// The name and ID of each.
+    pub host_volumes: Arc<[(Arc<str>, Arc<str>)]>,
+    pub read_only_volumes: Vec<String>,
+    /// Such as `bridge` and `cni/blue`.
+    pub network_modes: Vec<String>,
+    pub host_networks: Vec<String>,
+    /// Such as `22,8000-8100`.
+    reserved_ports: String,
+    /// Oldest first.
+    pub turns: Vec<NodeTurn>,
+}
+
+pub struct NodeDriver {
+    pub name: String,
+    pub is_detected: bool,
+    pub is_healthy: bool,
+    /// Why it is not healthy.
+    pub description: Option<String>,
+    /// When the client last reported a change.
+    pub updated: Mark,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct NodeTurn {
+    pub kind: NodeTurnKind,
+    pub at: Mark,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeTurnKind {
+    Joined,
+    MissedHeartbeat,
+    Returned,
+    DrainStarted,
+    DrainChanged,
+    DrainFinished,
+    MadeIneligible,
+    MadeEligible,
+}
+
+impl NodeTurnKind {
+    fn of(message: &str) -> Option<Self> {
+        Some(match message {
+            "Node registered" => NodeTurnKind::Joined,
+            "Node heartbeat missed" => NodeTurnKind::MissedHeartbeat,
+            "Node reregistered by heartbeat" | "Node re-registered" => NodeTurnKind::Returned,
+            "Node drain strategy set" => NodeTurnKind::DrainStarted,
+            "Node drain complete" => NodeTurnKind::DrainFinished,
+            _ if message.starts_with("Node drain") => NodeTurnKind::DrainChanged,
+            _ if message.starts_with("Node marked as ineligible") => NodeTurnKind::MadeIneligible,
+            _ if message.starts_with("Node marked as eligible") => NodeTurnKind::MadeEligible,
+            _ => return None,
+        })
+    }
+}
+
+impl TrackedNode {
+    pub(super) fn read(node: &Node, stored: &StoredValues<'_>) -> Self {
+        let value = stored.value(node.origin);
+        let details: NodeDetails<'_> = value.read();
+        let (traits, drivers) = (traits(node, &details), drivers(node.indexes.modify, &details));
+        let NodeDetails { name, datacenter, class, attributes, meta, reserved, resources, host_volumes, .. } = details;
+        let own = [
+            ("unique.id", node.id.to_string().into()),
+            ("unique.name", name.clone()),
+            ("datacenter", datacenter.clone()),
+            ("class", class),
+            ("pool", node.node_pool.to_string().into()),
+        ];
+        let own = own.into_iter().map(|(key, value)| (key.into(), value)).collect();
+        let mut properties = Vec::new();
+        for (prefix, pairs) in [("node", own), ("attr", attributes.0), ("meta", meta.0)] {
+            properties.extend(pairs.into_iter().map(|(key, value)| (format!("{prefix}.{key}").into(), value.into())));
+        }
+        properties.sort();
+        let read_only = host_volumes.0.iter().filter(|(_, volume)| volume.is_read_only);
+        let addresses = resources.networks.iter().flat_map(|network| &network.addresses);
+        TrackedNode {
+            name: if name.is_empty() { short(&node.id) } else { name.into() },
+            datacenter: datacenter.into(),
+            pool: node.node_pool.clone(),
+            takes_work: node.status == "ready" && node.eligibility != "ineligible" && node.drain.is_none(),
+            properties,
+            traits,
+            drivers,
+            host_volumes: node.host_volumes.clone(),
+            read_only_volumes: read_only.map(|(name, _)| name.to_string()).collect(),
+            network_modes: resources.modes.iter().map(|network| network.mode.to_string()).collect(),
+            host_networks: addresses.map(|address| address.alias.to_string()).collect(),
+            reserved_ports: reserved.networks.ports.into(),
+            turns: node.events.iter().filter_map(|event| turn(node, event, stored)).collect(),
+        }
+    }
+
+    pub fn property(&self, name: &str) -> Option<&str> {
+        let at = self.properties.binary_search_by(|(key, _)| (**key).cmp(name)).ok()?;
+        self.properties.get(at).map(|(_, value)| &**value)
+    }
+
+    /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.
+    pub fn resolve<'s>(&'s self, text: &'s str) -> Option<&'s str> {
+        resolve(text, |name| self.property(name))
+    }
+
+    pub fn driver(&self, name: &str) -> Option<&NodeDriver> {
+        self.drivers.iter().find(|driver| driver.name == name)
+    }
+
+    pub fn can_run(&self, driver: &str) -> bool {
+        match self.driver(driver) {
+            Some(driver) => driver.is_detected && driver.is_healthy,
+            None => self.property(&format!("attr.driver.{driver}")).is_some(),
+        }
+    }
+
+    /// Whether it reports drivers, and none of them works.
+    pub fn lacks_every_driver(&self) -> bool {
+        !self.drivers.is_empty() && self.drivers.iter().all(|driver| !self.can_run(&driver.name))
+    }
+
+    pub fn reserves(&self, port: i64) -> bool {
+        self.reserved_ports.split(',').any(|range| {
+            let (first, last) = range.split_once('-').unwrap_or((range, range));
+            first.trim().parse().is_ok_and(|first: i64| first <= port)
+                && last.trim().parse().is_ok_and(|last: i64| port <= last)
+        })
+    }
+
+    /// The last event by which it began to take work.
+    pub fn last_arrival(&self) -> Option<NodeTurn> {
+        self.last(&[
+            NodeTurnKind::Joined,
+            NodeTurnKind::Returned,
+            NodeTurnKind::MadeEligible,
+            NodeTurnKind::DrainChanged,
+        ])
+    }
+
+    /// The newest event of one of these kinds.
+    pub fn last(&self, kinds: &[NodeTurnKind]) -> Option<NodeTurn> {
+        self.turns.iter().rfind(|turn| kinds.contains(&turn.kind)).copied()
+    }
+
+    /// Each time that the node went silent. A disconnected node misses a second heartbeat before it counts as down.
+    pub fn silences(&self) -> impl Iterator<Item = Mark> {
+        let absences = self.turns.split(|turn| turn.kind == NodeTurnKind::Returned);
+        absences.filter_map(|turns| Some(turns.iter().find(|turn| turn.kind == NodeTurnKind::MissedHeartbeat)?.at))
+    }
+}
+
+/// The most telling first.
+fn traits(node: &Node, details: &NodeDetails<'_>) -> Vec<Arc<str>> {
+    let own = [("datacenter", &*details.datacenter), ("pool", &node.node_pool), ("class", &details.class)];
+    let own = own.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", message(value)?)));
+    // Each release of Nomad has its own defaults for `connect.`.
+    let meta = details.meta.0.iter().filter(|(key, _)| !key.starts_with("connect."));
+    let mut meta =
+        Vec::from_iter(meta.filter_map(|(key, value)| Some(format!("meta.{key} = {}", shown_meta(key, value)?))));
+    let versions = details.attributes.0.iter().filter(|(key, _)| key.ends_with(".version"));
+    let mut versions =
+        Vec::from_iter(versions.filter_map(|(key, value)| Some(format!("{key} = {}", shown_meta(key, value)?))));
+    meta.sort();
+    versions.sort();
+    own.chain(meta).chain(versions).map(Into::into).collect()
+}
+
+fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
+    let mut drivers = Vec::from_iter(details.drivers.0.iter().map(|(name, driver)| NodeDriver {
+        name: name.to_string(),
+        is_detected: driver.is_detected,
+        is_healthy: driver.is_healthy,
+        description: (driver.is_detected && !driver.is_healthy).then(|| message(&driver.description)).flatten(),
+        updated: Mark::of_go_time(written, driver.updated),
+    }));
+    drivers.sort_by(|a, b| a.name.cmp(&b.name));
+    drivers
+}
+
+fn turn(node: &Node, event: &NodeEvent, stored: &StoredValues<'_>) -> Option<NodeTurn> {
+    let (kind, time, index) = match event {
+        NodeEvent::Made { message, timestamp, create_index, .. } => {
+            (NodeTurnKind::of(message.as_str())?, timestamp.unwrap_or_default(), create_index)
+        }
+        NodeEvent::Carried { origin, create_index } => {
+            let value = stored.value(*origin);
+            let event: NodeEventDetails<'_> = value.read();
+            (NodeTurnKind::of(&event.message)?, event.timestamp, create_index)
+        }
+    };
+    // The first event of a node has no index.
+    Some(NodeTurn { kind, at: Mark::of_go_time(node.indexes.create.max(*index), time) })
+}

@@ -1,0 +1,152 @@
+//! Keeps the counts of each job up to date as its allocations, its version and its nodes change.
+
+mod coverage;
+
+use std::rc::Rc;
+
+use super::HealthRecord;
+use super::allocs::TrackedAlloc;
+use super::counts::AllocPhase;
+use super::needs::{JobNeeds, TaskStage};
+use super::outages::Loss;
+use super::rollouts::Rollout;
+use super::stored::StoredValues;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Job};
+use crate::fsm::state::State;
+use crate::types::JobKey;
+
+/// Finished runs are most of a large state, and no check looks into them.
+pub(super) fn is_finished_run(job: &Job) -> bool {
+    job.status == "dead" && !job.parent_id.is_empty()
+}
+
+/// An allocation of a purged job belongs to a new job of that name only if the scheduler has taken it over.
+pub fn belongs_to(alloc: &Alloc, job: &Job) -> bool {
+    alloc.indexes.create.max(alloc.alloc_modify_index) >= job.indexes.create
+}
+
+fn is_long_running(job: &Job) -> bool {
+    (job.kind == "service" || job.kind == "system") && !job.is_parent()
+}
+
+fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeeds>) -> AllocPhase {
+    let mut pending = tracked.tasks.iter().filter(|task| task.pending.is_some()).peekable();
+    match AllocPhase::of_row(row) {
+        AllocPhase::Working if pending.peek().is_some() => {
+            let needs = needs();
+            let stage = |task: &str| needs.group(&row.task_group)?.stage(task);
+            let is_waiting = pending.any(|task| stage(&task.name).is_some_and(|stage| stage != TaskStage::Poststop));
+            if is_waiting { AllocPhase::Waiting } else { AllocPhase::Working }
+        }
+        phase => phase,
+    }
+}
+
+impl HealthRecord {
+    /// Counts all allocations of a job that is new, has a new version, or runs again.
+    pub(super) fn recount(&mut self, job: &Job, state: &State, stored: &StoredValues<'_>) {
+        let needs = is_long_running(job).then(|| stored.needs(job.origin));
+        self.declare_services(&job.key, needs.as_deref());
+        let tracked = self.job_mut(&job.key);
+        tracked.needs = needs;
+        if job.stop {
+            tracked.rollout = Rollout::default();
+        }
+        tracked.allocs.reset(job);
+        tracked.allocs.misplaced.retain(|id, _| state.alloc(id).is_some());
+        let mut allocs: Vec<_> = state.allocs_of(&job.key).collect();
+        allocs.sort_by_key(|alloc| (alloc.indexes.create, &alloc.id));
+        for alloc in allocs {
+            let was_working =
+                self.allocs.get_mut(&alloc.id).and_then(|alloc| alloc.phase.take()) == Some(AllocPhase::Working);
+            self.count(alloc, was_working, state, stored);
+        }
+        if job.kind == "system" && !job.stop {
+            self.system_jobs.insert(job.key.clone());
+            self.cover_all(job);
+        } else if self.system_jobs.remove(&job.key) {
+            let groups = self.job_mut(&job.key).allocs.groups.iter_mut();
+            groups.for_each(|group| (group.nodes, group.lacking) = Default::default());
+        }
+    }
+
+    /// `row` is the allocation after the entry, or before it if the entry deleted it.
+    pub(super) fn alloc_changed(&mut self, row: &Alloc, state: &State, stored: &StoredValues<'_>) {
+        let was_working = self.alloc(&row.id).phase == Some(AllocPhase::Working);
+        self.count(row, was_working, state, stored);
+        if let Some(job) = state.job(&row.job_key).filter(|job| self.system_jobs.contains(&job.key)) {
+            self.cover(job, &row.node_id);
+        }
+    }
+
+    fn count(&mut self, row: &Alloc, was_working: bool, state: &State, stored: &StoredValues<'_>) {
+        let (now, exists) = (self.now, state.alloc(&row.id).is_some());
+        let job = state.job(&row.job_key).filter(|job| belongs_to(row, job));
+        let Some((job, of_job)) = job.zip(self.jobs.get_mut(&row.job_key)) else { return };
+        let tracked = self.allocs.entry(row.id.clone()).or_default();
+        let needs = || of_job.needs.clone().unwrap_or_else(|| stored.needs(job.origin));
+        let new = exists.then(|| phase(row, tracked, needs));
+        let old = std::mem::replace(&mut tracked.phase, new);
+        match new {
+            Some(AllocPhase::Working) => tracked.interrupted = None,
+            _ if was_working => {
+                tracked.interrupted = Some(now);
+                of_job.allocs.loss.get_or_insert_with(|| Loss::of(row, tracked.is_drained));
+            }
+            _ => {}
+        }
+        of_job.allocs.count(row, tracked, old, new);
+        if of_job.allocs.is_settled(row, tracked, now) {
+            of_job.allocs.unsettled.remove(&row.id);
+        }
+        if new.is_some_and(AllocPhase::is_running) && row.job.as_ref().is_some_and(|own| own.version < job.version) {
+            of_job.allocs.outdated.insert(row.id.clone());
+        } else {
+            of_job.allocs.outdated.remove(&row.id);
+        }
+        self.check_place(row, job, exists);
+    }
+
+    /// Notes whether the job excludes the allocation's node. Returns whether that has changed.
+    fn check_place(&mut self, row: &Alloc, job: &Job, exists: bool) -> bool {
+        let Some(tracked) = self.jobs.get_mut(&job.key) else { return false };
+        let is_live = exists && !job.stop && !row.is_terminal();
+        let needs = tracked.needs.as_ref().and_then(|needs| needs.group(&row.task_group)).filter(|_| is_live);
+        if needs.zip(self.nodes.get(&row.node_id)).is_some_and(|(needs, node)| needs.exclusion(node).is_some()) {
+            tracked.allocs.misplaced.entry(row.id.clone()).or_insert(self.now);
+            return true;
+        }
+        tracked.allocs.misplaced.remove(&row.id).is_some()
+    }
+
+    /// Finds the jobs that now should run on the node, or should not.
+    pub(super) fn node_changed(&mut self, node: &Id, state: &State) {
+        for job in Vec::from_iter(self.system_jobs.iter().filter_map(|key| state.job(key))) {
+            if self.cover(job, node) {
+                self.changes.jobs.push(job.key.clone());
+            }
+        }
+        for alloc in Vec::from_iter(self.allocs_on(node).filter_map(|id| state.alloc(id))) {
+            let job = state.job(&alloc.job_key).filter(|job| belongs_to(alloc, job));
+            if job.is_some_and(|job| self.check_place(alloc, job, true)) {
+                self.changes.jobs.push(alloc.job_key.clone());
+            }
+        }
+    }
+
+    /// Drops the allocations that have recovered or were replaced since they last changed.
+    pub fn settle(&mut self, key: &JobKey, state: &State) {
+        let Some(job) = self.jobs.get_mut(key).filter(|job| !job.allocs.unsettled.is_empty()) else { return };
+        let mut unsettled = std::mem::take(&mut job.allocs.unsettled);
+        unsettled.retain(|id| {
+            state
+                .alloc(id)
+                .zip(self.allocs.get(id))
+                .is_some_and(|(row, tracked)| !job.allocs.is_settled(row, tracked, self.now))
+        });
+        // Each pass over the set takes as long as the set ever was.
+        unsettled.shrink_to(4 * unsettled.len());
+        job.allocs.unsettled = unsettled;
+    }
+}

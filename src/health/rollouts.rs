@@ -1,0 +1,85 @@
+//! When a job's deployments last came closer to their end, and how often they were rolled back.
+
+use super::Mark;
+use super::series::EventSeries;
+use super::thresholds::ROLLBACKS;
+use crate::fsm::row::{Deployment, DeploymentGroup};
+
+#[derive(Debug, Default)]
+pub struct Rollout {
+    /// When the newest deployment began, or was resumed.
+    pub started: Mark,
+    /// When an allocation last became healthy, or the waiting for one began. That can be in an earlier deployment.
+    pub progressed: Mark,
+    /// The last deployment ended with allocations that never became healthy, and nothing was rolled back.
+    is_unfinished: bool,
+    /// The automatic rollbacks since the last new version that was deployed successfully.
+    pub rollbacks: Option<Box<Rollbacks>>,
+}
+
+#[derive(Debug)]
+pub struct Rollbacks {
+    pub series: EventSeries,
+    /// The last version that failed and was rolled back.
+    pub version: u64,
+}
+
+/// The version to which the servers went back when this deployment failed.
+pub fn rollback_target(deployment: &Deployment) -> Option<u64> {
+    let (_, version) = deployment.description.split_once(" - rolling back to job version ")?;
+    version.trim().parse().ok().filter(|_| deployment.status == "failed")
+}
+
+fn total(deployment: &Deployment, number: fn(&DeploymentGroup) -> i64) -> i64 {
+    deployment.groups.iter().map(|(_, group)| number(group)).fold(0, i64::saturating_add)
+}
+
+fn progress(deployment: &Deployment) -> i64 {
+    total(deployment, |group| group.healthy.saturating_add(group.promoted.into()))
+}
+
+impl Rollout {
+    pub(super) fn note(&mut self, before: Option<&Deployment>, after: &Deployment, now: Mark) {
+        if after.status == "running" && before.is_none_or(|before| before.status != "running") {
+            self.started = now;
+            if before.is_some() || !self.is_unfinished {
+                self.progressed = now;
+            }
+        }
+        if progress(after) > before.map_or(0, progress) {
+            self.progressed = now;
+        }
+        if after.is_terminal() && before.is_some_and(|before| !before.is_terminal()) {
+            self.is_unfinished = total(after, |group| group.placed) > total(after, |group| group.healthy)
+                && after.status != "successful"
+                && rollback_target(after).is_none();
+            self.note_end(after, now);
+        }
+    }
+
+    fn note_end(&mut self, deployment: &Deployment, at: Mark) {
+        let version = deployment.job_version;
+        if rollback_target(deployment).is_some() {
+            let series = EventSeries::with(self.rollbacks.as_ref().map(|earlier| earlier.series), at, ROLLBACKS);
+            self.rollbacks = Some(Box::new(Rollbacks { series, version }));
+        } else if deployment.status == "successful" {
+            // The version after a failed one is the rollback itself.
+            self.rollbacks.take_if(|rollbacks| version > rollbacks.version.saturating_add(1));
+        }
+    }
+
+    /// Learns from the job's deployments in a snapshot.
+    pub(super) fn load<'d>(&mut self, deployments: impl Iterator<Item = &'d Deployment>, submitted: Mark, now: Mark) {
+        let mut deployments = Vec::from_iter(deployments);
+        deployments.sort_by_key(|deployment| deployment.indexes.create);
+        let Some(last) = deployments.last() else { return };
+        self.started = self.started.max_by_entry(submitted);
+        if self.progressed == Mark::default() {
+            let written = Some(Mark::at(last.indexes.modify, last.modify_time)).filter(|at| at.time.is_some());
+            self.progressed = if progress(last) == 0 { self.started } else { written.unwrap_or(now).at_the_latest() };
+            for ended in deployments.into_iter().filter(|deployment| deployment.is_terminal()) {
+                self.note_end(ended, Mark::at(ended.indexes.modify, ended.modify_time).at_the_latest());
+            }
+        }
+    }
+}

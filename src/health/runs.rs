@@ -1,0 +1,261 @@
+//! How the runs of batch jobs ended, and what the runs of a periodic or parameterized job have shown.
+
+use serde::{Deserialize, Serialize};
+
+use super::{HealthRecord, Mark};
+use crate::acts::trouble::Trouble;
+use crate::acts::{Act, Action, JobAction, JobTarget, job_name, short};
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Job};
+use crate::fsm::state::State;
+use crate::types::{Index, JobKey};
+
+/// How a batch job, or one run of a parent, ended for good.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct RunEnd {
+    pub outcome: RunOutcome,
+    /// The first failure of a run that failed, and otherwise the end of the allocation.
+    pub at: Mark,
+    /// The allocation that decided the outcome.
+    pub alloc: Id,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RunOutcome {
+    Succeeded,
+    /// The failure is `None` if the client did not report one.
+    Failed(Option<FailedTaskFacts>),
+    Killed(KillReason),
+    /// The client ended the allocation at its `max_run_duration`.
+    TimedOut,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct FailedTaskFacts {
+    pub task: String,
+    pub trouble: Trouble,
+}
+
+/// What ended an allocation before its tasks had finished. Nodes and jobs are given by name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum KillReason {
+    Drain(String),
+    LostNode(String),
+    Preemption(Option<String>),
+    Stop,
+}
+
+/// The children of a job that did not succeed.
+#[derive(Debug)]
+pub struct FailedRuns {
+    pub since: Mark,
+    pub first_launch: Index,
+    pub count: usize,
+    pub last: ChildRun,
+}
+
+#[derive(Clone, Debug)]
+pub struct ChildRun {
+    pub child: JobKey,
+    pub launch: Index,
+    pub group: Box<str>,
+    pub end: RunEnd,
+}
+
+/// What the runs of a periodic or parameterized job have shown.
+#[derive(Debug, Default)]
+pub struct ParentRuns {
+    /// The newest children, if none of them succeeded.
+    pub failing: Option<FailedRuns>,
+    /// The newest child that did not succeed, even if later children did.
+    pub last_failed: Option<ChildRun>,
+    /// The entry that launched the newest child that succeeded.
+    pub last_success: Index,
+    /// How many children have not ended, without those that are schedules of their own.
+    pub live: usize,
+    /// The dispatched children that are periodic and not stopped, so that they launch runs themselves.
+    pub schedules: Vec<JobKey>,
+    /// The oldest launch of a periodic job that has not ended.
+    pub live_launch: Option<JobKey>,
+    /// When the job last began or ceased to have a live launch. From a snapshot, this is only an upper bound.
+    pub overlap_changed: Option<Mark>,
+    /// How many seconds after its time the last scheduled launch came, if it was late.
+    pub late_by: Option<i64>,
+}
+
+impl RunOutcome {
+    /// The clause that follows the name of the job: `was killed by the drain of node birch`.
+    pub fn words(&self) -> String {
+        match self {
+            RunOutcome::Succeeded => "succeeded".to_owned(),
+            RunOutcome::Failed(None) => "failed".to_owned(),
+            RunOutcome::Failed(Some(failure)) => format!("failed: {failure}"),
+            RunOutcome::TimedOut => "was killed at its max_run_duration".to_owned(),
+            RunOutcome::Killed(KillReason::Drain(node)) => format!("was killed by the drain of node {node}"),
+            RunOutcome::Killed(KillReason::LostNode(node)) => format!("was lost with node {node}"),
+            RunOutcome::Killed(KillReason::Preemption(Some(job))) => format!("was killed to make room for {job}"),
+            RunOutcome::Killed(KillReason::Preemption(None)) => "was killed to make room for another job".to_owned(),
+            RunOutcome::Killed(KillReason::Stop) => "was stopped before it had finished".to_owned(),
+        }
+    }
+}
+
+/// `task main ended with exit code 3`.
+impl std::fmt::Display for FailedTaskFacts {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "task {} {}", self.task, self.trouble.words())
+    }
+}
+
+impl HealthRecord {
+    /// How a batch job has ended. `None` while it may still run, and if its allocations were collected.
+    pub fn run_end(&self, job: &Job, state: &State) -> Option<RunEnd> {
+        if job.status != "dead" || job.is_parent() || !(job.kind == "batch" || job.kind == "sysbatch") {
+            return None;
+        }
+        let allocs = Vec::from_iter(state.allocs_of(&job.key).filter(|alloc| super::recount::belongs_to(alloc, job)));
+        let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
+        let newest_version = allocs.iter().map(|alloc| version(alloc)).max()?;
+        let is_superseded = |alloc: &Alloc| {
+            let tracked = self.alloc(&alloc.id);
+            let takes_its_place = |other: &Alloc| {
+                other.indexes.create > alloc.indexes.create
+                    && self.alloc(&other.id).name == tracked.name
+                    && (job.kind == "batch" || other.node_id == alloc.node_id)
+            };
+            let count = job.groups.iter().find(|group| group.name == alloc.task_group).map_or(0, |group| group.count);
+            !alloc.next.is_empty()
+                || (alloc.is_server_terminal() && version(alloc) < newest_version)
+                || tracked.number().is_some_and(|number| number >= count.max(1))
+                || allocs.iter().any(|other| takes_its_place(other))
+        };
+        let mut ends = Vec::new();
+        for alloc in &allocs {
+            match self.end_of(alloc, state) {
+                Some(end) if end.outcome == RunOutcome::Succeeded => ends.push(end),
+                _ if is_superseded(alloc) => {}
+                end => ends.push(end?),
+            }
+        }
+        ends.into_iter().max_by_key(|end| (end.outcome != RunOutcome::Succeeded, end.at.index, end.alloc.clone()))
+    }
+
+    /// `None` until the client has reported the end of the allocation.
+    fn end_of(&self, alloc: &Alloc, state: &State) -> Option<RunEnd> {
+        let tracked = self.alloc(&alloc.id);
+        let node = || self.nodes.get(&alloc.node_id).map_or_else(|| short(&alloc.node_id), |node| node.name.clone());
+        let failing = tracked.tasks.iter().find_map(|task| Some((task, task.run.as_deref()?)));
+        let (mut at, was_killed) = (tracked.changed, tracked.was_killed(alloc));
+        let outcome = match alloc.client_status.as_str() {
+            "complete" | "failed" if alloc.client_description.contains("exceeded max_run_duration") => {
+                RunOutcome::TimedOut
+            }
+            "failed" => {
+                at = failing.map_or(at, |(_, run)| run.first);
+                RunOutcome::Failed(failing.map(|(task, run)| run.facts(&task.name)))
+            }
+            "lost" => RunOutcome::Killed(KillReason::LostNode(node())),
+            "complete" if !was_killed => RunOutcome::Succeeded,
+            "complete" if !alloc.preempted_by.is_empty() => {
+                let winner = state.alloc(&alloc.preempted_by).map(|winner| job_name(&winner.job_key));
+                RunOutcome::Killed(KillReason::Preemption(winner))
+            }
+            "complete" if tracked.is_drained => RunOutcome::Killed(KillReason::Drain(node())),
+            "complete" => RunOutcome::Killed(KillReason::Stop),
+            _ => return None,
+        };
+        let at = if at.index == Index(0) { Mark::at(alloc.indexes.modify, alloc.modify_time) } else { at };
+        Some(RunEnd { outcome, at, alloc: alloc.id.clone() })
+    }
+
+    fn runs_of_parent(&mut self, child: &Job, state: &State) -> Option<&mut ParentRuns> {
+        let parent = child.parent().filter(|parent| state.job(parent).is_some() && self.covers(parent))?;
+        Some(self.job_mut(&parent).runs.get_or_insert_default())
+    }
+
+    /// Notes whether a scheduled launch was late.
+    pub fn note_launch(&mut self, act: &Act) {
+        let Action::Job(JobTarget { parent: Some(parent), .. }, action) = &act.action else { return };
+        let late_by = match action {
+            JobAction::Launched => None,
+            JobAction::LaunchedLate { seconds } => Some(*seconds),
+            _ => return,
+        };
+        if self.covers(parent) && self.job(parent).runs().late_by != late_by {
+            self.job_mut(parent).runs.get_or_insert_default().late_by = late_by;
+        }
+    }
+
+    /// Notes that a child has begun or ceased to be live.
+    pub(super) fn child_changed(&mut self, child: &Job, is_live: bool, state: &State) {
+        let now = self.now;
+        let Some(runs) = self.runs_of_parent(child, state) else { return };
+        if child.is_parent() {
+            runs.schedules.retain(|schedule| *schedule != child.key);
+            runs.schedules.extend(is_live.then(|| child.key.clone()));
+            return;
+        }
+        runs.live = if is_live { runs.live + 1 } else { runs.live.saturating_sub(1) };
+        let had_launch = runs.live_launch.is_some();
+        if is_live && !child.dispatched {
+            runs.live_launch.get_or_insert_with(|| child.key.clone());
+        } else if let Some(parent) = child.parent().filter(|_| runs.live_launch.as_ref() == Some(&child.key)) {
+            let live = state.children(&parent).filter(|child| child.status != "dead");
+            runs.live_launch = live.min_by_key(|child| child.indexes.create).map(|child| child.key.clone());
+        }
+        if had_launch != runs.live_launch.is_some() {
+            runs.overlap_changed = Some(now);
+        }
+    }
+
+    /// Notes how a batch job has ended, if it has. A job can be noted more than once.
+    pub(super) fn note_run_end(&mut self, job: &Job, state: &State) {
+        let Some(end) = self.run_end(job, state).filter(|_| !job.stop) else { return };
+        if job.parent_id.is_empty() {
+            self.job_mut(&job.key).ended = Some(Box::new(end));
+            return;
+        }
+        let launch = job.indexes.create;
+        let group = state.alloc(&end.alloc).map(|alloc| (*alloc.task_group).into()).unwrap_or_default();
+        self.changes.jobs.extend(job.parent());
+        let Some(runs) = self.runs_of_parent(job, state) else { return };
+        if end.outcome == RunOutcome::Succeeded {
+            runs.last_success = runs.last_success.max(launch);
+            runs.failing.take_if(|failing| failing.last.launch <= launch);
+            runs.last_failed.take_if(|failed| failed.launch == launch);
+            return;
+        }
+        let run = ChildRun { child: job.key.clone(), launch, group, end };
+        if runs.last_failed.as_ref().is_none_or(|failed| failed.launch <= launch) {
+            runs.last_failed = Some(run.clone());
+        }
+        match &mut runs.failing {
+            _ if launch < runs.last_success => {}
+            Some(failing) => {
+                failing.count += usize::from(failing.last.launch != launch);
+                if failing.last.launch <= launch {
+                    failing.last = run;
+                }
+            }
+            None => runs.failing = Some(FailedRuns { since: run.end.at, first_launch: launch, count: 1, last: run }),
+        }
+    }
+
+    /// A run that is live began with its first live allocation. One that has ended may have been collected since.
+    pub(super) fn last_overlap_change(&self, job: &Job, state: &State) -> Option<Mark> {
+        match &self.job(&job.key).runs().live_launch {
+            Some(child) => {
+                let has_finished_before = state.allocs_of(child).any(|alloc| alloc.client_status == "complete");
+                let live = state.allocs_of(child).filter(|alloc| has_finished_before && !alloc.is_terminal());
+                live.map(|alloc| self.alloc(&alloc.id).placed).min_by_key(|at| at.index)
+            }
+            None => {
+                let last = state.children(&job.key).max_by_key(|child| child.indexes.create);
+                let ended = last.and_then(|last| state.allocs_of(&last.key).max_by_key(|alloc| alloc.modify_time));
+                Some(ended.map_or(self.now, |alloc| Mark::at(alloc.indexes.modify, alloc.modify_time)))
+            }
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! How one task has fared. The task of a replacement takes over the record of the task before it.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use jiff::SignedDuration;
+
+use super::Mark;
+use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
+use super::runs::FailedTaskFacts;
+use super::thresholds::{SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, UNRELATED_FAILURES};
+use crate::acts::tasks::{
+    ClientMessage, Interruption, RestartReason, TaskFailure, TaskNews, TaskReader, TaskStep, TaskWait,
+};
+use crate::acts::trouble::Trouble;
+use crate::entry::body::task_events::TaskState;
+use crate::rows::Row;
+use crate::types::Index;
+
+#[derive(Clone, Debug, Default)]
+pub struct TrackedTask {
+    pub name: Box<str>,
+    /// In this allocation, for any reason.
+    pub restarts: u64,
+    pub running_since: Option<Mark>,
+    pub waiting: Option<Box<TemplateWait>>,
+    /// Set while the client calls it pending.
+    pub pending: Option<TaskWait>,
+    /// The last run that did not fail.
+    pub good: Option<TaskRun>,
+    pub run: Option<Box<FailureRun>>,
+    /// In this allocation, not only in those before it.
+    pub has_failed_here: bool,
+    /// The restarts in this allocation whose reasons are known.
+    pub restart_history: Option<Box<RestartHistory>>,
+    /// What the client said when it began to stop the task at its work.
+    pub killed: Option<ClientMessage>,
+    /// Why the client called the task's allocation unhealthy.
+    pub unhealthy: Option<ClientMessage>,
+    /// When the task's last steady run ended, in this allocation or an earlier one.
+    pub(super) down_since: Option<Mark>,
+    /// What ended the last run, until the task is started again.
+    trigger: Option<Box<RestartTrigger>>,
+    reader: TaskReader,
+    /// By the client's clock.
+    started: i64,
+    signal: Option<Box<Signal>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Signal {
+    reported: Mark,
+    /// By the client's clock.
+    sent: i64,
+}
+
+#[derive(Clone, Debug)]
+pub struct TemplateWait {
+    pub since: Mark,
+    pub message: ClientMessage,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct TaskRun {
+    pub started: Mark,
+    /// The entry that placed its allocation.
+    pub placed: Index,
+    /// `None` for the time before the client's oldest event, in which the task may have run.
+    pub lasted: Option<SignedDuration>,
+}
+
+/// Failures of a task without a steady run between them.
+#[derive(Clone, Debug)]
+pub struct FailureRun {
+    pub first: Mark,
+    pub count: usize,
+    /// The last failure.
+    pub failure: TaskFailure,
+    /// The last failure without the secrets of the job.
+    pub trouble: Trouble,
+    /// The version of the job that had the last failure.
+    pub version: u64,
+    /// The time of the last failure, by the client's clock.
+    pub latest: i64,
+    /// The run that ended with the first failure.
+    pub first_attempt: Option<TaskRun>,
+    /// The signal that the client sent just before the first failure.
+    pub signalled: Option<Mark>,
+    /// The longest run between two of the failures.
+    longest: SignedDuration,
+}
+
+impl FailureRun {
+    /// `job` shows what is secret in the client's message.
+    pub(super) fn word(&mut self, job: impl FnOnce() -> Option<Rc<Row>>) {
+        self.trouble = Trouble::of_failure(&self.failure, job);
+    }
+
+    /// What the client said of the last failure, without secrets.
+    pub fn message(&self) -> Option<&str> {
+        self.trouble.message()
+    }
+
+    pub fn facts(&self, task: &str) -> FailedTaskFacts {
+        FailedTaskFacts { task: task.to_owned(), trouble: self.trouble.clone() }
+    }
+
+    /// How long the task must run to show that it does better than in these attempts.
+    pub fn steady_after(&self) -> SignedDuration {
+        self.longest.saturating_mul(3).clamp(STEADY_RUN, UNRELATED_FAILURES)
+    }
+}
+
+impl Trouble {
+    /// What the client said of a failure, if it said anything.
+    pub(crate) fn message(&self) -> Option<&str> {
+        let (Trouble::Killed { message } | Trouble::NotStarted { message, .. }) = self else { return None };
+        message.as_deref().filter(|message| !message.is_empty())
+    }
+}
+
+/// Where a task's events were read.
+#[derive(Clone, Copy)]
+pub struct EventContext<'c> {
+    /// If it is inexact, each event keeps its own time.
+    pub at: Mark,
+    pub placed: Mark,
+    pub version: u64,
+    pub job: &'c dyn Fn() -> Option<Rc<Row>>,
+}
+
+impl TrackedTask {
+    pub fn named(name: &str) -> Self {
+        TrackedTask { name: name.into(), ..TrackedTask::default() }
+    }
+
+    /// Reads a report of its client. Returns whether that shows that the task has run.
+    pub(super) fn read(&mut self, state: &TaskState<'_>, context: EventContext<'_>) -> bool {
+        let has_restarted = state.restarts > self.restarts;
+        (self.restarts, self.pending) = (state.restarts, TaskWait::of(state));
+        let mut has_run = false;
+        for news in self.reader.read(state) {
+            // The run that was last seen may have ended at any time among the events that are lost.
+            self.running_since.take_if(|_| has_restarted && news.step == TaskStep::Missed);
+            has_run |= matches!(news.step, TaskStep::Started | TaskStep::Missed);
+            let at =
+                if context.at.or_earlier { Mark::at(context.at.index, news.time).at_the_latest() } else { context.at };
+            self.note(news, &EventContext { at, ..context });
+        }
+        // The task's state decides whether it runs. Its events only explain.
+        if state.state == "running" {
+            self.waiting = None;
+            self.run.take_if(|run| run.failure.is_at_start() && self.running_since.is_none());
+        }
+        has_run
+    }
+
+    pub fn frequent_restarts(&self) -> Option<&UnrequestedRestarts> {
+        // Nomad counts a restart before the task starts again.
+        self.restart_history.as_ref()?.frequent(self.restarts.saturating_sub(self.trigger.is_some().into()))
+    }
+
+    /// Whether its last failure still counts, or a template blocks it.
+    pub fn has_trouble(&self, now: Mark) -> bool {
+        let is_over =
+            |run: &FailureRun| self.running_since.and_then(|since| now.elapsed(since)) >= Some(run.steady_after());
+        self.waiting.is_some() || self.run.as_deref().is_some_and(|run| !is_over(run))
+    }
+
+    /// When a running task will have run long enough since it failed. `version` is that of its allocation.
+    pub fn steady_from(&self, version: u64) -> Option<Mark> {
+        Some(self.running_since?.after(self.probation(version)?))
+    }
+
+    /// How long the task must run to show that it has recovered; `None` if it has nothing to show.
+    pub(super) fn probation(&self, version: u64) -> Option<Duration> {
+        // A task that could not start has recovered when it starts, and a new version may be the repair.
+        let is_in_doubt =
+            |run: &&FailureRun| !run.failure.is_at_start() && (self.has_failed_here || version <= run.version);
+        Some(self.run.as_deref().filter(is_in_doubt)?.steady_after().unsigned_abs())
+    }
+
+    /// Notes that a run has ended, for a reason other than that its work is done.
+    fn end_run(&mut self, attempt: Option<TaskRun>, at: Mark) {
+        let Some(attempt) = attempt else { return };
+        if self.down_since.is_none() || self.run.as_ref().is_none_or(|run| attempt.lasted >= Some(run.steady_after())) {
+            self.down_since = Some(at);
+        }
+    }
+
+    fn note(&mut self, TaskNews { time, step, is_final }: TaskNews, context: &EventContext<'_>) {
+        let since = |earlier: i64| SignedDuration::from_nanos(time.saturating_sub(earlier));
+        let (placed, lasted) = (context.placed.index, Some(since(self.started)));
+        let attempt = self.running_since.map(|started| TaskRun { started, placed, lasted });
+        match step {
+            TaskStep::Missed => {
+                (self.good, self.trigger) = (Some(TaskRun { started: context.placed, placed, lasted: None }), None);
+                self.down_since = None;
+            }
+            TaskStep::Started => {
+                (self.running_since, self.started, self.waiting, self.killed) = (Some(context.at), time, None, None);
+                if let Some(trigger) = self.trigger.take() {
+                    RestartHistory::add(&mut self.restart_history, *trigger, context.at);
+                }
+            }
+            TaskStep::Preparing => self.waiting = None,
+            TaskStep::Waiting(message) if attempt.is_none() => {
+                let since = self.waiting.as_ref().map_or(context.at, |wait| wait.since);
+                self.waiting = Some(Box::new(TemplateWait { since, message }));
+            }
+            TaskStep::Waiting(_) => {}
+            TaskStep::Unhealthy(message) => self.unhealthy = Some(message),
+            TaskStep::Signalled => self.signal = Some(Box::new(Signal { reported: context.at, sent: time })),
+            // A worker that exits with 0 and is restarted works as designed.
+            TaskStep::Failed(TaskFailure::CLEAN_EXIT)
+                if !is_final && (attempt.is_none() || lasted >= Some(SHORTEST_WORK)) =>
+            {
+                (self.running_since, self.run, self.good) = (None, None, attempt.or(self.good));
+                self.down_since = None;
+            }
+            // A hook can fail after the start, as when no server takes the task's services. The task runs on.
+            TaskStep::Failed(TaskFailure::Start { step, .. }) if attempt.is_some() && step == "task hook failed" => {}
+            TaskStep::Finished => {
+                (self.running_since, self.run, self.good) = (None, None, attempt.or(self.good));
+                self.down_since = None;
+            }
+            TaskStep::Interrupted(interruption) => {
+                self.end_run(attempt, context.at);
+                match interruption {
+                    Interruption::Restart(reason) => {
+                        self.trigger = Some(Box::new(RestartTrigger::new(reason, context.at)));
+                    }
+                    Interruption::Kill(message) => self.killed = Some(message),
+                    Interruption::Cleanup => {}
+                }
+                self.running_since = None;
+                let is_over = |run: &FailureRun| {
+                    run.count == 1
+                        || run.failure.is_at_start()
+                        || !self.has_failed_here
+                        || lasted >= Some(run.steady_after())
+                };
+                if attempt.is_some() && self.run.as_deref().is_none_or(is_over) {
+                    (self.run, self.good) = (None, attempt);
+                }
+            }
+            TaskStep::Failed(failure) => {
+                let signal = self.signal.take().filter(|signal| since(signal.sent) < SIGNAL_EFFECT);
+                let reason = match &failure {
+                    TaskFailure::Killed(message) if message.unredacted().starts_with("healthcheck") => {
+                        RestartReason::Check
+                    }
+                    _ => RestartReason::Crash,
+                };
+                self.end_run(attempt, context.at);
+                self.fail(failure, time, attempt, context);
+                if let Some(run) = self.run.as_deref().filter(|run| !run.failure.is_at_start()) {
+                    self.trigger = Some(Box::new(RestartTrigger::of_failure(reason, run, context.at)));
+                }
+                if let Some(run) = self.run.as_mut().filter(|run| run.count == 1 && attempt.is_some()) {
+                    run.signalled = signal.map(|signal| signal.reported);
+                }
+            }
+        }
+    }
+
+    fn fail(&mut self, failure: TaskFailure, time: i64, attempt: Option<TaskRun>, context: &EventContext<'_>) {
+        let lasted = attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        let goes_on = |run: &FailureRun| {
+            let is_same = failure.is_like(&run.failure);
+            lasted < if run.count == 1 && is_same { UNRELATED_FAILURES } else { run.steady_after() }
+                && failure.is_at_start() == run.failure.is_at_start()
+                && (is_same || run.version == context.version)
+        };
+        let earlier = self.run.take().filter(|run| goes_on(run));
+        let is_reworded = earlier.as_ref().is_none_or(|run| run.failure != failure || run.message().is_none());
+        let (version, latest) = (context.version, time);
+        let mut run = match earlier {
+            Some(run) => {
+                FailureRun { count: run.count + 1, longest: run.longest.max(lasted), failure, version, latest, ..*run }
+            }
+            None => FailureRun {
+                first: context.at,
+                count: 1,
+                trouble: Trouble::of_failure(&failure, || None::<Row>),
+                failure,
+                version,
+                latest,
+                first_attempt: attempt,
+                signalled: None,
+                longest: SignedDuration::ZERO,
+            },
+        };
+        if is_reworded {
+            run.word(context.job);
+        }
+        self.run = Some(Box::new(run));
+        (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);
+    }
+
+    /// What the task of a replacement starts with. `placed` and `stopped` are of the allocation that is replaced.
+    pub(super) fn handed_down(&self, placed: Index, stopped: Option<Mark>, at: Mark) -> Self {
+        let running = self.running_since.map(|started| TaskRun { started, placed, lasted: at.elapsed(started) });
+        let steady = running.filter(|now| self.run.as_ref().is_none_or(|run| now.lasted >= Some(run.steady_after())));
+        let run = self.run.clone().filter(|_| steady.is_none());
+        let down_since = stopped.into_iter().chain(self.down_since.filter(|_| steady.is_none())).reduce(Mark::earliest);
+        TrackedTask { name: self.name.clone(), good: steady.or(self.good), run, down_since, ..TrackedTask::default() }
+    }
+}

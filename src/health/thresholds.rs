@@ -1,0 +1,87 @@
+//! Every length of time by which raftscope judges health. `docs/doctor.md` states the ones that users can notice.
+
+use jiff::SignedDuration;
+
+const fn seconds(count: i64) -> SignedDuration {
+    SignedDuration::from_secs(count)
+}
+
+const fn minutes(count: i64) -> SignedDuration {
+    SignedDuration::from_mins(count)
+}
+
+/// A task must run at least this long to show that it works.
+pub const STEADY_RUN: SignedDuration = seconds(15);
+/// Failures that are further apart than this have nothing to do with each other.
+pub const UNRELATED_FAILURES: SignedDuration = minutes(10);
+/// A task that exits with 0 after this long has done some work. One that exits sooner may never have started.
+pub const SHORTEST_WORK: SignedDuration = seconds(3);
+/// A template that restarts its task less often than this does its work, as with a secret that is rotated.
+pub const ROUTINE_TEMPLATE_RESTARTS: SignedDuration = seconds(90);
+/// A signal explains an exit within this time.
+pub const SIGNAL_EFFECT: SignedDuration = seconds(10);
+/// The time of a task's next attempt is worth saying if it is at least this long after the failure.
+pub const LONG_RETRY_DELAY: SignedDuration = minutes(1);
+
+/// A difference between what a job wants and what works becomes a warning after this time.
+pub const WARN_AFTER: SignedDuration = seconds(90);
+/// A difference between what a job wants and what works becomes an error after this time.
+pub const FAIL_AFTER: SignedDuration = minutes(5);
+/// The scheduler may take this long to place or move an allocation if it has nothing else to do for the job.
+pub const TIME_TO_PLACE: SignedDuration = seconds(10);
+/// An allocation may take this long to be placed by a busy scheduler, and to start its first task.
+pub const TIME_TO_START: SignedDuration = minutes(1);
+/// If a start goes wrong within this time, its problem begins with that failure rather than with the request.
+pub const FIRST_ATTEMPT: SignedDuration = seconds(5);
+/// An allocation may take this long to start and to pass its first health checks.
+pub const TIME_TO_PASS_CHECKS: SignedDuration = seconds(30);
+/// An allocation may take this long to end after it was told to stop.
+pub const TIME_TO_STOP: SignedDuration = minutes(1);
+/// A client may take this long to deregister the services of an allocation that has ended.
+pub const TIME_TO_DEREGISTER: SignedDuration = seconds(10);
+/// An instance of a CSI plugin is unhealthy for up to this long while it starts.
+pub const PLUGIN_START: SignedDuration = minutes(1);
+/// A history lists shortfalls of one kind on one line if they are closer together than this.
+pub const SAME_SHORTFALL: SignedDuration = minutes(1);
+
+/// The leader may take this long to launch a periodic job.
+pub const TIME_TO_LAUNCH: SignedDuration = seconds(1);
+/// A new leader makes up for a missed launch within this time.
+pub const TIME_TO_CATCH_UP: SignedDuration = seconds(30);
+
+/// The rate of a job's evaluations is measured over this time.
+pub const FLOOD_WINDOW: SignedDuration = minutes(1);
+/// A token that is made for one run of a pipeline is used for a shorter time than this.
+pub const REGULAR_TOKEN_USE: SignedDuration = minutes(1);
+/// After this time, somebody has replaced an expired token, or does not need it.
+pub const EXPIRED_TOKEN_MEMORY: SignedDuration = minutes(24 * 60);
+/// The metrics count the leader elections of this period.
+pub const RECENT_ELECTIONS: SignedDuration = minutes(60);
+
+/// Within this time, garbage collection and the clients' short lists of events hide little.
+pub const RECENT_CHANGE: SignedDuration = minutes(30);
+/// A task that works for this long without a service does not need it.
+pub const SURVIVAL_WITHOUT_SERVICE: SignedDuration = minutes(5);
+/// A task that fails this long after a service was withdrawn has another reason.
+pub const WITHDRAWN_SERVICE_MEMORY: SignedDuration = minutes(60);
+/// An effect can be reported this long before or after its cause.
+pub const REPORT_DELAY: SignedDuration = minutes(1);
+/// Nodes that go down this close together have probably failed for one reason.
+pub const JOINT_LOSS: SignedDuration = minutes(1);
+/// An incident says how quickly its nodes went down if they did so within this time.
+pub const SUDDEN_LOSS: SignedDuration = minutes(10);
+
+/// When events of one kind form a series, and when that series is over.
+#[derive(Clone, Copy, Debug)]
+pub struct SeriesLimits {
+    /// Events that are further apart than this do not belong to one series.
+    pub longest_gap: SignedDuration,
+    /// A series is not over before this much time has passed without an event.
+    pub shortest_calm: SignedDuration,
+}
+
+pub const ELECTIONS: SeriesLimits = SeriesLimits { longest_gap: minutes(5), shortest_calm: minutes(1) };
+pub const NODE_FAILURES: SeriesLimits = SeriesLimits { longest_gap: minutes(10), shortest_calm: minutes(1) };
+pub const RESTARTS: SeriesLimits = SeriesLimits { longest_gap: minutes(30), shortest_calm: minutes(5) };
+pub const ROLLBACKS: SeriesLimits = SeriesLimits { longest_gap: minutes(60), shortest_calm: minutes(10) };
+pub const IDENTITY_CHANGES: SeriesLimits = SeriesLimits { longest_gap: minutes(24 * 60), shortest_calm: minutes(60) };

@@ -1,0 +1,119 @@
+//! What the acts in a ledger show of a job or a node, for the entries whose health an older schema did not record.
+//!
+//! They show who stopped, purged or scaled a job. They do not show what ran, so they never show that a job is healthy.
+
+use std::collections::HashMap;
+
+use super::LedgerFile;
+use crate::acts::job_changes::JobChange;
+use crate::acts::senders::Sender;
+use crate::acts::{Act, ActStanding, Action, Effect, JobAction, JobEdit, NodeAction, Subject, VersionSource};
+use crate::doctor::{HealthStanding, IdleAct, IdleReason, Mark};
+use crate::error::Error;
+use crate::history::Wanted;
+use crate::replay::range::{LogMoment, Range};
+use crate::types::{Index, JobKey};
+
+impl LedgerFile {
+    pub(super) fn standing_by_acts(&self, subject: &Subject, at: Index) -> Result<Option<HealthStanding>, Error> {
+        let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };
+        let span = self.event_span(&Range { since: None, until: Some(LogMoment::AtMost(at.0)) }, ())?;
+        let mut acts = Vec::new();
+        self.acts(&wanted, &span, &mut |page| {
+            acts.extend(page.into_iter().filter(|act| wanted.takes_act(act)));
+            Ok(())
+        })?;
+        acts.retain(|act| act.effect != Effect::Nothing && act.standing <= ActStanding::Unproven);
+        let (idle, start) = match subject {
+            Subject::Job(job) => job_course(job, &acts),
+            _ => (
+                None,
+                acts.iter().rfind(|act| matches!(act.action, Action::Node(_, NodeAction::Joined | NodeAction::Back))),
+            ),
+        };
+        let examined = self.first_examined()?;
+        let since = start.map(mark).filter(|start| start.index > examined.index).unwrap_or(examined.at_the_latest());
+        Ok(idle.or((!acts.is_empty()).then_some(HealthStanding::Unrecorded { since })))
+    }
+}
+
+fn mark(act: &Act) -> Mark {
+    Mark { index: act.at.index, time: act.at.time.map(|at| at.time), or_earlier: false }
+}
+
+/// Returns the job's standing if it runs nothing, and otherwise the act that last started it. The acts show that every
+/// count is 0 only if they include the registration.
+fn job_course<'a>(job: &JobKey, acts: &'a [Act]) -> (Option<HealthStanding>, Option<&'a Act>) {
+    let (mut idle, mut start, mut counts) = (None::<HealthStanding>, None, None);
+    for act in acts {
+        let was_zero = is_zero(counts.as_ref());
+        let Some(action) = act.on_job(job) else { continue };
+        follow_counts(&mut counts, &action);
+        let reason = match &*action {
+            JobAction::Stopped
+            | JobAction::Changed(JobEdit::Stopped, ..)
+            | JobAction::Version { made_by: VersionSource::Stop, .. } => IdleReason::Stopped,
+            JobAction::Purged => IdleReason::Purged,
+            JobAction::Collected => IdleReason::Collected,
+            JobAction::Registered(_) if is_zero(counts.as_ref()) => IdleReason::RegisteredWithZero,
+            JobAction::Changed(..) | JobAction::RegisteredOrUpdated(_) if was_zero && is_zero(counts.as_ref()) => {
+                IdleReason::HasZero
+            }
+            JobAction::Changed(..) | JobAction::ScaledTo(_) if is_zero(counts.as_ref()) => IdleReason::ScaledToZero,
+            JobAction::Changed(_, Some(changes)) | JobAction::Version { changes: Some(changes), .. }
+                if counts.is_none() && is_scaling_to_zero(changes) =>
+            {
+                IdleReason::GroupScaledToZero
+            }
+            JobAction::Registered(..)
+            | JobAction::ScaledTo(_)
+            | JobAction::RegisteredOrUpdated(..)
+            | JobAction::Changed(..)
+            | JobAction::Version { .. }
+            | JobAction::Restored { .. } => {
+                start = start.filter(|_| idle.take().is_none()).or(Some(act));
+                idle = None;
+                continue;
+            }
+            _ => continue,
+        };
+        let by = Some(&act.sender).filter(|sender| !matches!(sender, Sender::Unnamed | Sender::Server));
+        let own = HealthStanding::idle(reason, Some(IdleAct { at: mark(act), by: by.map(ToString::to_string) }));
+        idle = Some(idle.iter().fold(own, |own, earlier| own.after(earlier, true)));
+    }
+    (idle, start)
+}
+
+/// The count of each group.
+type GroupCounts = HashMap<String, i64>;
+
+fn is_zero(counts: Option<&GroupCounts>) -> bool {
+    counts.is_some_and(|counts| !counts.is_empty() && counts.values().all(|count| *count == 0))
+}
+
+/// `counts` is `None` while it is unknown.
+fn follow_counts(counts: &mut Option<GroupCounts>, action: &JobAction) {
+    match action {
+        JobAction::Registered(groups) | JobAction::RegisteredOrUpdated(groups) | JobAction::ScaledTo(groups) => {
+            *counts =
+                (!groups.is_empty()).then(|| groups.iter().map(|group| (group.name.clone(), group.count)).collect());
+        }
+        JobAction::Changed(_, Some(changes)) => {
+            for change in changes {
+                match (change, counts.as_mut()) {
+                    (JobChange::Count { group, to, .. }, Some(counts)) => _ = counts.insert(group.clone(), *to),
+                    (JobChange::Group { .. }, _) => *counts = None,
+                    _ => {}
+                }
+            }
+        }
+        JobAction::Changed(_, None) | JobAction::Restored { .. } => *counts = None,
+        _ => {}
+    }
+}
+
+fn is_scaling_to_zero(changes: &[JobChange]) -> bool {
+    let counts =
+        changes.iter().filter_map(|change| if let JobChange::Count { to, .. } = change { Some(*to) } else { None });
+    counts.max() == Some(0)
+}

@@ -1,0 +1,86 @@
+//! One outage is one problem, from the first lost task to the recovery.
+
+use super::*;
+
+fn of_job(evidence: &str, job: &str, options: &[&str]) -> Vec<Value> {
+    problems(evidence, &[&["--all", job], options].concat())
+}
+
+fn stages(problem: &Value) -> Vec<&str> {
+    problem["stages"].as_array().unwrap().iter().map(|stage| stage["check"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn the_id_and_the_start_outlast_every_symptom_and_the_repair() {
+    let [ended] = &of_job(VERDICTS, "morph", &[])[..] else { panic!("morph has had one outage") };
+    assert_eq!([&ended["since"]["index"], &ended["until"]["index"]], [121, 293]);
+    assert!(stages(ended).starts_with(&["task_failed", "crash_loop"]) && stages(ended).contains(&"unplaceable"));
+    for entry in ["125", "180", "230", "290"] {
+        let [open] = &of_job(VERDICTS, "morph", &["--until", entry])[..] else { panic!("at {entry}") };
+        assert_eq!([&open["id"], &open["since"]], [&ended["id"], &ended["since"]], "at {entry}");
+        assert_eq!(open["open"], true, "at {entry}");
+    }
+}
+
+#[test]
+fn an_outage_begins_with_the_kill_of_the_running_task() {
+    let all = problems(VAULT_NIGHT, &["--all"]);
+    for (job, since, minutes) in [("card-api", 894, 6), ("checkout", 926, 6), ("geo", 1344, 3)] {
+        let [own] = Vec::from_iter(all.iter().filter(|problem| problem["object"] == job))[..] else { panic!("{job}") };
+        assert_eq!([&own["since"]["index"], &own["shortfall"]["working"]], [since, 0], "{job}");
+        assert_eq!(own["shortfall"]["seconds"].as_i64().unwrap() / 60, minutes, "{job}");
+    }
+    for problem in all.iter().filter(|problem| problem["shortfall"].is_object()) {
+        assert!(problem["shortfall"]["seconds"].as_i64() <= problem["seconds"].as_i64(), "{problem}");
+    }
+}
+
+#[test]
+fn a_deployment_that_fails_in_an_outage_and_its_rollback_are_stages() {
+    let [ended] = &of_job(VERDICTS, "reverted", &[])[..] else { panic!("reverted has had one outage") };
+    assert!(stages(ended).contains(&"deployment_reverted"), "{ended}");
+    assert_eq!([&ended["since"]["index"], &ended["until"]["index"]], [115, 195]);
+    // The task runs again, and the rollback waits for its health check.
+    assert_eq!(of_job(VERDICTS, "reverted", &["--until", "215"]).len(), 1);
+    assert_eq!(names(&of_job(NIGHT_1, "checkout", &[])), ["deployment_failed checkout"]);
+}
+
+#[test]
+fn the_restarts_of_a_crash_loop_are_no_second_problem() {
+    for job in ["auth", "feed"] {
+        assert_eq!(names(&of_job("night-3/server.tar.gz", job, &[])), [format!("crash_loop {job}")]);
+    }
+}
+
+#[test]
+fn a_failed_deployment_whose_version_works_is_a_warning() {
+    let failed = problem("reports/unhealthy-but-running/raft.tar.gz", "deployment_failed invoices");
+    assert_eq!(failed["severity"], "warning");
+    says(&failed, "by healthy_deadline of 20s");
+}
+
+#[test]
+fn a_dead_node_is_a_warning_only_if_it_failed_alone_and_no_job_suffers() {
+    let severities = |evidence, node| {
+        let all = problems(evidence, &["--all"]);
+        let own = all.iter().filter(|problem| problem["check"] == "node_down" && problem["object"] == node);
+        Vec::from_iter(own.map(|problem| problem["severity"].clone()))
+    };
+    assert_eq!(severities(NIGHT_2, "birch"), ["warning"; 3]);
+    assert_eq!(severities(NIGHT_2, "cedar"), ["error"], "redis fits no other node");
+    assert_eq!(severities(VERDICTS, "b"), ["error"], "it was half of its pool");
+    assert_eq!(severities("fleet-60/raft.tar.zst", "worker-0002"), ["error"], "others failed with it");
+}
+
+#[test]
+fn a_task_that_runs_has_not_failed_whatever_its_last_events_say() {
+    let all = problems("reports/full-event-list/backup.snap", &[]);
+    assert!(all.iter().all(|problem| problem["object"] != "proxy" && problem["object"] != "edge"), "{:?}", names(&all));
+}
+
+#[test]
+fn a_reason_is_old_once_the_missing_volume_is_registered() {
+    let blocked = problem("reports/csi-blocked-after-register/raft.tar.gz", "unplaceable wiki");
+    says(&blocked, "before volume wiki-data was registered (entry 45)");
+    assert!(blocked["next"].as_str().unwrap().starts_with("nomad job eval"), "{blocked}");
+}
