@@ -28,6 +28,9 @@ const QUIET: &str = "telemetry {\ncollection_interval = \"10m\"\n}";
 /// The default network has an IPv6 address too, so two allocations could hold the same port.
 const NETWORK: &str = "host_network \"ipv4\" {\ncidr = \"127.0.0.1/32\"\n}";
 
+/// By default, a client cuts every `kill_timeout` to 30 seconds.
+const PATIENCE: &str = "max_kill_timeout = \"10m\"";
+
 pub struct ClientSpec {
     name: &'static str,
     datacenter: &'static str,
@@ -55,7 +58,7 @@ impl Client {
     pub fn start(&mut self, server: &Agent) {
         let ClientSpec { name, datacenter, class, pool, rack, disk } = self.spec;
         let more = &format!(
-            "datacenter = \"{datacenter}\"\n{QUIET}\nclient {{\n{NETWORK}\nservers = [\"127.0.0.1:{}\"]\n\
+            "datacenter = \"{datacenter}\"\n{QUIET}\nclient {{\n{NETWORK}\n{PATIENCE}\nservers = [\"127.0.0.1:{}\"]\n\
              node_class = \"{class}\"\nnode_pool = \"{pool}\"\nmeta {{\nrack = \"{rack}\"\ndisk = \"{disk}\"\n}}\n}}",
             server.ports.rpc
         );
@@ -84,7 +87,8 @@ impl Client {
 }
 
 pub fn start_server() -> Agent {
-    Agent::start_with(VERSION, &format!("{SERVER}\n{QUIET}\nclient {{\n{NETWORK}\nnode_class = \"{SERVER_CLASS}\"\n}}"))
+    let client = format!("client {{\n{NETWORK}\n{PATIENCE}\nnode_class = \"{SERVER_CLASS}\"\n}}");
+    Agent::start_with(VERSION, &format!("{SERVER}\n{QUIET}\n{client}"))
 }
 
 /// Returns when all are ready, in the order of [`CLIENTS`].

@@ -15,6 +15,7 @@ pub enum Kind {
     },
     Periodic {
         prohibit_overlap: bool,
+        seconds: u32,
     },
 }
 
@@ -89,6 +90,8 @@ pub struct GroupSpec {
     pub has_sidecar: bool,
     pub has_check: bool,
     pub survives_disconnect: bool,
+    /// The main task ignores the interrupt, and has a `kill_timeout` of this many seconds.
+    pub slow_stop: Option<i64>,
     pub static_port: Option<u16>,
     pub input: Option<Input>,
     pub restart: Restart,
@@ -171,7 +174,7 @@ impl JobSpec {
             Kind::System => "system",
             Kind::Batch { .. } | Kind::Periodic { .. } => "batch",
         });
-        if let Kind::Periodic { prohibit_overlap } = self.kind {
+        if let Kind::Periodic { prohibit_overlap, .. } = self.kind {
             job["Periodic"] = json!({"Spec": "*/20 * * * * * *", "Enabled": true, "ProhibitOverlap": prohibit_overlap});
         }
         let constraint = |left: &str, right: &str| json!([{"LTarget": left, "Operand": "=", "RTarget": right}]);
@@ -234,8 +237,7 @@ impl JobSpec {
             _ if spec.defect == Some(Defect::Crash) => "sleep 1; exit 1".to_owned(),
             Kind::Service | Kind::System => SLEEP.to_owned(),
             Kind::Worker => "exec sleep 12".to_owned(),
-            Kind::Batch { seconds } => format!("exec sleep {seconds}"),
-            Kind::Periodic { .. } => "exec sleep 3".to_owned(),
+            Kind::Batch { seconds } | Kind::Periodic { seconds, .. } => format!("exec sleep {seconds}"),
         };
         let input = match spec.defect {
             Some(Defect::MissingVariable) => Some(Input::Variable(format!("nomad/jobs/{}/{}", self.key.id, spec.name))),
@@ -243,12 +245,14 @@ impl JobSpec {
         };
         let needs_input = if input.is_some() { "[ -s $NOMAD_TASK_DIR/input ] || exit 4;" } else { "" };
         let switch = self.switch(site, "$scope");
+        let trap = if spec.slow_stop.is_some() { "trap '' INT TERM; " } else { "" };
         let script = format!(
-            "for scope in all $NODE $NOMAD_ALLOC_INDEX; do [ -e {switch} ] && sleep $(cat {switch}) && exit 3; done; \
+            "{trap}for scope in all $NODE $NOMAD_ALLOC_INDEX; do [ -e {switch} ] && sleep $(cat {switch}) && exit 3; done; \
              {needs_input} {work}"
         );
         let mut task = task(MAIN_TASK, &script);
         task["Env"] = json!({"NODE": "${node.unique.name}", "RELEASE": self.release.to_string()});
+        task["KillTimeout"] = json!(spec.slow_stop.map(|seconds| seconds * SECOND));
         task["Templates"] = input.iter().map(template).collect();
         match spec.defect {
             Some(Defect::MissingCommand) => task["Config"] = json!({"command": "/opt/missing/app"}),

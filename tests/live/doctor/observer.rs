@@ -4,6 +4,7 @@
 //! afterwards reports an earlier `X-Nomad-Index`, the sample is exactly the state at that write.
 
 use std::collections::HashMap;
+use std::time::UNIX_EPOCH;
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -84,6 +85,7 @@ impl<'a> Observer<'a> {
         Ok(Sample {
             index,
             time,
+            read_until: UNIX_EPOCH.elapsed().unwrap().as_nanos() as i64,
             is_exact: self.newest <= index,
             is_scheduler_paused: scheduler["SchedulerConfig"]["PauseEvalBroker"] == true,
             jobs: rows(jobs),

@@ -59,6 +59,10 @@ pub enum Act {
     StartClient(ClientNumber),
     Drain(ClientNumber),
     EndDrain(ClientNumber),
+    /// Drains the node of the job's first working allocation, with a deadline that kills it.
+    DrainNodeOf(JobNumber),
+    /// Undoes the last [`Act::DrainNodeOf`].
+    ReopenNode,
     SetEligible {
         client: ClientNumber,
         eligible: bool,
@@ -127,6 +131,10 @@ impl Plan {
         let targets = planner.add_jobs();
         let lasting = planner.add_lasting_faults();
         planner.add_faults(&targets);
+        planner.add_template_restarts();
+        planner.add_killed_runs();
+        planner.add_slow_stop();
+        planner.add_rollbacks();
         planner.add_activity(&lasting);
         planner.plan.steps.sort_by_key(|step| step.second);
         planner.plan
@@ -153,7 +161,7 @@ impl Planner {
         job.placement = Placement::Pool("all");
         job.groups[0] = GroupSpec { static_port: Some(TAKEN_PORT), has_sidecar: false, ..job.groups[0].clone() };
 
-        let periodic = Kind::Periodic { prohibit_overlap: self.one_in(2) };
+        let periodic = Kind::Periodic { prohibit_overlap: self.one_in(2), seconds: 3 };
         let batch = Kind::Batch { seconds: self.pick(&[5, 60, 900]) };
         let other = self.pick(&[Kind::Service, Kind::Worker, batch]);
         let targets = vec![
@@ -211,6 +219,7 @@ impl Planner {
                 has_sidecar: !job.is_batch() && self.one_in(5),
                 has_check: self.one_in(3),
                 survives_disconnect: self.one_in(5),
+                slow_stop: None,
                 static_port: has_port.then_some(8000 + (number * 2 + position) as u16),
                 input: self.one_in(3).then(|| Input::Variable(format!("nomad/jobs/{id}"))),
                 restart: self.pick(&[Restart::Forever, Restart::InBursts, Restart::Once]),
@@ -271,6 +280,80 @@ impl Planner {
         if let Some(repair) = fault.repair.filter(|_| self.one_in(3)) {
             let second = start + 30 + self.dice.below(70);
             self.at(second, repair);
+        }
+        self.sometimes_collect_garbage(start + 12, 10);
+    }
+
+    /// Garbage collection soon after a failure removes the evidence of it from the API.
+    fn sometimes_collect_garbage(&mut self, earliest: usize, one_in: usize) {
+        if self.one_in(one_in) {
+            let second = earliest + self.dice.below(8);
+            self.at(second, Act::CollectGarbage);
+        }
+    }
+
+    /// A job of one small group, for one particular fault.
+    fn add_small_job(&mut self, id: &str, kind: Kind) -> JobNumber {
+        let job = self.add_job("default", id, kind, false);
+        let groups = &mut self.plan.jobs[job].groups;
+        groups.truncate(1);
+        groups[0].count = groups[0].count.min(2);
+        job
+    }
+
+    /// A client waits 5 seconds for further changes before it renders a template, so the writes are further apart.
+    fn add_template_restarts(&mut self) {
+        let job = self.add_small_job("prices", Kind::Service);
+        self.plan.jobs[job].groups[0].input = Some(Input::Variable("nomad/jobs/prices".into()));
+        let (start, pause) = (self.dice.below(30), self.pick(&[9, 14, 22]));
+        for write in 0..1 + self.dice.below(5) {
+            self.at(start + write * pause, Act::WriteVariables(job));
+        }
+    }
+
+    fn add_killed_runs(&mut self) {
+        let periodic = Kind::Periodic { prohibit_overlap: false, seconds: 16 };
+        let kind = self.pick(&[Kind::Batch { seconds: 100 }, Kind::Batch { seconds: 900 }, periodic]);
+        let job = self.add_small_job("export", kind);
+        // None of these includes the server's node, where the controls run.
+        self.plan.jobs[job].placement =
+            self.pick(&[Placement::Class("general"), Placement::Datacenter("dc2"), Placement::Pool("edge")]);
+        let (start, is_drain) = (5 + self.dice.below(40), !self.one_in(3));
+        let kills = if kind == periodic { 1 + self.dice.below(3) } else { 1 };
+        for second in (start..).step_by(20).take(kills) {
+            if is_drain {
+                self.at(second, Act::DrainNodeOf(job));
+                self.at(second + 10, Act::ReopenNode);
+            } else {
+                self.at(second, Act::ReplaceAllocation(job));
+            }
+        }
+        self.sometimes_collect_garbage(start + 6, 3);
+    }
+
+    fn add_slow_stop(&mut self) {
+        let job = self.add_small_job("queue", Kind::Service);
+        self.plan.jobs[job].groups[0].slow_stop = Some(self.pick(&[30, 85, 85, 300]));
+        let act = match self.dice.below(6) {
+            0 | 1 => Act::Stop { job, purge: self.one_in(4) },
+            2 => Act::Scale { job, count: self.plan.jobs[job].groups[0].count - 1 },
+            3 => Act::ReplaceAllocation(job),
+            _ => Act::Deploy(job),
+        };
+        let second = self.dice.below(30);
+        self.at(second, act);
+    }
+
+    /// Each of these defects fails a deployment within seconds, so the rollback is done before the next attempt.
+    fn add_rollbacks(&mut self) {
+        let job = self.add_small_job("checkout", Kind::Service);
+        let spec = &mut self.plan.jobs[job];
+        (spec.rollout, spec.groups[0].restart) = (Rollout::Rolling { auto_revert: true }, Restart::Once);
+        let (start, attempts) = (self.dice.below(15), self.pick(&[1, 2, 3, 3]));
+        for second in (start..).step_by(36).take(attempts) {
+            let defect = self.pick(&[Defect::Crash, Defect::MissingCommand, Defect::FailingPrestart]);
+            self.at(second, Act::SetDefect(job, Some(defect)));
+            self.sometimes_collect_garbage(second + 12, 6);
         }
     }
 

@@ -47,6 +47,8 @@ impl fmt::Display for JobKey {
 pub struct Sample {
     pub index: u64,
     pub time: i64,
+    /// When the last table had been read. An inexact sample shows states between `time` and this.
+    pub read_until: i64,
     /// No table had changed after `index` when it was read.
     pub is_exact: bool,
     pub is_scheduler_paused: bool,
@@ -105,7 +107,9 @@ pub struct Job {
     pub status: String,
     pub stop: bool,
     pub version: u64,
+    pub submit_time: i64,
     pub create_index: u64,
+    pub job_modify_index: u64,
     pub periodic: Option<Periodic>,
     pub datacenters: Vec<String>,
     pub node_pool: String,
@@ -196,8 +200,25 @@ pub struct Allocation {
     pub node: String,
     pub client_status: String,
     pub desired_status: String,
+    pub client_description: String,
+    pub desired_description: String,
     pub next_allocation: String,
+    #[serde(rename = "FollowupEvalID")]
+    pub followup_evaluation: String,
+    pub deployment_status: Health,
+    pub create_index: u64,
+    pub create_time: i64,
+    pub modify_index: u64,
+    /// When the server last changed the allocation, or heard of a change.
+    pub modify_time: i64,
     pub task_states: BTreeMap<String, TaskState>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Health {
+    pub healthy: Option<bool>,
+    pub canary: bool,
 }
 
 impl Allocation {
@@ -227,7 +248,11 @@ impl Allocation {
 #[serde(default, rename_all = "PascalCase")]
 pub struct TaskState {
     pub state: String,
+    pub failed: bool,
     pub restarts: usize,
+    pub started_at: Option<String>,
+    pub finished_at: Option<String>,
+    pub last_restart: Option<String>,
     /// The last ten.
     pub events: Vec<TaskEvent>,
 }
@@ -266,7 +291,10 @@ pub struct TaskEvent {
     pub kind: String,
     pub time: i64,
     pub exit_code: i64,
+    pub signal: i64,
     pub fails_task: bool,
+    pub restart_reason: String,
+    pub kill_reason: String,
     pub display_message: String,
 }
 
@@ -282,6 +310,14 @@ pub struct Node {
     pub node_class: String,
     pub node_pool: String,
     pub meta: BTreeMap<String, String>,
+    pub events: Vec<NodeEvent>,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct NodeEvent {
+    pub message: String,
+    pub timestamp: String,
 }
 
 impl Node {
@@ -305,7 +341,10 @@ pub struct Deployment {
     pub job_version: u64,
     pub job_create_index: u64,
     pub create_index: u64,
+    pub create_time: i64,
+    pub modify_time: i64,
     pub status: String,
+    pub status_description: String,
     pub task_groups: BTreeMap<String, DeployedGroup>,
 }
 
@@ -342,6 +381,8 @@ pub struct Evaluation {
     #[serde(rename = "JobID")]
     pub job: String,
     pub status: String,
+    pub triggered_by: String,
+    pub create_time: i64,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]

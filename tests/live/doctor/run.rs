@@ -28,6 +28,8 @@ struct Run<'a> {
     observer: Observer<'a>,
     samples: Vec<Sample>,
     variable_writes: usize,
+    /// The client that [`Act::DrainNodeOf`] chose.
+    drained: Option<ClientNumber>,
 }
 
 /// Leaves the record and a copy of the raft directory in `dir`.
@@ -38,7 +40,8 @@ pub fn record(seed: u64, dir: &Path) {
     fs::create_dir(&site.switches).unwrap();
     let (clients, observer) = (cluster::start_clients(&server), Observer::new(&server));
     let mut acts: Vec<String> = jobs.iter().enumerate().map(|(number, job)| format!("job {number}: {job:?}")).collect();
-    let mut run = Run { server: &server, clients, site, jobs, observer, samples: Vec::new(), variable_writes: 0 };
+    let mut run =
+        Run { server: &server, clients, site, jobs, observer, samples: Vec::new(), variable_writes: 0, drained: None };
     run.warm_up(&late_jobs);
 
     let (start, mut steps) = (Instant::now(), steps.into_iter().peekable());
@@ -115,6 +118,11 @@ impl Run<'_> {
             Act::StartClient(client) => self.clients[client].start(self.server),
             Act::Drain(client) => self.put_node(client, "drain", json!({"DrainSpec": {"Deadline": 15 * SECOND}}))?,
             Act::EndDrain(client) => self.put_node(client, "drain", json!({"MarkEligible": true}))?,
+            Act::DrainNodeOf(job) => return self.drain_node_of(job),
+            Act::ReopenNode => {
+                let client = self.drained.take().ok_or("no node was drained")?;
+                return self.perform(&Act::EndDrain(client));
+            }
             Act::SetEligible { client, eligible } => {
                 let eligibility = if eligible { "eligible" } else { "ineligible" };
                 self.put_node(client, "eligibility", json!({"Eligibility": eligibility}))?;
@@ -197,6 +205,13 @@ impl Run<'_> {
     fn first_working(&self, job: JobNumber) -> Result<&str, String> {
         let first = self.working(job).into_iter().min_by_key(|allocation| &allocation.name);
         first.map(|allocation| allocation.id.as_str()).ok_or_else(|| "no allocation works".to_owned())
+    }
+
+    fn drain_node_of(&mut self, job: JobNumber) -> Outcome {
+        let position = |row: &&Allocation| self.clients.iter().position(|client| client.node == row.node);
+        let client = self.working(job).iter().find_map(position).ok_or("no allocation works")?;
+        self.drained = Some(client);
+        self.put_node(client, "drain", json!({"DrainSpec": {"Deadline": 2 * SECOND, "IgnoreSystemJobs": true}}))
     }
 
     fn kill_task(&self, allocation: &str) -> Outcome {
