@@ -334,6 +334,8 @@ impl Planner {
     fn add_slow_stop(&mut self) {
         let job = self.add_small_job("queue", Kind::Service);
         self.plan.jobs[job].groups[0].slow_stop = Some(self.pick(&[30, 85, 85, 300]));
+        // Nomad refuses a `kill_timeout` that is longer than the progress deadline.
+        self.plan.jobs[job].has_short_deadlines = false;
         let act = match self.dice.below(6) {
             0 | 1 => Act::Stop { job, purge: self.one_in(4) },
             2 => Act::Scale { job, count: self.plan.jobs[job].groups[0].count - 1 },
