@@ -35,6 +35,8 @@ pub enum Rollout {
     Rolling {
         auto_revert: bool,
     },
+    /// Without a progress deadline, the first unhealthy allocation fails the deployment, which is then reverted.
+    QuickRevert,
     Canary {
         auto_promote: bool,
     },
@@ -290,6 +292,7 @@ impl JobSpec {
             Rollout::Default => update = Value::Null,
             Rollout::NoDeployment => update["MaxParallel"] = json!(0),
             Rollout::Rolling { auto_revert } => update["AutoRevert"] = json!(auto_revert),
+            Rollout::QuickRevert => (update["AutoRevert"], update["ProgressDeadline"]) = (json!(true), json!(0)),
             Rollout::Canary { auto_promote } => {
                 (update["Canary"], update["AutoPromote"]) = (json!(1), json!(auto_promote))
             }

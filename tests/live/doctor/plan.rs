@@ -328,7 +328,7 @@ impl Planner {
                 self.at(second, Act::ReplaceAllocation(job));
             }
         }
-        self.sometimes_collect_garbage(start + 6, 3);
+        self.sometimes_collect_garbage(start + 8, 3);
     }
 
     fn add_slow_stop(&mut self) {
@@ -350,7 +350,7 @@ impl Planner {
     fn add_rollbacks(&mut self) {
         let job = self.add_small_job("checkout", Kind::Service);
         let spec = &mut self.plan.jobs[job];
-        (spec.rollout, spec.groups[0].restart) = (Rollout::Rolling { auto_revert: true }, Restart::Once);
+        (spec.rollout, spec.groups[0].restart) = (Rollout::QuickRevert, Restart::Once);
         let (start, attempts) = (self.dice.below(15), self.pick(&[1, 2, 3, 3]));
         for second in (start..).step_by(36).take(attempts) {
             let defect = self.pick(&[Defect::Crash, Defect::MissingCommand, Defect::FailingPrestart]);
