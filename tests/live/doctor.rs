@@ -6,15 +6,23 @@
 mod ailments;
 mod answer;
 mod cluster;
+mod conditions;
 mod counterparts;
 mod counts;
 mod history;
 mod jobs;
 mod judge;
 mod observer;
+mod outages;
 mod plan;
 mod record;
+mod reports;
 mod run;
+mod runs;
+mod spans;
+mod tasks;
+mod timeline;
+mod tolerances;
 mod verdict;
 
 use std::path::{Path, PathBuf};

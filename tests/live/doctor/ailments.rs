@@ -81,7 +81,7 @@ pub fn failed_runs(sample: &Sample, key: &JobKey) -> Option<usize> {
     (!runs.is_empty()).then(|| runs.iter().rev().take_while(has_failed).count())
 }
 
-fn shortfall(sample: &Sample, job: &Job) -> Option<Ailment> {
+pub fn shortfall(sample: &Sample, job: &Job) -> Option<Ailment> {
     let is_batch = job.kind == "batch";
     if is_batch && job.status == "dead" {
         return None;

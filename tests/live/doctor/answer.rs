@@ -1,11 +1,14 @@
 //! What `raftscope doctor --format json` says, as far as the judge reads it.
 
+use std::env;
 use std::path::Path;
 use std::process::Command;
 
+use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::record::JobKey;
+use super::timeline::Window;
 
 #[derive(Deserialize)]
 pub struct Answer {
@@ -13,11 +16,40 @@ pub struct Answer {
     pub problems: Vec<Problem>,
     #[serde(default)]
     pub incidents: Vec<Incident>,
+    pub condition: Option<Condition>,
+    pub healthy_since: Option<Mark>,
+    pub summary: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Condition {
+    Healthy,
+    RolledBack,
+    Deploying,
+    Starting,
+    Degraded,
+    Running,
+    Finished,
+    Failed,
+    Idle,
+    Warning,
+    Error,
 }
 
 #[derive(Deserialize)]
 pub struct Mark {
     pub index: u64,
+    /// Every entry of these logs has a time.
+    time: Timestamp,
+    #[serde(default)]
+    pub or_earlier: bool,
+}
+
+impl Mark {
+    pub fn nanos(&self) -> i64 {
+        self.time.as_nanosecond() as i64
+    }
 }
 
 #[derive(Deserialize)]
@@ -31,8 +63,26 @@ pub struct Problem {
     pub object: String,
     pub object_kind: String,
     pub since: Mark,
+    pub until: Option<Mark>,
+    pub seconds: Option<i64>,
+    pub shortfall: Option<Shortfall>,
+    #[serde(default)]
+    pub stages: Vec<Stage>,
     pub text: String,
     pub evidence: Evidence,
+}
+
+/// The fewest allocations that worked, and for how long in all.
+#[derive(Deserialize)]
+pub struct Shortfall {
+    pub working: usize,
+    pub wanted: usize,
+    pub seconds: i64,
+}
+
+#[derive(Deserialize)]
+pub struct Stage {
+    pub check: String,
 }
 
 #[derive(Default, Deserialize)]
@@ -49,10 +99,12 @@ pub struct Incident {
 }
 
 impl Answer {
-    pub fn ask(raft: &Path, index: u64) -> Result<Self, String> {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-        let output =
-            command.args(["doctor", "--format", "json", "--until", &index.to_string()]).arg(raft).output().unwrap();
+    /// Asks about one job, or about the whole cluster.
+    pub fn ask(raft: &Path, index: u64, job: Option<&JobKey>) -> Result<Self, String> {
+        let program = env::var_os("RAFTSCOPE_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_raftscope").into());
+        let mut command = Command::new(program);
+        command.args(["doctor", "--all", "--format", "json", "--until", &index.to_string()]);
+        let output = command.args(job.map(JobKey::to_string)).arg(raft).output().unwrap();
         if !matches!(output.status.code(), Some(0 | 1)) {
             return Err(format!("{}: {}", output.status, String::from_utf8_lossy(&output.stderr)));
         }
@@ -64,6 +116,10 @@ impl Answer {
         self.problems.iter().filter(|problem| problem.open)
     }
 
+    pub fn problems_of(&self, job: &JobKey) -> Vec<&Problem> {
+        self.problems.iter().filter(|problem| problem.job().as_ref() == Some(job)).collect()
+    }
+
     pub fn open_problems_of(&self, job: &JobKey) -> Vec<&Problem> {
         self.open_problems().filter(|problem| problem.job().as_ref() == Some(job)).collect()
     }
@@ -72,6 +128,18 @@ impl Answer {
 impl Problem {
     pub fn is_error(&self) -> bool {
         self.severity == "error"
+    }
+
+    pub fn first_check(&self) -> &str {
+        self.stages.first().map_or(&self.check, |stage| &stage.check)
+    }
+
+    pub fn has_had(&self, check: &str) -> bool {
+        self.check == check || self.stages.iter().any(|stage| stage.check == check)
+    }
+
+    pub fn span(&self, now: i64) -> Window {
+        Window { from: self.since.nanos(), to: self.until.as_ref().map_or(now, Mark::nanos) }
     }
 
     pub fn job(&self) -> Option<JobKey> {

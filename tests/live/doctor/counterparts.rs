@@ -2,20 +2,23 @@
 
 use std::collections::BTreeSet;
 
-use super::ailments::{ailment, failed_runs};
+use super::ailments::{ailment, failed_runs, shortfall};
 use super::answer::Problem;
 use super::cluster::SERVER_NODE;
 use super::history::{History, belongs_to};
-use super::record::{Allocation, Job, JobKey, SECOND, Sample};
-
-/// An error may outlast its counterpart by this time, so that it need not open and end with every restart.
-const GRACE: i64 = 10 * SECOND;
+use super::record::{Allocation, Job, JobKey, Sample};
+use super::reports;
+use super::tolerances::{GRACE, RESUMPTION, SHORTEST_RECOVERY};
 
 pub fn has_counterpart(history: History<'_>, problem: &Problem) -> bool {
+    if let Some(outcome) = reports::counterpart(history, problem) {
+        return outcome.is_ok();
+    }
     let now = history.now();
     match (problem.object_kind.as_str(), problem.job()) {
         (_, Some(key)) if problem.check == "wrong_count" => now.family(&key).iter().any(|job| is_miscounted(now, job)),
         (_, Some(key)) if problem.check == "duplicate_name" => now.family(&key).iter().any(|job| has_twins(now, job)),
+        (_, Some(key)) if problem.check == "deployment_failed" && works_in_its_version(history, &key) => false,
         (_, Some(key)) => history.within(GRACE).any(|moment| is_in_trouble(moment, &key)),
         ("node", _) => history.node(&problem.object).is_some_and(|node| {
             !node.is_ready() || !node.is_eligible() || failed_recently(history, |allocation| allocation.node == node.id)
@@ -62,6 +65,18 @@ fn is_in_trouble(history: History<'_>, key: &JobKey) -> bool {
             || failed_recently(history, |allocation| belongs_to(allocation, key)))
 }
 
+/// A failed deployment is only a warning once all wanted allocations work in its version.
+fn works_in_its_version(history: History<'_>, key: &JobKey) -> bool {
+    let works = |moment: History<'_>| {
+        let now = moment.now();
+        now.job(key).is_some_and(|job| {
+            let mut live = now.allocations_of(job).filter(|row| row.is_live());
+            shortfall(now, job).is_none() && live.all(|row| row.is_working() && row.job_version == job.version)
+        })
+    };
+    history.has_held(GRACE, &works) && !failed_recently(history, |allocation| belongs_to(allocation, key))
+}
+
 /// A system job that has lost its last node is not short, since no node should run it. It is down all the same.
 fn runs_nowhere(sample: &Sample, job: &Job) -> bool {
     job.kind == "system" && !sample.allocations_of(job).any(Allocation::is_working)
@@ -75,15 +90,15 @@ fn waits_for_template(allocation: &Allocation) -> bool {
 
 /// By the manual, a crash loop ends when the task has run three times as long as between its crashes, and for at least
 /// 15 seconds.
-fn failed_recently(history: History<'_>, fits: impl Fn(&Allocation) -> bool) -> bool {
+pub fn failed_recently(history: History<'_>, fits: impl Fn(&Allocation) -> bool) -> bool {
     let now = history.now();
-    history.failures(600 * SECOND, &fits).iter().any(|(name, times)| {
+    history.failures(RESUMPTION, &fits).iter().any(|(name, times)| {
         let Some(&last) = times.last() else { return false };
         let longest_gap = times.iter().zip(times.iter().skip(1)).map(|(earlier, later)| later - earlier).max();
         let successors = now.allocations.iter().filter(|row| fits(row) && row.name == *name && row.is_live());
         let starts =
             successors.flat_map(|row| row.task_states.values()).filter_map(|task| task.first_start_after(last));
-        now.time - starts.max().unwrap_or(last) <= (3 * longest_gap.unwrap_or(0)).max(15 * SECOND) + GRACE
+        now.time - starts.max().unwrap_or(last) <= (3 * longest_gap.unwrap_or(0)).max(SHORTEST_RECOVERY) + GRACE
     })
 }
 

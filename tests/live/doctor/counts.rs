@@ -3,11 +3,11 @@
 use std::ops::RangeInclusive;
 use std::sync::LazyLock;
 
-use regex_lite::Regex;
+use regex_lite::{Captures, Regex};
 
 use super::answer::Problem;
 use super::history::History;
-use super::record::{Allocation, Deployment, Job, Sample};
+use super::record::{Allocation, Deployment, Job, JobKey, Sample};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Measure {
@@ -57,9 +57,11 @@ static PHRASES: LazyLock<[(Measure, Regex); 5]> = LazyLock::new(|| {
         .map(|(measure, phrase)| (measure, Regex::new(&format!(r"\b{phrase}\b( in group (?<group>[\w-]+))?")).unwrap()))
 });
 
+/// The counts that describe the present.
 pub fn counts_in(text: &str) -> Vec<Count<'_>> {
     let counts = PHRASES.iter().flat_map(|(measure, pattern)| {
-        pattern.captures_iter(text).map(|found| Count {
+        let is_current = |found: &Captures<'_>| !text[..found.get(0).unwrap().start()].ends_with("at worst ");
+        pattern.captures_iter(text).filter(is_current).map(|found| Count {
             phrase: found.get(0).unwrap().as_str(),
             measure: *measure,
             part: found["part"].parse().unwrap(),
@@ -70,10 +72,46 @@ pub fn counts_in(text: &str) -> Vec<Count<'_>> {
     counts.collect()
 }
 
+/// What an ended problem says of its worst moment.
+#[derive(Debug, PartialEq)]
+pub struct LowestCount<'t> {
+    pub running: usize,
+    pub wanted: usize,
+    pub group: Option<&'t str>,
+}
+
+pub fn lowest_count_in(text: &str) -> Option<LowestCount<'_>> {
+    static PHRASE: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r"at worst (?:ran on )?(\d+) of (\d+) (?:running|nodes?)(?: in group ([\w-]+))?").unwrap()
+    });
+    let found = PHRASE.captures(text)?;
+    let group = found.get(3).map(|name| name.as_str());
+    Some(LowestCount { running: found[1].parse().unwrap(), wanted: found[2].parse().unwrap(), group })
+}
+
+/// The number in a phrase such as `restarted 4 times`.
+pub fn times_in(text: &str, verb: &str) -> Option<usize> {
+    let (_, rest) = text.split_once(&format!("{verb} "))?;
+    rest.split_once(" times")?.0.parse().ok()
+}
+
 impl Count<'_> {
     /// The error is what the API says instead. `is_only_problem` is false if the job has other open problems.
     pub fn check(&self, history: History<'_>, problem: &Problem, is_only_problem: bool) -> Result<(), String> {
-        let readings = self.readings(history, problem, is_only_problem);
+        self.compare(&self.readings(history, problem, is_only_problem))
+    }
+
+    /// Like [`Count::check`], for the summary of a job. `None` for a count that needs the evidence of a problem.
+    pub fn check_summary(&self, sample: &Sample, key: &JobKey) -> Option<Result<(), String>> {
+        let job = sample.job(key)?;
+        match self.measure {
+            Measure::Running => Some(self.compare(&[self.running(sample, job)])),
+            Measure::Nodes => Some(self.compare(&[self.nodes(sample, job)])),
+            _ => None,
+        }
+    }
+
+    fn compare(&self, readings: &[Reading]) -> Result<(), String> {
         if readings.iter().any(|reading| reading.part.contains(&self.part) && reading.whole == self.whole) {
             return Ok(());
         }
@@ -174,4 +212,16 @@ fn every_phrase_is_found() {
         (Measure::Restarts, 12, None, None),
     ];
     assert_eq!(found, expected);
+}
+
+#[test]
+fn counts_of_the_past_are_kept_apart() {
+    let text = "web restarted 4 times; at worst 1 of 3 running in group api";
+    assert_eq!(counts_in(text), []);
+    assert_eq!(lowest_count_in(text), Some(LowestCount { running: 1, wanted: 3, group: Some("api") }));
+    assert_eq!(
+        lowest_count_in("at worst ran on 0 of 1 node"),
+        Some(LowestCount { running: 0, wanted: 1, group: None })
+    );
+    assert_eq!((times_in(text, "restarted"), times_in(text, "rolled back")), (Some(4), None));
 }

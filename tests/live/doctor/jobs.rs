@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::record::{JobKey, MAIN_TASK, SECOND};
+use super::record::{JobKey, SECOND};
+use super::tasks::MAIN_TASK;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Kind {

@@ -7,6 +7,8 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::tasks::TaskState;
+
 /// Times and durations are in nanoseconds, as in the API.
 pub const SECOND: i64 = 1_000_000_000;
 
@@ -62,6 +64,19 @@ pub struct Sample {
 }
 
 impl Sample {
+    /// The latest time whose state the sample can show.
+    pub fn last_time(&self) -> i64 {
+        if self.is_exact { self.time } else { self.read_until }
+    }
+
+    pub fn job(&self, key: &JobKey) -> Option<&Job> {
+        self.jobs.iter().find(|job| job.is(&key.namespace, &key.id))
+    }
+
+    pub fn node(&self, name: &str) -> Option<&Node> {
+        self.nodes.iter().find(|node| node.name == name)
+    }
+
     /// The job and its children.
     pub fn family(&self, key: &JobKey) -> Vec<&Job> {
         self.jobs
@@ -123,6 +138,10 @@ impl Job {
         self.namespace == namespace && self.id == id
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.stop || self.task_groups.iter().all(|group| group.count == 0)
+    }
+
     /// A parent stands for its children.
     pub fn family_key(&self) -> JobKey {
         let id = if self.parent.is_empty() { &self.id } else { &self.parent };
@@ -182,9 +201,6 @@ pub struct Tally {
     pub dead: Option<i64>,
 }
 
-/// The name of the main task in every group.
-pub const MAIN_TASK: &str = "app";
-
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct Allocation {
@@ -235,67 +251,29 @@ impl Allocation {
         self.client_status == "running" && self.desired_status == "run"
     }
 
+    /// None of the test's jobs has a poststop task, which would be pending all the time.
     pub fn is_working(&self) -> bool {
-        self.is_running() && self.task_states.get(MAIN_TASK).is_some_and(|task| task.state == "running")
+        self.is_running() && self.task_states.values().all(|task| task.state != "pending")
+    }
+
+    pub fn has_failure(&self) -> bool {
+        self.task_states.values().any(|task| !task.failures().is_empty())
+    }
+
+    pub fn failed_at(&self, time: i64) -> bool {
+        self.task_states.values().any(|task| task.failures().contains(&time))
+    }
+
+    /// Whether the allocation has failed for good, or one of its tasks waits to be restarted after a failure.
+    pub fn is_down_after_failure(&self) -> bool {
+        let waits =
+            |task: &TaskState| task.failures().last().is_some_and(|last| task.first_start_after(*last).is_none());
+        self.is_failed_and_unreplaced() || (self.is_live() && self.task_states.values().any(waits))
     }
 
     pub fn is_failed_and_unreplaced(&self) -> bool {
         self.client_status == "failed" && self.next_allocation.is_empty()
     }
-}
-
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-pub struct TaskState {
-    pub state: String,
-    pub failed: bool,
-    pub restarts: usize,
-    pub started_at: Option<String>,
-    pub finished_at: Option<String>,
-    pub last_restart: Option<String>,
-    /// The last ten.
-    pub events: Vec<TaskEvent>,
-}
-
-impl TaskState {
-    pub fn first_start_after(&self, time: i64) -> Option<i64> {
-        self.events.iter().find(|event| event.kind == "Started" && event.time > time).map(|event| event.time)
-    }
-
-    /// When the task failed. An exit after a requested stop or restart is no failure, whatever its code.
-    pub fn failures(&self) -> Vec<i64> {
-        let (mut times, mut is_requested) = (Vec::new(), false);
-        for (position, event) in self.events.iter().enumerate() {
-            let is_failure = match event.kind.as_str() {
-                // The request may have been the event that dropped off the list.
-                "Terminated" => event.exit_code != 0 && !is_requested && (position > 0 || self.events.len() < 10),
-                "Restart Signaled" => event.display_message.contains("unhealthy"),
-                "Driver Failure" | "Setup Failure" | "Failed Validation" => true,
-                _ => event.fails_task && event.kind != "Not Restarting",
-            };
-            times.extend(is_failure.then_some(event.time));
-            match event.kind.as_str() {
-                "Killing" | "Restart Signaled" => is_requested = true,
-                "Started" => is_requested = false,
-                _ => {}
-            }
-        }
-        times
-    }
-}
-
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default, rename_all = "PascalCase")]
-pub struct TaskEvent {
-    #[serde(rename = "Type")]
-    pub kind: String,
-    pub time: i64,
-    pub exit_code: i64,
-    pub signal: i64,
-    pub fails_task: bool,
-    pub restart_reason: String,
-    pub kill_reason: String,
-    pub display_message: String,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -349,6 +327,14 @@ pub struct Deployment {
 }
 
 impl Deployment {
+    pub fn is_active(&self) -> bool {
+        !["successful", "failed", "cancelled"].contains(&self.status.as_str())
+    }
+
+    pub fn was_reverted(&self) -> bool {
+        self.status_description.contains(" - rolling back to ")
+    }
+
     pub fn unhealthy_group(&self) -> Option<(&String, &DeployedGroup)> {
         self.task_groups.iter().find(|(_, group)| group.healthy_allocs < group.wanted())
     }

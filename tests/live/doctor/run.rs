@@ -11,7 +11,8 @@ use super::cluster::{self, Client};
 use super::jobs::{Input, JobSpec, Site};
 use super::observer::Observer;
 use super::plan::{Act, ClientNumber, DURATION, JobNumber, Plan, Scope};
-use super::record::{Allocation, MAIN_TASK, Record, SECOND, Sample};
+use super::record::{Allocation, Record, SECOND, Sample};
+use super::tasks::MAIN_TASK;
 use crate::agent::{Agent, stdout_of, text};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use jiff::Timestamp;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
     /// `doctor` answers for the entry that it was asked about.
@@ -14,10 +16,29 @@ pub enum Rule {
     CountsAreTrue,
     ProblemsHaveIncidents,
     IdsAreStable,
+    /// An outage keeps its ID and its start through every symptom and its repair.
+    OutagesKeepTheirStart,
+    OneProblemPerOutage,
+    StartsAreTrue,
+    EndsAreTrue,
+    DurationsAreTrue,
+    /// `shortfall` has the fewest allocations that worked, and the time at that count.
+    ShortfallsAreTrue,
+    /// An ended problem has the fewest allocations that ran.
+    LowestCountsAreTrue,
+    ConditionsAreTrue,
+    HealthySinceIsTrue,
+    FindsRestarts,
+    FindsRollbacks,
+    FindsKilledRuns,
+    FindsSlowStops,
+    /// The API shows the restarts, rollbacks, unfinished runs and slow stops that are reported.
+    ReportsHaveCounterparts,
 }
 
 impl Rule {
-    const ALL: [Rule; 7] = [
+    /// Every run gives occasion to check these.
+    const COMMON: [Rule; 15] = [
         Rule::Answers,
         Rule::FindsAilments,
         Rule::ErrorsHaveCounterparts,
@@ -25,10 +46,40 @@ impl Rule {
         Rule::CountsAreTrue,
         Rule::ProblemsHaveIncidents,
         Rule::IdsAreStable,
+        Rule::OutagesKeepTheirStart,
+        Rule::OneProblemPerOutage,
+        Rule::StartsAreTrue,
+        Rule::EndsAreTrue,
+        Rule::DurationsAreTrue,
+        Rule::ShortfallsAreTrue,
+        Rule::ConditionsAreTrue,
+        Rule::HealthySinceIsTrue,
+    ];
+
+    /// These depend on faults or repairs that a run may lack.
+    const RARE: [Rule; 6] = [
+        Rule::LowestCountsAreTrue,
+        Rule::FindsRestarts,
+        Rule::FindsRollbacks,
+        Rule::FindsKilledRuns,
+        Rule::FindsSlowStops,
+        Rule::ReportsHaveCounterparts,
     ];
 }
 
-/// A run fails if it checks any rule less often.
+/// The error is the complaint.
+pub type Outcome = Result<(), String>;
+
+pub fn require(holds: bool, complaint: impl FnOnce() -> String) -> Outcome {
+    if holds { Ok(()) } else { Err(complaint()) }
+}
+
+/// A time of day for a complaint, in UTC.
+pub fn clock(time: i64) -> String {
+    Timestamp::from_nanosecond(time.into()).unwrap().strftime("%H:%M:%S%.1f").to_string()
+}
+
+/// A run fails if it checks a common rule less often.
 const FEWEST_CHECKS: usize = 5;
 
 #[derive(Clone, Copy, Default)]
@@ -56,7 +107,7 @@ impl Score {
 
 impl fmt::Display for Score {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Rule::ALL.into_iter().try_for_each(|rule| {
+        Rule::COMMON.into_iter().chain(Rule::RARE).try_for_each(|rule| {
             let Tally { checked, failed } = self.of(rule);
             writeln!(f, "  {rule:?}: {failed} of {checked} checks failed")
         })
@@ -76,7 +127,7 @@ struct Mismatch {
 }
 
 impl Verdict {
-    pub fn note(&mut self, rule: Rule, subject: &str, entry: u64, outcome: Result<(), String>) {
+    pub fn note(&mut self, rule: Rule, subject: &str, entry: u64, outcome: Outcome) {
         let tally = self.score.0.entry(rule).or_default();
         tally.checked += 1;
         let Err(complaint) = outcome else { return };
@@ -89,7 +140,7 @@ impl Verdict {
     }
 
     fn neglected_rules(&self) -> impl Iterator<Item = Rule> {
-        Rule::ALL.into_iter().filter(|rule| self.score.of(*rule).checked < FEWEST_CHECKS)
+        Rule::COMMON.into_iter().filter(|rule| self.score.of(*rule).checked < FEWEST_CHECKS)
     }
 
     pub fn is_pass(&self) -> bool {

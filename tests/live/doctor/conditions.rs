@@ -1,0 +1,114 @@
+//! Compares the verdict of `doctor JOB` with the API.
+
+use super::ailments::shortfall;
+use super::answer::{Answer, Condition};
+use super::counterparts::failed_recently;
+use super::history::{History, belongs_to};
+use super::outages::Outages;
+use super::record::{Allocation, Job, JobKey};
+use super::runs::{BatchRun, RunState, last_ended, runs};
+use super::timeline::Window;
+use super::tolerances::{LOG_LAG, SHORTEST_RECOVERY};
+use super::verdict::{Outcome, clock, require};
+
+/// The error says what contradicts the condition.
+pub fn condition(history: History<'_>, key: &JobKey, answer: &Answer) -> Outcome {
+    let condition = answer.condition.ok_or("it has no condition")?;
+    let outcome = contradiction(history, key, answer, condition);
+    outcome.map_err(|reason| format!("it is called {condition:?}, but {reason}"))
+}
+
+fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition: Condition) -> Outcome {
+    let (now, problems) = (history.now(), answer.open_problems_of(key));
+    let active = now.job(key).filter(|job| !job.is_idle()).ok_or("it is stopped, gone or at 0");
+    let is_all_clear = || require(problems.is_empty(), || "it has an open problem".into());
+    let has_run = |fits: &dyn Fn(&BatchRun<'_>) -> bool| last_ended(history, key).iter().any(fits);
+    match condition {
+        Condition::Error => require(problems.iter().any(|problem| problem.is_error()), || "no error is open".into()),
+        Condition::Warning => require(!problems.is_empty(), || "no problem is open".into()),
+        Condition::Idle => require(active.is_err(), || "it wants allocations".into()),
+        Condition::Healthy => is_all_clear().and(is_healthy(history, key, active?)),
+        Condition::RolledBack => {
+            require(history.deployments_of(key).iter().any(|row| row.was_reverted()), || "it never was".into())?;
+            is_all_clear().and(is_healthy(history, key, active?))
+        }
+        Condition::Deploying => {
+            let job = now.job(key).ok_or("it is gone")?;
+            let is_deploying = now.deployments.iter().any(|row| job.is(&row.namespace, &row.job) && row.is_active())
+                || now.has_evaluation(job, "pending")
+                || now.allocations_of(job).any(|row| row.is_live() && row.job_version != job.version);
+            require(is_deploying, || "no deployment, evaluation or old allocation is left".into())
+        }
+        Condition::Starting => {
+            let job = active?;
+            require(job.status != "dead" && is_short(history, job), || "nothing is left to start".into())?;
+            let is_down = |row: &Allocation| {
+                row.desired_status == "run" && row.job_version == job.version && row.is_down_after_failure()
+            };
+            require(!now.allocations_of(job).any(is_down), || "an allocation has failed".into())
+        }
+        Condition::Degraded => {
+            active?;
+            let is_degraded = now.family(key).iter().any(|job| is_short(history, job))
+                || failed_recently(history, |row| belongs_to(row, key));
+            require(is_degraded, || "everything works, and no task has failed lately".into())
+        }
+        Condition::Running => {
+            let is_under_way = runs(history, key).iter().any(|run| run.state == RunState::UnderWay)
+                || now.allocations.iter().any(|row| belongs_to(row, key) && !row.has_ended());
+            let is_batch = history.job(key).is_some_and(|job| job.kind == "batch");
+            require(is_batch && is_under_way, || "no run is under way".into())
+        }
+        Condition::Finished => {
+            let may_have_succeeded = |run: &BatchRun<'_>| match run.state {
+                RunState::Unknown => now.job(key).is_none(),
+                state => state == RunState::Succeeded,
+            };
+            is_all_clear()?;
+            require(has_run(&|run| run.job.parent.is_empty() && may_have_succeeded(run)), || {
+                format!("its runs are {:?}", Vec::from_iter(runs(history, key).iter().map(|run| run.state)))
+            })
+        }
+        Condition::Failed => require(has_run(&|run| run.may_be_unfinished()), || "its last run has not".into()),
+    }
+}
+
+fn is_short(history: History<'_>, job: &Job) -> bool {
+    job.periodic.is_none() && shortfall(history.now(), job).is_some()
+}
+
+fn is_healthy(history: History<'_>, key: &JobKey, job: &Job) -> Outcome {
+    let now = history.now();
+    if job.periodic.is_some() {
+        let last = last_ended(history, key);
+        return require(last.is_empty() || !last.iter().all(BatchRun::is_unfinished), || "its last run failed".into());
+    }
+    require(job.kind != "batch", || "it is a batch job".into())?;
+    if let Some(ailment) = shortfall(now, job) {
+        return Err(ailment.to_string());
+    }
+    let tasks = now.allocations_of(job).filter(|row| row.is_working()).flat_map(|row| row.task_states.values());
+    let mut recoveries = tasks.filter_map(|task| task.first_start_after(*task.failures().last()?));
+    let is_recent = |start: i64| now.time - start < SHORTEST_RECOVERY - LOG_LAG;
+    require(!recoveries.any(is_recent), || "a task has only just recovered from a crash".into())
+}
+
+/// For a service or a system job that is called healthy.
+pub fn healthy_since(history: History<'_>, key: &JobKey, answer: &Answer) -> Outcome {
+    let mark = answer.healthy_since.as_ref().ok_or("it has no healthy_since")?;
+    let (since, outages, restarts) = (mark.nanos(), Outages::new(history, key), history.restarts_of(key));
+    let complain = |reason: String| Err(format!("it is called healthy since {}, but {reason}", clock(since)));
+    if let Some(outage) = outages.certain.last().filter(|outage| outage.to > since + LOG_LAG) {
+        return complain(format!("it was short until {}", clock(outage.to)));
+    }
+    let works = |id: &str| history.now().allocations.iter().any(|row| row.id == id && row.is_working());
+    if let Some(restart) = restarts.iter().rfind(|one| one.time > since + LOG_LAG && works(&one.allocation.id)) {
+        return complain(format!("a task restarted at {}", clock(restart.time)));
+    }
+    let near = Window::around(since, LOG_LAG);
+    let is_near = |start: Option<i64>| start.is_some_and(|time| near.contains(time));
+    let has_reason = mark.or_earlier
+        || outages.timeline.may_be_short(near)
+        || restarts.iter().any(|restart| near.contains(restart.time) || is_near(history.start_after(restart)));
+    if has_reason { Ok(()) } else { complain("no outage ended and no task restarted then".into()) }
+}

@@ -1,0 +1,226 @@
+//! Compares the start, the end, the duration and the lowest count of a problem with the API.
+
+use std::ops::RangeInclusive;
+
+use super::answer::Problem;
+use super::counterparts::failed_recently;
+use super::counts::LowestCount;
+use super::history::{History, belongs_to};
+use super::outages::Outages;
+use super::record::{JobKey, SECOND, Sample};
+use super::timeline::{Standard, Stretch, Timeline, Window};
+use super::tolerances::{GRACE, LATE_START, LOG_LAG, RESUMPTION, ROUNDING};
+use super::verdict::{Outcome, clock, require};
+
+/// These checks are symptoms of an outage if their job is short.
+const SYMPTOMS: [&str; 9] = [
+    "allocs_lost",
+    "cannot_start",
+    "crash_loop",
+    "preempted",
+    "reschedules_exhausted",
+    "task_failed",
+    "template_waiting",
+    "too_few_running",
+    "unplaceable",
+];
+
+/// The checks that begin with the failure of a task.
+const TASK_FAILURES: [&str; 3] = ["cannot_start", "crash_loop", "task_failed"];
+
+/// Judges the problems of one service or system job.
+pub struct JobSpans<'r> {
+    history: History<'r>,
+    key: &'r JobKey,
+    outages: Outages<'r>,
+}
+
+impl<'r> JobSpans<'r> {
+    pub fn new(history: History<'r>, key: &'r JobKey) -> Self {
+        JobSpans { history, key, outages: Outages::new(history, key) }
+    }
+
+    fn span(&self, problem: &Problem) -> Window {
+        problem.span(self.history.now().time)
+    }
+
+    /// The certain outages that the problem covers for longer than a delay of the log would explain.
+    fn covered(&self, problem: &Problem) -> impl Iterator<Item = Window> {
+        let span = self.span(problem);
+        self.outages.certain.iter().copied().filter(move |outage| outage.overlap(span) > LOG_LAG)
+    }
+
+    /// Whether the problem says that it is an outage, or has to be one.
+    pub fn is_outage(&self, problem: &Problem) -> bool {
+        let is_stage = problem.open
+            && ["deployment_failed", "deployment_reverted"].contains(&problem.check.as_str())
+            && self
+                .outages
+                .surrounding(problem.since.nanos(), LOG_LAG, GRACE)
+                .is_some_and(|outage| outage.to == self.history.now().time);
+        problem.shortfall.is_some()
+            || is_stage
+            || (SYMPTOMS.contains(&problem.check.as_str()) && self.covered(problem).next().is_some())
+    }
+
+    pub fn start(&self, problem: &Problem) -> Outcome {
+        let (since, timeline) = (problem.since.nanos(), &self.outages.timeline);
+        let is_new_want = timeline.wants_change(Window { from: since - LATE_START - LOG_LAG, to: since });
+        let delay = if is_new_want { LATE_START + LOG_LAG } else { LOG_LAG };
+        if let Some(outage) = self.outages.surrounding(since, delay, 0) {
+            return Err(format!(
+                "it begins at {}, but the job has been short since {}",
+                clock(since),
+                clock(outage.from)
+            ));
+        }
+        // The failure of a canary can begin a problem before anything is missing.
+        let has_reason = timeline.may_be_short(Window { from: since - delay, to: since + delay })
+            || self.outages.failure_near(since).is_some();
+        require(has_reason, || format!("it begins at {}, when everything worked and no task failed", clock(since)))
+    }
+
+    pub fn end(&self, problem: &Problem) -> Outcome {
+        let Some(until) = problem.until.as_ref().map(|until| until.nanos()) else {
+            let now = self.history.now().time;
+            let goes_on = self.may_suffer(Window { from: now - GRACE, to: now })
+                || failed_recently(self.history, |row| belongs_to(row, self.key));
+            return require(goes_on, || "it is open, although the job has recovered".into());
+        };
+        if let Some(outage) = self.outages.surrounding(until, 0, LOG_LAG) {
+            return Err(format!("it ends at {}, within the outage that began at {}", clock(until), clock(outage.from)));
+        }
+        let is_timely = self.may_suffer(Window::around(until, LOG_LAG));
+        require(is_timely, || format!("it ends at {}, but the job had recovered before", clock(until)))
+    }
+
+    /// Whether the job may have been short, or had a failing allocation that it did not need, such as a canary.
+    fn may_suffer(&self, window: Window) -> bool {
+        let is_failing = |sample: &Sample| {
+            let mut rows = sample.allocations.iter().filter(|row| belongs_to(row, self.key));
+            rows.any(|row| row.desired_status == "run" && row.has_failure() && !row.is_working())
+        };
+        self.outages.timeline.may_be_short(window)
+            || self.history.gaps().any(|gap| gap.window().meets(window) && is_failing(gap.before))
+    }
+
+    pub fn shortfall(&self, problem: &Problem) -> Outcome {
+        let shortfall = problem.shortfall.as_ref().ok_or("it has no shortfall, although the job was short")?;
+        let (span, timeline) = (self.span(problem), &self.outages.timeline);
+        lowest(timeline, span, shortfall.working, shortfall.wanted)?;
+        let possible = time_at(timeline, span, shortfall.working, shortfall.wanted);
+        require(possible.contains(&(shortfall.seconds * SECOND)), || {
+            // An open problem gets longer with every moment, and one complaint is enough for it.
+            let side = if shortfall.seconds * SECOND < *possible.start() { "short" } else { "long" };
+            let (least, most) = (possible.start() / SECOND, possible.end() / SECOND);
+            let numbers = format!(": {} s, not {least} to {most} s", shortfall.seconds);
+            let numbers = if problem.open { "" } else { &numbers };
+            format!("its time at {} of {} is too {side}{numbers}", shortfall.working, shortfall.wanted)
+        })
+    }
+
+    pub fn lowest_running(&self, problem: &Problem, count: &LowestCount<'_>) -> Outcome {
+        let timeline = Timeline::new(self.history, self.key, Standard::Running, count.group);
+        let outcome = lowest(&timeline, self.span(problem), count.running, count.wanted);
+        outcome.map_err(|complaint| format!("{complaint}, in {:?}", problem.text))
+    }
+
+    /// Whether two problems of the job, both of them outages, are really two.
+    pub fn are_distinct(&self, one: &Problem, other: &Problem) -> Outcome {
+        let names = || format!("{} since {}", other.check, clock(other.since.nanos()));
+        if let Some(outage) = self.covered(one).find(|outage| self.covered(other).any(|same| same == *outage)) {
+            return Err(format!("the outage that began at {} is also {}", clock(outage.from), names()));
+        }
+        let first_failure = |problem: &Problem| {
+            let is_failure = TASK_FAILURES.iter().any(|check| problem.has_had(check));
+            self.outages.failure_near(problem.since.nanos()).filter(|_| is_failure)
+        };
+        let is_resumed = first_failure(one).zip(first_failure(other)).is_some_and(|(first, second)| {
+            let between = Window { from: first.time.min(second.time), to: first.time.max(second.time) };
+            first.is_alike(second)
+                && between.to - between.from < RESUMPTION
+                && !self.outages.timeline.wants_change(between)
+        });
+        require(!is_resumed, || format!("the same task failed in the same way in {}", names()))
+    }
+}
+
+fn may_be_at(stretch: &Stretch, present: usize, wanted: usize) -> bool {
+    stretch.may_be_short && stretch.present.contains(&present) && stretch.wanted.contains(&wanted)
+}
+
+/// The count must have occurred in the span, and no lower one.
+fn lowest(timeline: &Timeline, span: Window, present: usize, wanted: usize) -> Outcome {
+    let is_lower = |stretch: &&Stretch| stretch.is_surely_short && *stretch.present.end() < present;
+    if let Some(lower) = timeline.during(span.widened(-LOG_LAG)).find(is_lower) {
+        let (count, time) = (lower.present.end(), clock(lower.window.from));
+        return Err(format!("the lowest count is not {present} of {wanted}: it was {count} at {time}"));
+    }
+    let occurred = timeline.during(span.widened(LOG_LAG)).any(|stretch| may_be_at(stretch, present, wanted));
+    require(occurred, || format!("the count was never {present} of {wanted} in that time"))
+}
+
+/// The bounds of the time that the job spent at this count.
+fn time_at(timeline: &Timeline, span: Window, present: usize, wanted: usize) -> RangeInclusive<i64> {
+    let total = |fits: &dyn Fn(&Stretch) -> bool| -> i64 {
+        timeline.stretches.iter().filter(|stretch| fits(stretch)).map(|stretch| stretch.window.overlap(span)).sum()
+    };
+    let least = total(&|stretch| {
+        stretch.is_surely_short && stretch.present == (present..=present) && stretch.wanted == (wanted..=wanted)
+    });
+    let most = total(&|stretch| stretch.may_be_short && stretch.present.contains(&present));
+    (least - LOG_LAG - ROUNDING).max(0)..=most + LOG_LAG + ROUNDING
+}
+
+pub fn duration(history: History<'_>, problem: &Problem) -> Outcome {
+    require(problem.open == problem.until.is_none(), || "`open` contradicts `until`".into())?;
+    let span = problem.span(history.now().time);
+    // The clock variable is dated a little before its entry.
+    let margin = if problem.open { ROUNDING + LOG_LAG } else { ROUNDING };
+    let seconds = problem.seconds.ok_or("it has no duration")?;
+    require(span.from <= span.to + margin && (seconds * SECOND - (span.to - span.from)).abs() <= margin, || {
+        format!("{seconds} s is not the time from {} to {}", clock(span.from), clock(span.to))
+    })
+}
+
+/// Judges the start of a problem that is no outage. `None` if the API does not date that kind of problem.
+pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
+    let since = problem.since.nanos();
+    let is_timely = match problem.first_check() {
+        "node_down" => turns(history, since, |sample| node_is_down(sample, &problem.object)),
+        "scheduler_paused" => turns(history, since, |sample| sample.is_scheduler_paused),
+        check if TASK_FAILURES.contains(&check) => {
+            // A loaded client can take seconds to report a failure, and the problem may be dated by that report.
+            let is_known = |sample: &Sample, failure: i64| sample.allocations.iter().any(|row| row.failed_at(failure));
+            history.failures_of(&problem.job()?).iter().any(|failure| {
+                Window::around(since, LOG_LAG).contains(failure.time)
+                    || turns(history, since, |sample| is_known(sample, failure.time))
+            })
+        }
+        _ => return None,
+    };
+    Some(require(is_timely, || format!("it begins at {}, when nothing of the kind happened", clock(since))))
+}
+
+/// Judges the end of a problem that is no outage. `None` if the API does not date it.
+pub fn other_end(history: History<'_>, problem: &Problem) -> Option<Outcome> {
+    let until = problem.until.as_ref()?.nanos();
+    let is_timely = match problem.check.as_str() {
+        // The problem of a collected node lasts as long as a job suffers from its loss.
+        "node_down" if history.newest_first().all(|sample| sample.node(&problem.object).is_some()) => {
+            turns(history, until, |sample| !node_is_down(sample, &problem.object))
+        }
+        "scheduler_paused" => turns(history, until, |sample| !sample.is_scheduler_paused),
+        _ => return None,
+    };
+    Some(require(is_timely, || format!("it ends at {}, when nothing of the kind happened", clock(until))))
+}
+
+fn node_is_down(sample: &Sample, name: &str) -> bool {
+    sample.node(name).is_some_and(|node| ["down", "disconnected"].contains(&node.status.as_str()))
+}
+
+/// Whether something can have become true at this time.
+fn turns(history: History<'_>, time: i64, holds: impl Fn(&Sample) -> bool) -> bool {
+    history.gaps().any(|gap| gap.window().widened(LOG_LAG).contains(time) && !holds(gap.before) && holds(gap.after))
+}
