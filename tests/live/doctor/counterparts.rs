@@ -82,7 +82,7 @@ fn runs_nowhere(sample: &Sample, job: &Job) -> bool {
     job.kind == "system" && !sample.allocations_of(job).any(Allocation::is_working)
 }
 
-fn waits_for_template(allocation: &Allocation) -> bool {
+pub fn waits_for_template(allocation: &Allocation) -> bool {
     let mut last_events = allocation.task_states.values().filter_map(|task| task.events.last());
     allocation.is_live()
         && last_events.any(|event| event.kind == "Template" && event.display_message.contains("Missing"))

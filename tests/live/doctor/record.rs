@@ -256,10 +256,6 @@ impl Allocation {
         self.is_running() && self.task_states.values().all(|task| task.state != "pending")
     }
 
-    pub fn has_failure(&self) -> bool {
-        self.task_states.values().any(|task| !task.failures().is_empty())
-    }
-
     pub fn failed_at(&self, time: i64) -> bool {
         self.task_states.values().any(|task| task.failures().contains(&time))
     }

@@ -2,12 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use super::ailments::shortfall;
 use super::answer::Problem;
-use super::counterparts::failed_recently;
+use super::counterparts::{failed_recently, waits_for_template};
 use super::counts::LowestCount;
 use super::history::{History, belongs_to};
 use super::outages::Outages;
-use super::record::{JobKey, SECOND, Sample};
+use super::record::{Allocation, Deployment, Job, JobKey, SECOND, Sample};
 use super::timeline::{Standard, Stretch, Timeline, Window};
 use super::tolerances::{GRACE, LATE_START, LOG_LAG, RESUMPTION, ROUNDING};
 use super::verdict::{Outcome, clock, require};
@@ -74,10 +75,30 @@ impl<'r> JobSpans<'r> {
                 clock(outage.from)
             ));
         }
-        // The failure of a canary can begin a problem before anything is missing.
-        let has_reason = timeline.may_be_short(Window { from: since - delay, to: since + delay })
-            || self.outages.failure_near(since).is_some();
+        let has_reason = timeline.may_be_short(Window::around(since, delay)) || self.began_with_a_rollout(problem);
         require(has_reason, || format!("it begins at {}, when everything worked and no task failed", clock(since)))
+    }
+
+    /// A problem can begin before anything is missing: a canary fails or fits nowhere, or a new version is held up.
+    fn began_with_a_rollout(&self, problem: &Problem) -> bool {
+        let since = problem.since.nanos();
+        let began = |holds: &dyn Fn(&Sample, &Job) -> bool| {
+            turns(self.history, since, |sample| sample.job(self.key).is_some_and(|job| holds(sample, job)))
+        };
+        let deployment_became =
+            |status: &str| began(&|sample, job| sample.deployment_of(job).is_some_and(|row| row.status == status));
+        let is_submission = |row: &&Deployment| Window::around(since, LOG_LAG).contains(row.create_time);
+        match problem.first_check() {
+            "unplaceable" => began(&|sample, job| sample.has_evaluation(job, "blocked")),
+            "waiting_for_scheduler" => {
+                began(&|sample, job| sample.is_scheduler_paused && sample.has_evaluation(job, "pending"))
+            }
+            "deployment_failed" | "deployment_reverted" => deployment_became("failed"),
+            "deployment_paused" => deployment_became("paused"),
+            "deployment_stalled" => self.history.deployments_of(self.key).iter().any(is_submission),
+            "template_waiting" => began(&|sample, job| sample.allocations_of(job).any(waits_for_template)),
+            check => TASK_FAILURES.contains(&check) && self.outages.failure_near(since).is_some(),
+        }
     }
 
     pub fn end(&self, problem: &Problem) -> Outcome {
@@ -94,28 +115,33 @@ impl<'r> JobSpans<'r> {
         require(is_timely, || format!("it ends at {}, but the job had recovered before", clock(until)))
     }
 
-    /// Whether the job may have been short, or had a failing allocation that it did not need, such as a canary.
+    /// Whether the job may have been short, or had trouble with an allocation that it did not need, such as a canary.
     fn may_suffer(&self, window: Window) -> bool {
         let is_failing = |sample: &Sample| {
-            let mut rows = sample.allocations.iter().filter(|row| belongs_to(row, self.key));
-            rows.any(|row| row.desired_status == "run" && row.has_failure() && !row.is_working())
+            let Some(job) = sample.job(self.key).filter(|job| shortfall(sample, job).is_none()) else { return false };
+            let is_ailing = |row: &Allocation| {
+                row.desired_status == "run"
+                    && row.job_version == job.version
+                    && (row.is_down_after_failure() || waits_for_template(row))
+            };
+            sample.has_evaluation(job, "blocked") || sample.allocations_of(job).any(is_ailing)
         };
         self.outages.timeline.may_be_short(window)
             || self.history.gaps().any(|gap| gap.window().meets(window) && is_failing(gap.before))
     }
 
     pub fn shortfall(&self, problem: &Problem) -> Outcome {
-        let shortfall = problem.shortfall.as_ref().ok_or("it has no shortfall, although the job was short")?;
+        let claim = problem.shortfall.as_ref().ok_or("it has no shortfall, although the job was short")?;
         let (span, timeline) = (self.span(problem), &self.outages.timeline);
-        lowest(timeline, span, shortfall.working, shortfall.wanted)?;
-        let possible = time_at(timeline, span, shortfall.working, shortfall.wanted);
-        require(possible.contains(&(shortfall.seconds * SECOND)), || {
+        lowest(timeline, span, claim.working, claim.wanted)?;
+        let possible = time_at(timeline, span, claim.working, claim.wanted);
+        require(possible.contains(&(claim.seconds * SECOND)), || {
             // An open problem gets longer with every moment, and one complaint is enough for it.
-            let side = if shortfall.seconds * SECOND < *possible.start() { "short" } else { "long" };
+            let side = if claim.seconds * SECOND < *possible.start() { "short" } else { "long" };
             let (least, most) = (possible.start() / SECOND, possible.end() / SECOND);
-            let numbers = format!(": {} s, not {least} to {most} s", shortfall.seconds);
+            let numbers = format!(": {} s, not {least} to {most} s", claim.seconds);
             let numbers = if problem.open { "" } else { &numbers };
-            format!("its time at {} of {} is too {side}{numbers}", shortfall.working, shortfall.wanted)
+            format!("its time at {} of {} is too {side}{numbers}", claim.working, claim.wanted)
         })
     }
 
