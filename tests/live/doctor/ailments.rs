@@ -69,7 +69,20 @@ pub fn duration(history: History<'_>, key: &JobKey) -> i64 {
             None => break,
         }
     }
-    history.now().time - since
+    history.now().time - recovery(history, key).map_or(since, |recovery| since.max(recovery))
+}
+
+/// When the job was last short, if it now works without any failure and its deployment is still running. The outage
+/// ended then, and the deployment gets the usual time to show that its new allocations are healthy.
+fn recovery(history: History<'_>, key: &JobKey) -> Option<i64> {
+    let now = history.now();
+    let job = now.job(key).filter(|job| now.deployment_of(job).is_some_and(|row| row.status == "running"))?;
+    let mut tasks = now.allocations_of(job).filter(|row| row.is_live()).flat_map(|row| row.task_states.values());
+    if shortfall(now, job).is_some() || tasks.any(|task| !task.failures().is_empty()) {
+        return None;
+    }
+    let is_short = |sample: &&Sample| sample.job(key).is_some_and(|job| shortfall(sample, job).is_some());
+    history.newest_first().find(is_short).map(|sample| sample.time)
 }
 
 /// How many of the newest finished runs of a batch job or parent failed in a row. `None` if none has finished.

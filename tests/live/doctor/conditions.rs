@@ -26,7 +26,12 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
     match condition {
         Condition::Error => require(problems.iter().any(|problem| problem.is_error()), || "no error is open".into()),
         Condition::Warning => require(!problems.is_empty(), || "no problem is open".into()),
-        Condition::Idle => require(active.is_err(), || "it wants allocations".into()),
+        Condition::Idle => {
+            let Ok(job) = active else { return Ok(()) };
+            // A system job for which no node is left wants nothing, like a service at 0.
+            require(job.kind == "system" && now.nodes_for(job).next().is_none(), || "it wants allocations".into())?;
+            require(!now.allocations_of(job).any(Allocation::is_running), || "an allocation runs".into())
+        }
         Condition::Healthy => is_all_clear().and(is_healthy(history, key, active?)),
         Condition::RolledBack => {
             require(history.deployments_of(key).iter().any(|row| row.was_reverted()), || "it never was".into())?;

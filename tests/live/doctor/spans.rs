@@ -53,12 +53,11 @@ impl<'r> JobSpans<'r> {
 
     /// Whether the problem says that it is an outage, or has to be one.
     pub fn is_outage(&self, problem: &Problem) -> bool {
-        let is_stage = problem.open
-            && ["deployment_failed", "deployment_reverted"].contains(&problem.check.as_str())
-            && self
-                .outages
-                .surrounding(problem.since.nanos(), LOG_LAG, GRACE)
-                .is_some_and(|outage| outage.to == self.history.now().time);
+        // A deployment's problem that outlasts the outage in which it began may be one of its own.
+        let span = self.span(problem);
+        let outage = self.outages.surrounding(span.from, LOG_LAG, LOG_LAG);
+        let is_stage = ["deployment_failed", "deployment_reverted"].contains(&problem.check.as_str())
+            && outage.is_some_and(|outage| outage.contains(span.to));
         problem.shortfall.is_some()
             || is_stage
             || (SYMPTOMS.contains(&problem.check.as_str()) && self.covered(problem).next().is_some())
