@@ -171,7 +171,7 @@ impl<'r> JobSpans<'r> {
 }
 
 fn may_be_at(stretch: &Stretch, present: usize, wanted: usize) -> bool {
-    stretch.may_be_short && stretch.present.contains(&present) && stretch.wanted.contains(&wanted)
+    present < wanted && stretch.may_be_short && stretch.present.contains(&present) && stretch.wanted.contains(&wanted)
 }
 
 /// The count must have occurred in the span, and no lower one.
