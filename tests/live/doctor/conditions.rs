@@ -1,7 +1,7 @@
 //! Compares the verdict of `doctor JOB` with the API.
 
 use super::ailments::shortfall;
-use super::answer::{Answer, Condition};
+use super::answer::{Answer, Condition, Mark};
 use super::counterparts::failed_recently;
 use super::history::{History, belongs_to};
 use super::outages::Outages;
@@ -25,7 +25,12 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
     let has_run = |fits: &dyn Fn(&BatchRun<'_>) -> bool| last_ended(history, key).iter().any(fits);
     match condition {
         Condition::Error => require(problems.iter().any(|problem| problem.is_error()), || "no error is open".into()),
-        Condition::Warning => require(!problems.is_empty(), || "no problem is open".into()),
+        Condition::Warning => {
+            let is_degraded = now.family(key).iter().any(|job| !job.stop && is_short(history, job))
+                || failed_recently(history, |row| belongs_to(row, key));
+            let has_reason = !problems.is_empty() || is_degraded || has_run(&|run| run.may_be_unfinished());
+            require(has_reason, || "no problem is open, everything works, and nothing has failed lately".into())
+        }
         Condition::Idle => {
             let Ok(job) = active else { return Ok(()) };
             // A system job for which no node is left wants nothing, like a service at 0.
@@ -52,18 +57,6 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
             };
             require(!now.allocations_of(job).any(is_down), || "an allocation has failed".into())
         }
-        Condition::Degraded => {
-            active?;
-            let is_degraded = now.family(key).iter().any(|job| is_short(history, job))
-                || failed_recently(history, |row| belongs_to(row, key));
-            require(is_degraded, || "everything works, and no task has failed lately".into())
-        }
-        Condition::Running => {
-            let is_under_way = runs(history, key).iter().any(|run| run.state == RunState::UnderWay)
-                || now.allocations.iter().any(|row| belongs_to(row, key) && !row.has_ended());
-            let is_batch = history.job(key).is_some_and(|job| job.kind == "batch");
-            require(is_batch && is_under_way, || "no run is under way".into())
-        }
         Condition::Finished => {
             let may_have_succeeded = |run: &BatchRun<'_>| match run.state {
                 RunState::Unknown => now.job(key).is_none(),
@@ -74,7 +67,6 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
                 format!("its runs are {:?}", Vec::from_iter(runs(history, key).iter().map(|run| run.state)))
             })
         }
-        Condition::Failed => require(has_run(&|run| run.may_be_unfinished()), || "its last run has not".into()),
     }
 }
 
@@ -88,7 +80,7 @@ fn is_healthy(history: History<'_>, key: &JobKey, job: &Job) -> Outcome {
         let last = last_ended(history, key);
         return require(last.is_empty() || !last.iter().all(BatchRun::is_unfinished), || "its last run failed".into());
     }
-    require(job.kind != "batch", || "it is a batch job".into())?;
+    require(job.status != "dead", || "it has ended".into())?;
     if let Some(ailment) = shortfall(now, job) {
         return Err(ailment.to_string());
     }
@@ -113,7 +105,8 @@ pub fn healthy_since(history: History<'_>, key: &JobKey, answer: &Answer) -> Out
     let near = Window::around(since, LOG_LAG);
     let is_near = |start: Option<i64>| start.is_some_and(|time| near.contains(time));
     let has_reason = mark.or_earlier
+        || answer.problems_of(key).iter().any(|problem| is_near(problem.until.as_ref().map(Mark::nanos)))
         || outages.timeline.may_be_short(near)
         || restarts.iter().any(|restart| near.contains(restart.time) || is_near(history.start_after(restart)));
-    if has_reason { Ok(()) } else { complain("no outage ended and no task restarted then".into()) }
+    if has_reason { Ok(()) } else { complain("no outage or problem ended and no task restarted then".into()) }
 }
