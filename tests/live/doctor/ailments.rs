@@ -69,7 +69,15 @@ pub fn duration(history: History<'_>, key: &JobKey) -> i64 {
             None => break,
         }
     }
-    history.now().time - recovery(history, key).map_or(since, |recovery| since.max(recovery))
+    history.now().time - recovery(history, key).into_iter().chain(current_attempt(history, key)).fold(since, i64::max)
+}
+
+/// When the oldest allocation of a batch job that has yet to start was placed. Each attempt gets the usual time.
+fn current_attempt(history: History<'_>, key: &JobKey) -> Option<i64> {
+    let now = history.now();
+    let runs = now.family(key).into_iter().filter(|job| job.kind == "batch");
+    let starting = runs.flat_map(|job| now.allocations_of(job)).filter(|row| row.is_live() && !row.is_working());
+    starting.map(|row| row.create_time).min()
 }
 
 /// When the job was last short, if it now works without any failure and its deployment is still running. The outage

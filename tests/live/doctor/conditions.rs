@@ -85,6 +85,8 @@ fn is_healthy(history: History<'_>, key: &JobKey, job: &Job) -> Outcome {
         return Err(ailment.to_string());
     }
     let tasks = now.allocations_of(job).filter(|row| row.is_working()).flat_map(|row| row.task_states.values());
+    // A requested restart does not continue an outage.
+    let tasks = tasks.filter(|task| task.events.last().is_none_or(|event| event.kind != "Restart Signaled"));
     let mut recoveries = tasks.filter_map(|task| task.first_start_after(*task.failures().last()?));
     let is_recent = |start: i64| now.time - start < SHORTEST_RECOVERY - LOG_LAG;
     require(!recoveries.any(is_recent), || "a task has only just recovered from a crash".into())

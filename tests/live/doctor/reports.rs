@@ -19,13 +19,16 @@ pub struct Finding {
     /// A problem must have had one of these checks. Any will do if there are none.
     checks: &'static [&'static str],
     must_be_open: bool,
+    /// A problem of any check may report the finding by naming this allocation.
+    allocation: Option<String>,
 }
 
 impl Finding {
     pub fn is_reported(&self, problems: &[&Problem]) -> Outcome {
         let reports = |problem: &&Problem| {
-            (problem.open || !self.must_be_open)
-                && (self.checks.is_empty() || self.checks.iter().any(|check| problem.has_had(check)))
+            let has_check = self.checks.is_empty() || self.checks.iter().any(|check| problem.has_had(check));
+            let names_it = self.allocation.as_ref().is_some_and(|id| problem.text.contains(&id[..8]));
+            (problem.open || !self.must_be_open) && (has_check || names_it)
         };
         require(problems.iter().any(reports), || format!("no problem says that {}", self.what))
     }
@@ -37,7 +40,8 @@ pub fn findings(history: History<'_>, key: &JobKey) -> Vec<Finding> {
     let is_active = history.now().job(key).is_some_and(|job| !job.is_idle());
     let restarts = |cause| is_active && has_lasted(&|moment| most_restarts(moment, key, cause) >= FREQUENT);
     let mut found = Vec::new();
-    let mut find = |rule, what, checks, must_be_open| found.push(Finding { rule, what, checks, must_be_open });
+    let mut find =
+        |rule, what, checks, must_be_open| found.push(Finding { rule, what, checks, must_be_open, allocation: None });
     if restarts(RestartCause::Template) {
         find(Rule::FindsRestarts, "a template keeps restarting a task", &["frequent_restarts"], false);
     }
@@ -51,9 +55,14 @@ pub fn findings(history: History<'_>, key: &JobKey) -> Vec<Finding> {
         find(Rule::FindsKilledRuns, "its last run was killed", &["run_unfinished", "runs_failing"], is_active);
     }
     let lingers = |row: &Allocation| history.has_held(SLOW_STOP + GRACE, &|moment| ignores_stop(moment.now(), &row.id));
-    if history.now().allocations.iter().any(|row| belongs_to(row, key) && lingers(row)) {
-        find(Rule::FindsSlowStops, "an allocation that was told to stop still runs", &["still_running"], true);
-    }
+    let lingering = history.now().allocations.iter().find(|row| belongs_to(row, key) && lingers(row));
+    found.extend(lingering.map(|row| Finding {
+        rule: Rule::FindsSlowStops,
+        what: "an allocation that was told to stop still runs",
+        checks: &["still_running"],
+        must_be_open: true,
+        allocation: Some(row.id.clone()),
+    }));
     found
 }
 

@@ -53,13 +53,7 @@ impl<'r> JobSpans<'r> {
 
     /// Whether the problem says that it is an outage, or has to be one.
     pub fn is_outage(&self, problem: &Problem) -> bool {
-        // A deployment's problem that outlasts the outage in which it began may be one of its own.
-        let span = self.span(problem);
-        let outage = self.outages.surrounding(span.from, LOG_LAG, LOG_LAG);
-        let is_stage = ["deployment_failed", "deployment_reverted"].contains(&problem.check.as_str())
-            && outage.is_some_and(|outage| outage.contains(span.to));
         problem.shortfall.is_some()
-            || is_stage
             || (SYMPTOMS.contains(&problem.check.as_str()) && self.covered(problem).next().is_some())
     }
 
@@ -84,17 +78,16 @@ impl<'r> JobSpans<'r> {
         let began = |holds: &dyn Fn(&Sample, &Job) -> bool| {
             turns(self.history, since, |sample| sample.job(self.key).is_some_and(|job| holds(sample, job)))
         };
-        let deployment_became =
-            |status: &str| began(&|sample, job| sample.deployment_of(job).is_some_and(|row| row.status == status));
-        let is_submission = |row: &&Deployment| Window::around(since, LOG_LAG).contains(row.create_time);
         match problem.first_check() {
-            "unplaceable" => began(&|sample, job| sample.has_evaluation(job, "blocked")),
+            // A system job that has lost its last node lacks nothing that Nomad wants, but it runs nowhere.
+            "unplaceable" => began(&|sample, job| {
+                let is_wanted = |row: &Allocation| row.is_live() && row.desired_status == "run";
+                sample.has_evaluation(job, "blocked")
+                    || (job.kind == "system" && !sample.allocations_of(job).any(is_wanted))
+            }),
             "waiting_for_scheduler" => {
                 began(&|sample, job| sample.is_scheduler_paused && sample.has_evaluation(job, "pending"))
             }
-            "deployment_failed" | "deployment_reverted" => deployment_became("failed"),
-            "deployment_paused" => deployment_became("paused"),
-            "deployment_stalled" => self.history.deployments_of(self.key).iter().any(is_submission),
             "template_waiting" => began(&|sample, job| sample.allocations_of(job).any(waits_for_template)),
             check => TASK_FAILURES.contains(&check) && self.outages.failure_near(since).is_some(),
         }
@@ -212,6 +205,22 @@ pub fn duration(history: History<'_>, problem: &Problem) -> Outcome {
 pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
     let since = problem.since.nanos();
     let is_timely = match problem.first_check() {
+        "deployment_failed" | "deployment_reverted" => {
+            let key = problem.job()?;
+            // A deployment can fail and be collected between two samples.
+            let may_have_failed = |sample: &Sample, row: &Deployment| {
+                sample.deployments.iter().find(|later| later.id == row.id).is_none_or(|later| later.status == "failed")
+            };
+            let mut gaps = history.gaps().filter(|gap| gap.window().widened(LOG_LAG).contains(since));
+            gaps.any(|gap| {
+                let is_new_failure = |row: &Deployment| {
+                    let before = gap.before.deployments.iter().find(|earlier| earlier.id == row.id);
+                    may_have_failed(gap.after, row) && before.is_none_or(|before| before.status != "failed")
+                };
+                let mut rows = gap.before.deployments.iter().chain(&gap.after.deployments);
+                rows.any(|row| row.namespace == key.namespace && row.job == key.id && is_new_failure(row))
+            })
+        }
         "node_down" => turns(history, since, |sample| node_is_down(sample, &problem.object)),
         "scheduler_paused" => turns(history, since, |sample| sample.is_scheduler_paused),
         check if TASK_FAILURES.contains(&check) => {
