@@ -198,12 +198,16 @@ impl Episode {
     }
 
     pub fn open_problem(&self) -> Option<Problem> {
-        let mut told = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
-        told.sort_by_key(|(_, stage)| (stage.latest.problem.severity, stage.check()));
+        let mut described = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
+        described.sort_by_key(|(_, stage)| (stage.latest.problem.severity, stage.check()));
         let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
-        let (position, lead) = told.first().copied().unwrap_or(most_telling);
-        let told = if told.is_empty() { vec![position] } else { told.iter().map(|(position, _)| *position).collect() };
-        let mut problem = self.problem(&lead.latest, told, self.supply.clone());
+        let (position, lead) = described.first().copied().unwrap_or(most_telling);
+        let described = if described.is_empty() {
+            vec![position]
+        } else {
+            described.iter().map(|(position, _)| *position).collect()
+        };
+        let mut problem = self.problem(&lead.latest, described, self.supply.clone());
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
             let known = &most_telling.1.worst.problem;
@@ -228,16 +232,16 @@ impl Episode {
         let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
         let mut ended = self.clone();
         ended.stages.retain(|stage| !stage.is_after(recovered));
-        let mut told = Vec::from_iter(ended.stages.iter().enumerate());
-        told.sort_by_key(|(_, stage)| stage.rank());
-        let (first, lead) = told.first().map(|(position, stage)| (*position, (*stage).clone()))?;
-        told.retain(|(position, stage)| *position == first || !stage.check().info().is_vague);
+        let mut described = Vec::from_iter(ended.stages.iter().enumerate());
+        described.sort_by_key(|(_, stage)| stage.rank());
+        let (first, lead) = described.first().map(|(position, stage)| (*position, (*stage).clone()))?;
+        described.retain(|(position, stage)| *position == first || !stage.check().info().is_vague);
         let until = recovered.or(lead.latest.last_seen).unwrap_or(now);
-        let told = told.into_iter().map(|(position, _)| position).collect();
+        let described = described.into_iter().map(|(position, _)| position).collect();
         for stage in &mut ended.stages {
             stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
         }
-        let mut problem = ended.problem(&lead.worst, told, self.fewest_running.clone());
+        let mut problem = ended.problem(&lead.worst, described, self.fewest_running.clone());
         (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
         if self.was_error() {
             problem.severity = ProblemSeverity::Error;
@@ -248,13 +252,13 @@ impl Episode {
         Some(problem)
     }
 
-    /// `told` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
-    fn problem(&self, lead: &Description, told: Vec<usize>, supply: Option<Supply>) -> Problem {
+    /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
+    fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
         let shown = |stage: &'_ Stage| if stage.until.is_some() { stage.worst.clone() } else { stage.latest.clone() };
         let mut problem =
             Problem { id: self.id.clone(), since: self.since, cause: self.cause.clone(), ..lead.problem.clone() };
         let mut wants_counts = lead.wants_counts;
-        for other in told.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(shown) {
+        for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(shown) {
             problem.evidence.add(other.problem.evidence);
             problem.links.needs = problem.links.needs.or(other.problem.links.needs);
             wants_counts |= other.wants_counts;
@@ -270,7 +274,7 @@ impl Episode {
             subject: lead.subject.clone(),
             is_outage: self.outages.is_some(),
             stages: stages.collect(),
-            told,
+            described,
             supply: supply.filter(|supply| supply.is_short() || wants_counts),
             others: None,
             is_collected: false,

@@ -18,7 +18,7 @@ pub(crate) struct ProblemFacts {
     /// In the order in which they first appeared.
     pub(super) stages: Vec<StageFacts>,
     /// The positions of the stages that the sentence describes, the most telling first.
-    pub(super) told: Vec<usize>,
+    pub(super) described: Vec<usize>,
     /// How much of the job runs, or ran at its worst.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) supply: Option<Supply>,
@@ -54,13 +54,13 @@ impl ProblemFacts {
     }
 
     fn sentence(&self, is_open: bool) -> String {
-        let told = Vec::from_iter(self.told.iter().filter_map(|position| self.stages.get(*position)));
-        let symptoms = Vec::from_iter(told.iter().map(|stage| self.stage_words(stage))).join("; it ");
+        let described = Vec::from_iter(self.described.iter().filter_map(|position| self.stages.get(*position)));
+        let symptoms = Vec::from_iter(described.iter().map(|stage| self.stage_words(stage))).join("; it ");
         let mut text = self.subject.clone();
         if let Some(start) = self.others.as_ref().and_then(|others| others.own_start) {
             text += &format!(" (since entry {start}, and other runs before it)");
         }
-        text += &match is_open && told.iter().all(|stage| stage.until.is_some()) {
+        text += &match is_open && described.iter().all(|stage| stage.until.is_some()) {
             true => format!(" runs again, but not yet steadily: it {symptoms}"),
             false => format!(" {symptoms}"),
         };

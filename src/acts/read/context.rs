@@ -140,7 +140,7 @@ impl ActReader<'_> {
         }
     }
 
-    /// `row` is the stored allocation, which stands in for a plan that is older than the log.
+    /// `row` is the stored allocation, which shows the order if its plan is older than the log.
     pub(super) fn take_stop_order(&mut self, id: &Id, row: Option<&Alloc>) -> StopOrder {
         self.stops.marked.remove(id);
         let stored = || {

@@ -160,11 +160,11 @@ impl<'t> ProblemText<'t> {
 
     /// A later stage of an outage can have a cause of its own.
     fn later_causes(&mut self, indent: usize, problem: &Problem) {
-        let mut told = Vec::from_iter(problem.cause.as_ref().map(|cause| cause.index));
+        let mut shown = Vec::from_iter(problem.cause.as_ref().map(|cause| cause.index));
         for stage in problem.stages.iter().filter(|stage| !problem.open || stage.until.is_none()) {
-            let is_news = |cause: &&ProblemCause| cause.index <= stage.since.index && !told.contains(&cause.index);
+            let is_news = |cause: &&ProblemCause| cause.index <= stage.since.index && !shown.contains(&cause.index);
             if let Some(cause) = stage.cause.as_ref().filter(is_news) {
-                told.push(cause.index);
+                shown.push(cause.index);
                 let (check, since) = (stage.check.replace('_', " "), self.mark(stage.since));
                 self.line(
                     indent,
