@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use super::checks::{CheckId, CheckRole};
 use super::facts::{OtherTargets, ProblemFacts, StageFacts};
@@ -220,7 +221,7 @@ impl Episode {
         let own_start =
             Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
         let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
-        if let Some(facts) = &mut problem.links.facts {
+        if let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) {
             facts.others = Some(others).filter(|others| others.count > 0 || own_start.is_some());
             facts.is_collected = self.collected.is_some();
         }
@@ -270,7 +271,7 @@ impl Episode {
             cause: stage.cause.clone(),
         });
         problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
-        problem.links.facts = Some(ProblemFacts {
+        problem.links.facts = Some(Arc::new(ProblemFacts {
             subject: lead.subject.clone(),
             is_outage: self.outages.is_some(),
             stages: stages.collect(),
@@ -278,7 +279,7 @@ impl Episode {
             supply: supply.filter(|supply| supply.is_short() || wants_counts),
             others: None,
             is_collected: false,
-        });
+        }));
         problem
     }
 }

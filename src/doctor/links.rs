@@ -2,6 +2,8 @@
 //!
 //! Ledgers store these types, so a new field needs a default.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use super::ProblemObject;
@@ -22,9 +24,10 @@ pub(crate) struct ProblemLinks {
     pub(super) is_in_past_tense: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lowest: Option<LowestCapacity>,
-    /// `None` for a wrong count, and for a problem that an older release stored as text.
+    /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the
+    /// facts, because a long log has many thousands of problems.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) facts: Option<ProblemFacts>,
+    pub(crate) facts: Option<Arc<ProblemFacts>>,
     /// The entry at which the doctor knew that the problem had ended, if that is not the entry at which it ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) closed: Option<Index>,
