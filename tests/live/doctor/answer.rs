@@ -80,6 +80,7 @@ pub struct Shortfall {
 #[derive(Deserialize)]
 pub struct Stage {
     pub check: String,
+    pub until: Option<Mark>,
 }
 
 #[derive(Default, Deserialize)]

@@ -128,6 +128,14 @@ impl Count<'_> {
         match self.measure {
             Measure::Running => jobs.map(|job| self.running(now, job)).collect(),
             Measure::Nodes => jobs.filter(|job| job.kind == "system").map(|job| self.nodes(now, job)).collect(),
+            // A problem whose symptoms have all ended describes a failure of the past.
+            Measure::Failing
+                if !problem.stages.is_empty() && problem.stages.iter().all(|stage| stage.until.is_some()) =>
+            {
+                let samples = history.newest_first().take_while(|sample| sample.time >= problem.since.nanos());
+                let then = samples.filter_map(|sample| Some((sample, sample.job(&problem.job()?)?)));
+                then.map(|(sample, job)| self.failing(sample, job, is_only_problem)).collect()
+            }
             Measure::Failing => jobs.map(|job| self.failing(now, job, is_only_problem)).collect(),
             Measure::Healthy if problem.evidence.deployments.is_empty() => {
                 jobs.filter_map(|job| history.deployment_of(job)).map(|row| self.healthy(row)).collect()
