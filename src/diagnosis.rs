@@ -70,6 +70,7 @@ pub fn diagnose(
             };
             let audit = record::audit(plan, replay, AuditOptions { prove, ..Default::default() }, with_doctor, notes)?;
             let (problems, complete) = (doctor.problems(replay.state()), audit.complete && doctor.is_complete());
+            doctor.forget_resolved();
             let report = DoctorReport::new(problems, &audit.faults, doctor.now(), complete, question.path);
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
             let answer = question.answer(report.suggesting_backups(&evidence), verdict, Some(replay))?;

@@ -342,6 +342,6 @@ impl Episodes {
     }
 
     pub fn forget_resolved(&mut self) {
-        self.resolved.clear();
+        self.resolved = Vec::new();
     }
 }
