@@ -327,7 +327,14 @@ impl Episodes {
         }
         for key in std::mem::take(&mut revisions.examined).union(&quoting) {
             let Some(episode) = self.open.get(key) else { continue };
-            let is_described = episode.example.is_some() && !quoting.contains(key);
+            if quoting.contains(key) {
+                revisions.outdated.insert(key.clone());
+            } else if revisions.outdated.contains(key)
+                && episode.example.as_ref().is_some_and(|own| targets.contains(own))
+            {
+                revisions.outdated.remove(key);
+            }
+            let is_described = episode.example.is_some() && !revisions.outdated.contains(key);
             if let Some(problem) =
                 if is_described { episode.open_problem() } else { self.describe(key, episode, cluster) }
             {

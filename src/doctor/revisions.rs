@@ -23,6 +23,8 @@ pub(super) struct Revisions {
     latest: BTreeMap<EpisodeKey, Problem>,
     /// The episodes that were examined since the last revision.
     pub examined: BTreeSet<EpisodeKey>,
+    /// The episodes that quote nodes which have changed since the episode's example was examined.
+    pub outdated: BTreeSet<EpisodeKey>,
 }
 
 impl Revisions {
@@ -35,6 +37,7 @@ impl Revisions {
 
     pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
         self.latest.remove(key);
+        self.outdated.remove(key);
         self.list.push(ProblemRevision { at, problem });
     }
 

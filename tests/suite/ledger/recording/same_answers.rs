@@ -97,6 +97,17 @@ fn every_job_has_the_same_verdict() {
     }
 }
 
+/// A node joins, which outdates the reason why a run of `pidle` fits nowhere. At entry 1476, another run joins its problem.
+#[test]
+fn a_reason_stays_old_when_another_run_shares_the_problem() {
+    let (log, ledger) = (fixture("disasters/frozen-leader-other-server.tar.xz"), TestLedger::new());
+    ledger.add(&[&log]);
+    for path in [&log, &ledger.path] {
+        let text = run(&["doctor", "--until", "1476", "pidle", path]).stdout;
+        assert!(text.contains("that reason is old"), "{text}");
+    }
+}
+
 #[test]
 fn of_a_night_with_incidents() {
     assert_same_answers("night-1/server.tar.gz");
