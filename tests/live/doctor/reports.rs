@@ -93,8 +93,10 @@ pub fn times(history: History<'_>, problem: &Problem) -> Option<Outcome> {
         "frequent_restarts" => {
             // A series that has ended leaves out the later restarts.
             let span = problem.span(history.now().time).widened(LOG_LAG);
-            let by_templates =
-                by_task(history, key, |one| one.cause == RestartCause::Template && span.contains(one.time));
+            // A restart certainly counts only when the task has started again.
+            let by_templates = by_task(history, key, |one| {
+                one.cause == RestartCause::Template && span.contains(one.time) && history.start_after(one).is_some()
+            });
             let least: usize = by_templates.into_iter().filter(|count| *count >= FREQUENT).sum();
             let most = by_task(history, key, |restart| restart.cause != RestartCause::Request).into_iter().sum();
             ("restarted", least.max(FREQUENT)..=most)
