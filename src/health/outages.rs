@@ -146,7 +146,7 @@ impl HealthRecord {
         let mut news = Vec::new();
         let outage = match &mut allocs.outage {
             Some(outage) if !outage.is_over(now) => {
-                // A shortfall that a loss makes worse is told from that loss on, so that the loss gets no earlier blame.
+                // A loss begins a new shortfall, so that it is not blamed for the time before it.
                 if outage.recovery.take().is_some() || (loss.is_some() && outage.shortfall.loss.is_none()) {
                     let next = Shortfall { from: now, until: None, fewest, has_varied: false, loss };
                     let last = std::mem::replace(&mut outage.shortfall, next);

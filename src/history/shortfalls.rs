@@ -63,7 +63,7 @@ fn mark(at: Stamp) -> Mark {
 }
 
 impl ShortfallLine {
-    /// The line as it stands at `now`; `None` for a shortfall that is only an ordinary start.
+    /// Returns the line with its length up to `now`, or `None` if the shortfall is only an ordinary start.
     fn listed(&self, now: Stamp) -> Option<Self> {
         let (from, end) = (mark(self.from), mark(self.until.unwrap_or(now)));
         let is_notable = self.loss.is_some() || end.elapsed(from) > Some(TIME_TO_START);

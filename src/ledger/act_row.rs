@@ -210,7 +210,7 @@ pub(super) struct ActRow {
     pub known: Option<Index>,
 }
 
-/// Reads the [`COLUMNS`]. Facts that a later release wrote may be unknown here; the text then stands in for them.
+/// Reads the [`COLUMNS`]. If a later release wrote facts that this one cannot read, the stored text is used.
 pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
     let text = |column: Column| row.get::<_, Option<String>>(column as usize).map(Option::unwrap_or_default);
     let index_at = |column: Column| row.get::<_, Option<i64>>(column as usize).map(|idx| idx.map(index));

@@ -122,7 +122,7 @@ impl<'e> Stall<'e> {
         let (probation, is_manual) = group
             .map(|group| (SignedDuration::from_nanos(group.min_healthy_time), group.has_manual_health))
             .unwrap_or_default();
-        // The time that a long outage took is no stall. A stall that is open keeps its start.
+        // A long outage does not count as a stall. An open stall keeps its start.
         let recovery = job.tracked.allocs.outage.as_ref().and_then(|outage| {
             Some(outage.recovery?.at).filter(|at| at.elapsed(outage.since) > Some(TIME_TO_PASS_CHECKS))
         });

@@ -93,7 +93,7 @@ impl<'t> OlderTable<'t> {
         self.stored.iter().map(|column| &*column.name).find(is_unknown).filter(|_| self.version >= WITH_EVENTS)
     }
 
-    /// `stored` is the name under which a query finds the file's table. `None` if there are no rows.
+    /// `stored` is the name by which queries refer to the table in the file. Returns `None` if there are no rows.
     pub fn rows(&self, conn: &Connection, stored: &str) -> Result<Option<TodaysRows>> {
         let table = &self.today.definition;
         let mut query = match self.derived {

@@ -68,7 +68,7 @@ mod tests {
         (seconds * SECOND as f64) as i64
     }
 
-    /// The server hears of each event half a second later.
+    /// Each event reaches the server half a second after it happens.
     fn allocation(number: usize, events: &[Event], now: f64) -> Value {
         let known: Vec<_> = events.iter().filter(|(_, time)| time + 0.5 <= now).collect();
         let state = if known.last().is_some_and(|(kind, _)| *kind == "Started") { "running" } else { "pending" };

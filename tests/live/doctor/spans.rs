@@ -201,7 +201,7 @@ pub fn duration(history: History<'_>, problem: &Problem) -> Outcome {
     })
 }
 
-/// Judges the start of a problem that is no outage. `None` if the API does not date that kind of problem.
+/// Judges the start of a problem other than an outage. Returns `None` if the API has no time for it.
 pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
     let since = problem.since.nanos();
     let is_timely = match problem.first_check() {
@@ -236,7 +236,7 @@ pub fn other_start(history: History<'_>, problem: &Problem) -> Option<Outcome> {
     Some(require(is_timely, || format!("it begins at {}, when nothing of the kind happened", clock(since))))
 }
 
-/// Judges the end of a problem that is no outage. `None` if the API does not date it.
+/// Judges the end of a problem other than an outage. Returns `None` if the API has no time for it.
 pub fn other_end(history: History<'_>, problem: &Problem) -> Option<Outcome> {
     let until = problem.until.as_ref()?.nanos();
     let is_timely = match problem.check.as_str() {

@@ -57,7 +57,7 @@ impl TaskState {
         self.events.iter().any(|event| event.kind == kind)
     }
 
-    /// An exit after a requested stop or restart is no failure, whatever its code.
+    /// An exit after a requested stop or restart does not count as a failure, whatever its code.
     pub fn failure_events(&self) -> Vec<&TaskEvent> {
         let (mut failures, mut is_requested) = (Vec::new(), false);
         for (position, event) in self.events.iter().enumerate() {
