@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::job_changes::JobChange;
 use super::node_changes::NodeChange;
+use super::node_facts::NodeFacts;
 use super::object::{ClusterObject, ObjectKind};
 use super::object_changes::ObjectChange;
 use super::placement::UnplacedGroup;
@@ -27,6 +28,8 @@ pub struct Act {
     pub(crate) standing: ActStanding,
     /// Other things whose history includes it.
     pub(crate) related: Vec<ObjectRef>,
+    /// The facts about the node, if the act is a request about a node that the evidence has.
+    pub(crate) node: Option<Box<NodeFacts>>,
 }
 
 /// Who has to ask for an event to see it.
@@ -553,7 +556,15 @@ pub(crate) struct Grants {
 
 impl Act {
     pub(crate) fn new(at: Stamp, sender: Sender, action: Action) -> Self {
-        Act { at, sender, action, effect: Effect::Applied, standing: ActStanding::Current, related: Vec::new() }
+        Act {
+            at,
+            sender,
+            action,
+            effect: Effect::Applied,
+            standing: ActStanding::Current,
+            related: Vec::new(),
+            node: None,
+        }
     }
 
     pub fn index(&self) -> Index {

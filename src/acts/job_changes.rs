@@ -29,6 +29,9 @@ pub(crate) enum JobChange {
         field: JobField,
         from: Option<String>,
         to: Option<String>,
+        /// The task that has the field, even if it is the only one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        task: Option<String>,
     },
     Block {
         within: Option<String>,
@@ -51,7 +54,7 @@ pub(crate) enum JobChange {
 }
 
 /// Fields whose values are kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum JobField {
     Image,
@@ -118,14 +121,14 @@ impl ChangedBlock {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum JobMap {
     Env,
     Meta,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum MapKeyChange {
     Added,
@@ -161,6 +164,7 @@ pub(crate) fn is_same(old: &Row, new: &Row) -> bool {
 struct JobPlace<'r> {
     /// The group or task, if there are several.
     within: Option<&'r str>,
+    task: Option<&'r str>,
     /// The outermost block below the job, group or task.
     block: Option<&'r str>,
 }
@@ -207,7 +211,7 @@ impl JobDiff {
             {
                 Some((field, from, to)) => {
                     let [from, to] = [from, to].map(|text| Some(text).filter(|text| !text.is_empty()));
-                    self.changes.push(JobChange::Value { within, field, from, to });
+                    self.changes.push(JobChange::Value { within, field, from, to, task: at.task.map(str::to_owned) });
                 }
                 None => self.other(within, outermost),
             },
@@ -278,7 +282,8 @@ impl JobDiff {
                 after.set("Count", 0);
             }
             let within = if is_only { at } else { Some(&*name) };
-            self.object(&before, &after, secrecy, JobPlace { within, block: None });
+            let task = (key == "Tasks").then_some(&*name);
+            self.object(&before, &after, secrecy, JobPlace { within, task, block: None });
         }
     }
 }

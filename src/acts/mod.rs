@@ -3,7 +3,8 @@
 //!
 //! `act.rs` defines the types. [`ActReader`] subscribes to a replay and reads the acts of each entry. It uses
 //! `senders.rs` to identify who sent an entry, and `tasks.rs` to read the task events that clients report. Other files
-//! describe the details of an act, such as what changed in a job or why a placement failed.
+//! describe the details of an act, such as what changed in a job or why a placement failed. `operations/` finds the acts
+//! that are one decision.
 //!
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than its
 //! snapshots. Subscribers receive those entries through `unreplayed`, without a state. For them, `read/recall.rs`
@@ -16,8 +17,10 @@ pub(crate) mod job_changes;
 mod message;
 mod names;
 pub(crate) mod node_changes;
+pub(crate) mod node_facts;
 pub(crate) mod object;
 pub(crate) mod object_changes;
+pub(crate) mod operations;
 pub(crate) mod placement;
 mod read;
 pub(crate) mod released;

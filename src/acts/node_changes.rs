@@ -21,7 +21,7 @@ pub(crate) enum NodeChange {
     HostVolume { name: String, is_added: bool },
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeField {
     Name,
@@ -49,6 +49,21 @@ pub(crate) enum DriverState {
     Undetected,
 }
 
+/// A field of a node with a value that is no secret.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct NodeSetting {
+    pub field: NodeField,
+    pub value: String,
+}
+
+impl NodeSetting {
+    /// The position of the field among the versions of a node's system, the most significant first.
+    pub fn system_rank(&self) -> Option<usize> {
+        let NodeField::Attribute(key) = &self.field else { return None };
+        ["nomad.version", "kernel.version", "os.version"].iter().position(|system| system == key)
+    }
+}
+
 impl NodeChange {
     /// Whether somebody configured it; a client finds the rest by itself.
     pub fn is_configured(&self) -> bool {
@@ -61,9 +76,30 @@ impl NodeChange {
     }
 }
 
-/// Clients before Nomad 1.6 name no pool.
 pub(super) fn pool(node: &Row) -> &str {
-    Some(node.text("NodePool")).filter(|pool| !pool.is_empty()).unwrap_or("default")
+    pool_or_default(node.text("NodePool"))
+}
+
+/// Clients before Nomad 1.6 name no pool.
+pub(super) fn pool_or_default(pool: &str) -> &str {
+    if pool.is_empty() { "default" } else { pool }
+}
+
+/// True for an attribute that identifies a release of some software, or a machine image.
+pub(super) fn is_version(key: &str) -> bool {
+    !key.starts_with("unique.") && key.split(['.', '-', '_']).any(|word| matches!(word, "version" | "ami" | "image"))
+}
+
+/// The attributes of a node that are versions, in order of name.
+pub(super) fn versions(node: &Row) -> Vec<NodeSetting> {
+    let mut attributes = node["Attributes"].beside(&Row::Null);
+    attributes.retain(|(key, ..)| is_version(key));
+    attributes.sort_by_key(|(key, ..)| *key);
+    let setting = |(key, value, _): (&str, _, _)| match attribute_value(key, value) {
+        NodeValue::Text(value) => Some(NodeSetting { field: NodeField::Attribute(key.to_owned()), value }),
+        NodeValue::Hidden | NodeValue::Unset => None,
+    };
+    attributes.into_iter().filter_map(setting).collect()
 }
 
 pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::sql::{CachedQueries, index, insert, int, non_empty, time_at, time_text};
+use crate::acts::node_facts::NodeFacts;
 use crate::acts::object::ClusterObject;
 use crate::acts::released::{self, ReleasedEvent};
 use crate::acts::senders::{Sender, TokenOwner};
@@ -30,6 +31,8 @@ struct StoredFacts {
     workload: Option<StoredWorkload>,
     #[serde(skip_serializing_if = "Option::is_none")]
     time_from: Option<TimeSource>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    node: Option<Box<NodeFacts>>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -78,6 +81,7 @@ impl VerbFacts {
             related: act.related.clone(),
             workload,
             time_from: act.at.time.and_then(|at| at.time_from),
+            node: act.node.clone(),
         };
         VerbFacts { verb, facts: Some(json!(facts).to_string()) }
     }
@@ -228,7 +232,7 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
     let (by, accessor) = (text(Column::done_by)?, text(Column::accessor)?);
     let verb = text(Column::verb)?;
     let act = match facts.and_then(|mut facts| Some((action(&target, verb, facts.details.take())?, facts))) {
-        Some((action, StoredFacts { effect, related, workload, .. })) => {
+        Some((action, StoredFacts { effect, related, workload, node, .. })) => {
             let sender = match (&*text(Column::sender_kind)?, workload) {
                 (_, Some(StoredWorkload { job, task, allocation })) => {
                     Sender::Workload { job, task, alloc: allocation }
@@ -239,7 +243,7 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
                 ("client", _) => Sender::Client,
                 _ => Sender::Unnamed,
             };
-            Act { effect: effect.unwrap_or(Effect::Applied), related, ..Act::new(at, sender, action) }
+            Act { effect: effect.unwrap_or(Effect::Applied), related, node, ..Act::new(at, sender, action) }
         }
         None => {
             let scope = serde_json::from_value(text(Column::scope)?.into()).unwrap_or(Scope::Job);

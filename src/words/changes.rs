@@ -12,16 +12,13 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
         JobChange::Count { group, from, to } => format!("{group} {from} → {to}"),
         JobChange::Group { name, is_added } => format!("group {name} {}", added(*is_added)),
         JobChange::Task { name, is_added } => format!("task {name} {}", added(*is_added)),
-        JobChange::Value { within, field, from, to } => {
+        JobChange::Value { within, field, from, to, .. } => {
             let [from, to] = [from, to].map(|value| value.as_deref().unwrap_or("none"));
             format!("{}{} {from} → {}", at(within), job_field(*field), short_image(from, to))
         }
         JobChange::Block { within, block } => at(within) + job_block(*block),
         JobChange::Key { within, map, key, how } => {
-            let map = match map {
-                JobMap::Env => "env",
-                JobMap::Meta => "meta",
-            };
+            let map = job_map(*map);
             let how = match how {
                 MapKeyChange::Added => "added",
                 MapKeyChange::Removed => "removed",
@@ -40,7 +37,14 @@ fn added(is_added: bool) -> &'static str {
     if is_added { "added" } else { "removed" }
 }
 
-fn job_field(field: JobField) -> &'static str {
+pub(super) fn job_map(map: JobMap) -> &'static str {
+    match map {
+        JobMap::Env => "env",
+        JobMap::Meta => "meta",
+    }
+}
+
+pub(super) fn job_field(field: JobField) -> &'static str {
     match field {
         JobField::Image => "image",
         JobField::Cpu => "CPU",
@@ -93,7 +97,7 @@ pub(crate) fn node_changes(changes: &[NodeChange]) -> Vec<String> {
     changes.iter().map(phrase).collect()
 }
 
-fn node_field(field: &NodeField) -> String {
+pub(super) fn node_field(field: &NodeField) -> String {
     match field {
         NodeField::Name => "name".to_owned(),
         NodeField::Pool => "pool".to_owned(),

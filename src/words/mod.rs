@@ -8,6 +8,7 @@
 mod acts;
 mod changes;
 mod event;
+mod operations;
 mod placement;
 mod restores;
 mod storage;

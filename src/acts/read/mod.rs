@@ -21,6 +21,7 @@ mod names;
 mod nodes;
 mod object_acts;
 mod outcomes;
+mod pools;
 mod recall;
 mod requests;
 mod restore;
@@ -51,6 +52,7 @@ use context::StopOrders;
 pub(crate) use jobs::is_launch;
 use links::Links;
 use losses::NodeLosses;
+use pools::PoolMember;
 use recall::Recall;
 use requests::Request;
 use restore::RestoreStates;
@@ -83,6 +85,7 @@ pub(crate) struct ActReader<'b> {
     /// The last entry that is asked for.
     last_entry: Index,
     nodes: HashMap<Id, String>,
+    pool_members: HashMap<Id, PoolMember>,
     /// Nodes that went down or were disconnected, and have not been ready since.
     lost_nodes: HashSet<Id>,
     links: Links,
@@ -120,6 +123,7 @@ impl<'b> ActReader<'b> {
             unproven: Vec::new(),
             last_entry: Index(u64::MAX),
             nodes: HashMap::new(),
+            pool_members: HashMap::new(),
             lost_nodes: HashSet::new(),
             links: Links::default(),
             losses: NodeLosses::default(),

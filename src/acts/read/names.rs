@@ -3,6 +3,7 @@
 use std::ops::ControlFlow;
 
 use super::ActReader;
+use super::pools::PoolMember;
 use crate::acts::NodeTarget;
 use crate::acts::senders::{self, Senders};
 use crate::acts::short;
@@ -42,6 +43,7 @@ impl ActReader<'_> {
     pub(super) fn learn_names(&mut self, state: &State) {
         self.senders.base(state);
         state.nodes().for_each(|node| self.learn_node(node));
+        self.pool_members = state.nodes().map(|node| (node.id.clone(), PoolMember::of(node))).collect();
     }
 
     pub fn learn_node(&mut self, node: &Node) {

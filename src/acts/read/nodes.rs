@@ -35,8 +35,10 @@ impl ActReader<'_> {
             }
         };
         let related = pools_concerned(&action, before.as_ref(), after.as_ref());
+        let facts =
+            after.as_ref().map(|row| self.enter_pool(&id, row, self.here(node.at), action == NodeAction::Joined));
         let act = Act::new(self.at, self.sender(request), Action::Node(self.node(&id), action));
-        self.push(Act { effect: self.effect, related, ..act });
+        self.push(Act { effect: self.effect, related, node: facts, ..act });
         for change in request.replayed.iter().flat_map(|entry| &entry.step.changes) {
             if let RowChange::Row { table: TableName::NodePools, key, before: None } = change {
                 let created = ObjectAction::CreatedForNode(self.node(&id));
@@ -87,6 +89,7 @@ impl ActReader<'_> {
         self.recall.nodes.remove(&Id::new(id));
         self.lost_nodes.remove(&Id::new(id));
         self.node_act(id, action, request);
+        self.pool_members.remove(&Id::new(id));
     }
 
     pub(super) fn plans_rejected(&mut self, id: &str) {
@@ -94,7 +97,12 @@ impl ActReader<'_> {
     }
 
     pub(super) fn node_act(&mut self, id: &str, action: NodeAction, request: &Request<'_>) {
-        self.sent(request, Action::Node(self.node(&Id::new(id)), action));
+        let id = Id::new(id);
+        let is_withdrawal =
+            matches!(action, NodeAction::DrainStarted { .. } | NodeAction::Eligibility(_) | NodeAction::Purged);
+        let node = is_withdrawal.then(|| self.pool_facts(&id)).flatten();
+        let act = Act::new(self.at, self.sender(request), Action::Node(self.node(&id), action));
+        self.push(Act { effect: self.effect, node, ..act });
     }
 }
 

@@ -13,6 +13,7 @@ use foldhash::HashSet;
 use super::Mark;
 use super::targets::CheckTarget;
 use crate::acts::object::ObjectKind;
+use crate::acts::operations::OperationFinder;
 use crate::acts::senders::{Sender, Senders};
 use crate::acts::{Act, Action, ClusterAction, Effect, ObjectAction};
 use crate::entry::body::details::UpsertedTokens;
@@ -37,6 +38,7 @@ use voters::TrackedVoters;
 #[derive(Default)]
 pub(super) struct Tracker {
     pub health: HealthRecord,
+    pub operations: OperationFinder,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub voters: TrackedVoters,
@@ -88,6 +90,7 @@ impl Tracker {
                 }
                 _ => {}
             }
+            self.operations.note(&act);
             self.health.note_launch(&act);
             let accessor = act.sender.accessor().to_owned();
             let target = self.health.acts.note(act, now);
