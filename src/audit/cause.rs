@@ -17,7 +17,7 @@ use crate::fsm::row::{Alloc, Job, Summary};
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::replay::net::NetRow;
-use crate::types::{Index, JobKey, JobName, Version};
+use crate::types::{JobKey, JobName, Version};
 
 /// A part of an entry.
 pub(super) struct Contribution {
@@ -245,17 +245,13 @@ impl Suspect<'_> {
     }
 }
 
-/// How the last sentence of a cause begins if it names a token.
-pub(super) fn sender_lead_in(index: Index) -> String {
-    format!(" Entry {index} was sent with the ACL token")
-}
-
 impl Cause {
     pub(super) fn sent_by(&mut self, owner: &TokenOwner) {
         let TokenOwner { accessor, name } = owner;
         self.by = Some(owner.shown().into());
         if !name.is_empty() {
-            self.detail += &format!("{} {name:?} (accessor {accessor}).", sender_lead_in(self.at.index));
+            self.detail +=
+                &format!(" Entry {} was sent with the ACL token {name:?} (accessor {accessor}).", self.at.index);
         }
     }
 }

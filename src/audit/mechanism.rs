@@ -43,11 +43,6 @@ impl Mechanism {
         }
     }
 
-    /// False if the audit only knows where the count was first seen to be wrong.
-    pub(crate) fn is_known(self) -> bool {
-        !matches!(self, Mechanism::Rule(Rule::Base | Rule::Unexplained))
-    }
-
     fn named(name: &str) -> Option<Self> {
         let rules = Rule::ALL.iter().copied().map(Mechanism::Rule);
         rules.chain(WITHOUT_RULE).find(|mechanism| mechanism.name() == name)

@@ -2,9 +2,8 @@
 
 use std::collections::HashSet;
 
-use super::cause::sender_lead_in;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
-use super::finding::{Finding, FindingKind, Rule};
+use super::finding::{Cause, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::report::{AuditReport, NothingChecked};
@@ -13,7 +12,9 @@ use crate::entry::message_type::short;
 use crate::replay::clock::EntryRef;
 use crate::replay::committed::Committed;
 use crate::types::{JobKey, Version};
-use crate::words::times;
+use crate::words::{capitalized, times};
+
+pub(crate) const ALL_RIGHT: &str = "Every count is right.";
 
 /// What somebody who sees a wrong count wants to know, in that order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,6 +94,11 @@ pub fn job_name(job: &JobKey) -> String {
 }
 
 fn headline(fault: &Fault) -> String {
+    format!("{}: {}", job_name(&fault.key()), wrong_counts(fault))
+}
+
+/// `Running is -18, should be 0`.
+pub(crate) fn wrong_counts(fault: &Fault) -> String {
     let (is, should_be) = if fault.wrong_now { ("is", "should be") } else { ("was", "should have been") };
     let counters = fault.counters.iter().map(|(name, count)| ((*name).to_owned(), count));
     let in_group = |group| move |(name, count)| (format!("{name} in group {group}"), count);
@@ -102,7 +108,7 @@ fn headline(fault: &Fault) -> String {
         let least = if name == "Dead" { "at least " } else { "" };
         format!("{name} {is} {now}, {should_be} {least}{due}")
     });
-    format!("{}: {}", job_name(&fault.key()), words.collect::<Vec<_>>().join("; "))
+    words.collect::<Vec<_>>().join("; ")
 }
 
 /// `about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)`
@@ -121,6 +127,16 @@ fn dated(entry: &DatedEntry) -> String {
 
 /// When the count went wrong, when that showed as a negative number, and whether a restore ended it.
 fn since(fault: &Fault) -> String {
+    let preposition = match &fault.until {
+        Some(FaultEnd::Entry(until)) if fault.since.time.is_some() && until.time.is_some() => "from ",
+        Some(FaultEnd::Entry(_)) => "",
+        Some(FaultEnd::Between { .. }) | None => "since ",
+    };
+    format!("{preposition}{}", period(fault))
+}
+
+/// The words of [`FaultWords::since`] for a column whose heading stands for the preposition.
+pub(crate) fn period(fault: &Fault) -> String {
     let mut words = stretch(fault);
     // A ledger can know an earlier part of the fault than this log shows.
     let is_whole = fault.findings.first().is_some_and(|first| first.at.index == fault.since.at.index);
@@ -138,21 +154,21 @@ fn since(fault: &Fault) -> String {
     words
 }
 
-/// `since`, an entry and its time; for a healed fault both ends.
+/// An entry and its time; for a healed fault both ends.
 fn stretch(fault: &Fault) -> String {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
     let until = match &fault.until {
         Some(FaultEnd::Entry(until)) => until,
         Some(FaultEnd::Between { between: (last, next) }) => {
-            return format!("since {}; healed between entries {last} and {next}{undated}", dated(&fault.since));
+            return format!("{}; healed between entries {last} and {next}{undated}", dated(&fault.since));
         }
         None => {
             let earlier = if *fault.since.at.entry == *"snapshot" { ", or earlier" } else { "" };
-            return format!("since {}{earlier}{undated}", dated(&fault.since));
+            return format!("{}{earlier}{undated}", dated(&fault.since));
         }
     };
     let ends = fault.since.time.zip(until.time);
-    let times = ends.map(|(from, until)| format!("from {}, ", times::span(from.time, until.time)));
+    let times = ends.map(|(from, until)| format!("{}, ", times::span(from.time, until.time)));
     let named = |at: &EntryRef| match short(&at.entry) {
         "" => at.index.to_string(),
         name => format!("{} ({name})", at.index),
@@ -163,13 +179,42 @@ fn stretch(fault: &Fault) -> String {
 /// What the guilty entry did, and who sent it.
 fn in_short(fault: &Fault) -> String {
     let Some(cause) = fault.causes.first() else { return "No known bug explains it.".into() };
-    let FaultCause { first, explanation, .. } = cause;
-    let end = explanation.find(". ").map_or(explanation.len(), |end| end + 1);
-    // The explanation's own sentence has the accessor, which tells apart tokens with the same name.
-    let in_full = explanation.find(&sender_lead_in(first.at.index)).and_then(|at| explanation.get(at..));
-    let by_name = |by| format!(" Entry {} was sent by {by}.", first.at.index);
-    let sender = first.by.as_ref().map(|by| in_full.map_or_else(|| by_name(by), str::to_owned)).unwrap_or_default();
-    format!("{}{}{sender}", explanation.get(..end).unwrap_or_default(), again(cause))
+    // Only the whole explanation has the sender's accessor, which tells apart tokens with the same name.
+    match entry_clause(&cause.first).filter(|_| cause.first.by.is_none()) {
+        Some(clause) => format!("{}.{}", capitalized(&clause), again(cause)),
+        None => format!("{}{}", cause.explanation, again(cause)),
+    }
+}
+
+/// What the guilty entry did, without the sender. Returns `None` if the mechanism is unknown.
+pub(crate) fn entry_clause(cause: &Cause) -> Option<String> {
+    let index = cause.at.index;
+    let job = cause.job.as_deref().unwrap_or_default();
+    let child = job.rsplit('/').next().unwrap_or(job);
+    let Mechanism::Rule(rule) = cause.mechanism() else {
+        return Some(format!("after entry {index}, an allocation that had survived a purge went uncounted"));
+    };
+    let deed = match rule {
+        Rule::Base | Rule::Unexplained => return None,
+        Rule::RegisterWithStatus => {
+            let status = cause.status.as_deref().unwrap_or_default();
+            format!("registered the child {child} with status {status:?} already set")
+        }
+        Rule::DoublePending => format!("registered the child {child} together with its evaluation"),
+        Rule::ParentRecreated => {
+            "purged the job while it had children, and the job was then registered again".to_owned()
+        }
+        Rule::StatusWithoutCount => format!("changed the status of the child {child}, but not the parent's counters"),
+        Rule::ChildReregistered => {
+            format!("registered the finished child {child} again, after its evaluations had been garbage-collected")
+        }
+        Rule::ReconcileMergedNamespaces => {
+            "ran `nomad system reconcile summaries`, which also counted children in another namespace".to_owned()
+        }
+        Rule::LostParent => format!("registered the child {child} again without its ParentID"),
+        Rule::CollectedWhileCounted => "collected allocations that the summary still counted".to_owned(),
+    };
+    Some(format!("entry {index} {deed}"))
 }
 
 fn again(cause: &FaultCause) -> String {
@@ -321,31 +366,41 @@ pub fn finding(finding: &Finding) -> String {
 
 /// `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`
 pub fn totals(report: &AuditReport) -> String {
-    totals_with(report, "Every count is right.")
+    totals_with(report, ALL_RIGHT)
 }
 
 /// The totals of an audit in words. `all_right` is the first sentence if the log is complete and no count is wrong.
 #[doc(hidden)]
 pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
+    format!("{} {}", answer(report, all_right), totals_after_answer(report))
+}
+
+/// The first sentence of the totals.
+pub(crate) fn answer(report: &AuditReport, all_right: &str) -> String {
+    let when =
+        report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
+    match report.wrong_now {
+        _ if report.nothing_checked.is_some() => "Nothing was checked.".into(),
+        0 if !report.wrong_outside_filter.is_empty() => "No wrong count matches the filter.".into(),
+        0 if report.complete => all_right.into(),
+        0 => "No count is wrong in the entries that could be read.".into(),
+        1 => format!("1 job is counted wrong {when}."),
+        n => format!("{} jobs are counted wrong {when}.", number(n)),
+    }
+}
+
+/// The other sentences of the totals.
+pub(crate) fn totals_after_answer(report: &AuditReport) -> String {
     let outside = match report.wrong_outside_filter.len() {
         0 => String::new(),
         1 => " 1 job outside the filter is counted wrong.".into(),
         n => format!(" {} jobs outside the filter are counted wrong.", number(n)),
     };
     match report.nothing_checked {
-        Some(NothingChecked::NoEntries) => return "Nothing was checked. The log or the range has no entries.".into(),
-        Some(NothingChecked::NoMatch) => return format!("Nothing was checked. The filter matches no count.{outside}"),
+        Some(NothingChecked::NoEntries) => return "The log or the range has no entries.".into(),
+        Some(NothingChecked::NoMatch) => return format!("The filter matches no count.{outside}"),
         None => {}
     }
-    let when =
-        report.evidence.stopped_at.map_or("now".into(), |last| format!("after entry {last}, where the replay ended"));
-    let now = match report.wrong_now {
-        0 if !outside.is_empty() => "No wrong count matches the filter.".into(),
-        0 if report.complete => all_right.into(),
-        0 => "No count is wrong in the entries that could be read.".into(),
-        1 => format!("1 job is counted wrong {when}."),
-        n => format!("{} jobs are counted wrong {when}.", number(n)),
-    };
     let are_known = report.wrong_now > 0 && report.faults.iter().all(|fault| fault.known || !fault.wrong_now);
     let known = match (are_known, report.has_baseline) {
         (false, _) => "",
@@ -372,11 +427,10 @@ pub fn totals_with(report: &AuditReport, all_right: &str) -> String {
         0 if evidence.base.kind == "snapshot" => format!("The snapshot at entry {}", evidence.base.index),
         entries => format!("{} entries", number(entries as usize)),
     };
-    format!(
-        "{now}{known}{outside}{healed}{restored}{} {checked}, replayed as Nomad {}.",
-        upgrade.unwrap_or_default(),
-        report.version_words
-    )
+    let (upgrade, version) = (upgrade.unwrap_or_default(), &report.version_words);
+    format!("{known}{outside}{healed}{restored}{upgrade} {checked}, replayed as Nomad {version}.")
+        .trim_start()
+        .to_owned()
 }
 
 /// `3,045`

@@ -30,6 +30,12 @@ pub fn counted(number: impl ToString, noun: &str) -> String {
     format!("{number} {noun}{}", if number == "1" { "" } else { "s" })
 }
 
+/// Returns the clause as the start of a sentence.
+pub(crate) fn capitalized(clause: &str) -> String {
+    let mut letters = clause.chars();
+    String::from_iter(letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters))
+}
+
 /// `a, b, c and 4 more`.
 pub(crate) fn first_few(items: &[String]) -> String {
     first_of(items, 8)

@@ -80,11 +80,16 @@ fn for_people(value: &[u8]) -> Cell {
         Ok(Value::String(text)) => text.into(),
         Ok(Value::Null) => "-".into(),
         Ok(value @ Value::Object(_)) => {
-            let text = counts(&value);
-            let tone = if text.contains(" -") { Tone::Bad } else { Tone::Plain };
-            Cell::toned(text, tone)
+            Cell::toned(counts(&value), if has_negative_count(&value) { Tone::Bad } else { Tone::Plain })
         }
         _ => String::from_utf8_lossy(value).into(),
+    }
+}
+
+fn has_negative_count(value: &Value) -> bool {
+    match value {
+        Value::Object(object) => object.values().any(has_negative_count),
+        value => value.as_i64().is_some_and(i64::is_negative),
     }
 }
 

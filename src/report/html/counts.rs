@@ -73,7 +73,7 @@ fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet
     html! {
         table.faults {
             thead { tr { @for column in ["Job", "Now", "Should be", "Since", "Why", "State"] { th { (column) } } } }
-            tbody { @for ((fault, words), more) in rows { tr {
+            tbody { @for ((fault, _), more) in rows { tr {
                 @let name = job_name(&fault.key());
                 th scope="row" {
                     @match place(fault) {
@@ -88,7 +88,7 @@ fn table(rows: &[(&WordedFault<'_>, usize)], log: &LogView, explained: &EntrySet
                 td data-label="Should be" { @for (name, count) in &counts {
                     div { @if name == "Dead" { "at least " } (signed(count.should_be)) }
                 } }
-                td data-label="Since" { (sentence(words.since.trim_start_matches("since ").trim_start_matches("from "), explained)) }
+                td data-label="Since" { (sentence(&words::period(fault), explained)) }
                 td data-label="Why" { (reason(fault)) }
                 td data-label="State" {
                     @if fault.wrong_now { strong.bad { "✗ wrong now" } } @else { span.good { "✓ healed" } }
@@ -168,8 +168,7 @@ fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
 
 /// One fault. One that healed is folded, unless it is the only one.
 fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) -> Markup {
-    let name = format!("{}: ", job_name(&fault.key()));
-    let title = words.headline.strip_prefix(&name).unwrap_or(&words.headline);
+    let title = &words::wrong_counts(fault);
     let text = html! {
         p.quiet { (sentence(&words.since, explained)) }
         @for text in words.explanation.iter().chain(&words.remedy) { p { (sentence(text, explained)) } }

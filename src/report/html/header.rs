@@ -24,8 +24,7 @@ pub fn of_audit(page: &ReportPage) -> Markup {
         (0, _) => Outlook::Unknown,
         _ => Outlook::Error,
     };
-    let (answer, more) = page.totals.split_once(". ").unwrap_or((&page.totals, ""));
-    head(page, outlook, answer, more)
+    head(page, outlook, &words::answer(report, words::ALL_RIGHT), &words::totals_after_answer(report))
 }
 
 pub fn of_problems(page: &ReportPage, mortem: &PostMortem) -> Markup {

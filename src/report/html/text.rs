@@ -75,7 +75,10 @@ impl Moments<'_> {
             @if let Some(time) = mark.time {
                 (times::beside(time, self.today)) ", "
             }
-            (sentence(&format!("entry {}", mark.index), self.explained))
+            "entry "
+            @if self.explained.contains(&mark.index) {
+                a href=(format!("#entry-{}", mark.index)) { (mark.index) }
+            } @else { (mark.index) }
             @if mark.or_earlier { " or earlier" }
         }
     }

@@ -3,6 +3,7 @@
 use super::text::plain;
 use super::{NumberedIncident, ReportSource};
 use crate::doctor::Incident;
+use crate::words::capitalized;
 use crate::words::first_of;
 
 const DOUBTS: usize = 20;
@@ -41,7 +42,5 @@ pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>])
 }
 
 fn sentence(clause: &str) -> String {
-    let mut letters = clause.trim_end_matches('.').chars();
-    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
-    plain(&String::from_iter(first.into_iter().chain(letters))) + "."
+    plain(&capitalized(clause.trim_end_matches('.'))) + "."
 }
