@@ -1,12 +1,12 @@
 //! What a check answers.
 
 use super::checks::Symptom;
+use super::commands::{NextCommand, NomadCommand};
 use super::links::{NeededObject, Place, SharedError};
 use super::{Mark, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::acts::short;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
-use crate::shell;
 use crate::types::JobKey;
 
 /// The `object` of the scheduler's problems.
@@ -29,8 +29,8 @@ pub(super) struct Diagnosis<'e> {
     /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
     pub extent: usize,
     pub cause: Box<dyn FnOnce() -> Option<ProblemCause> + 'e>,
-    /// Empty for the history of the object.
-    pub next: String,
+    /// `None` for the history of the object.
+    pub next: Option<NextCommand>,
     pub evidence: ProblemEvidence,
     pub error: Option<SharedError>,
     pub place: Option<Place>,
@@ -100,23 +100,17 @@ impl<'e> Diagnosis<'e> {
         Diagnosis { cause: Box::new(cause), ..self }
     }
 
-    pub fn next(self, command: impl Into<String>) -> Self {
-        Diagnosis { next: command.into(), ..self }
+    pub fn next(self, command: NextCommand) -> Self {
+        Diagnosis { next: Some(command), ..self }
     }
 
     pub fn next_why(self, id: &Id) -> Self {
-        self.next(format!("raftscope why {}", shell::quote(&short(id))))
+        self.next(NextCommand::Why(short(id)))
     }
 
-    /// `command` is a subcommand of `nomad`.
+    /// `command` is a subcommand of `nomad` that changes nothing. Those that do are in `repairs/`.
     pub fn next_nomad(self, command: &str, namespace: &str, operand: &str) -> Self {
-        let option = match namespace {
-            "" | "default" => String::new(),
-            namespace => format!(" -namespace={}", shell::quote(namespace)),
-        };
-        let end_of_options = if operand.starts_with('-') { " --" } else { "" };
-        let operand = if operand.is_empty() { String::new() } else { format!(" {}", shell::quote(operand)) };
-        self.next(format!("nomad {command}{option}{end_of_options}{operand}"))
+        self.next(NextCommand::Nomad(NomadCommand::new(command).in_namespace(namespace).with(operand)))
     }
 
     pub fn in_allocs<'a>(mut self, allocs: impl IntoIterator<Item = &'a Alloc>) -> Self {

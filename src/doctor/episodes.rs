@@ -291,7 +291,7 @@ impl Episodes {
                 episode.reword(result.describe(false));
             }
         });
-        episode.open_problem()
+        Some(episode.open_problem()?.with_repair(target, cluster))
     }
 
     /// The `outstanding` targets are examined first, in a copy.
@@ -316,6 +316,7 @@ impl Episodes {
     /// Notes the facts of each problem that has changed with the `targets` of an entry.
     pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
         let Some(mut revisions) = self.revisions.take() else { return };
+        revisions.review_repairs(cluster);
         let mut quoting = BTreeSet::new();
         if targets.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
             let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
@@ -334,10 +335,11 @@ impl Episodes {
             {
                 revisions.outdated.remove(key);
             }
-            let is_described = episode.example.is_some() && !revisions.outdated.contains(key);
-            if let Some(problem) =
-                if is_described { episode.open_problem() } else { self.describe(key, episode, cluster) }
-            {
+            let problem = match episode.example.as_ref().filter(|_| !revisions.outdated.contains(key)) {
+                Some(described) => episode.open_problem().map(|problem| problem.with_repair(described, cluster)),
+                None => self.describe(key, episode, cluster),
+            };
+            if let Some(problem) = problem {
                 revisions.note(key, cluster.now.index, problem);
             }
         }

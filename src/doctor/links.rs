@@ -7,6 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::ProblemObject;
+use super::commands::NextCommand;
 use super::facts::ProblemFacts;
 use crate::health::capacity::LowestCapacity;
 use crate::types::Index;
@@ -22,6 +23,9 @@ pub(crate) struct ProblemLinks {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) needs: Option<NeededObject>,
     pub(super) is_in_past_tense: bool,
+    /// The command that the check suggests. An older ledger has only its text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) next: Option<NextCommand>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lowest: Option<LowestCapacity>,
     /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the

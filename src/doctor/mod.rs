@@ -8,6 +8,7 @@
 mod causes;
 mod checked_job;
 mod checks;
+mod commands;
 mod diagnosis;
 mod episode;
 mod episodes;
@@ -23,6 +24,7 @@ mod obstacles;
 mod places;
 mod problem;
 mod quiet;
+mod repairs;
 mod report;
 mod results;
 mod revisions;
@@ -59,6 +61,9 @@ pub use incidents::Incident;
 pub use problem::{
     Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage,
 };
+pub use repairs::ProblemRepair;
+#[doc(hidden)]
+pub use repairs::RepairKind;
 pub use report::DoctorReport;
 pub(crate) use revisions::ProblemRevision;
 use schedule::{Agenda, Schedule};

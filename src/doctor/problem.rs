@@ -62,6 +62,9 @@ pub struct Problem {
     pub cause: Option<ProblemCause>,
     /// A command to type.
     pub next: String,
+    /// The Nomad command that repairs an open problem, if the evidence supports one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repair: Option<super::ProblemRepair>,
     pub evidence: ProblemEvidence,
     /// Each symptom that the problem has had, in order. It is empty for a wrong count, and in an older ledger.
     #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]

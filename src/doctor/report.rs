@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::{Serialize, Serializer};
 
 use super::checks::wrong_count;
+use super::commands::EvidenceUse;
 use super::identity::assign_ids;
 use super::incidents::{self, Incident, IncidentSummary};
 use super::{JobCondition, Mark, Problem, ProblemCause, ProblemObject};
@@ -72,9 +73,7 @@ impl DoctorReport {
         let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);
-            if problem.next.starts_with("raftscope ") {
-                problem.next += &format!(" {}", shell::quote(&path));
-            }
+            problem.suggest_commands(&path);
         }
         problems.sort_by_cached_key(|p| {
             let urgency = p.open.then_some((p.severity, !p.outage));
@@ -90,7 +89,7 @@ impl DoctorReport {
     pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
         let options = shell::backup_options(evidence);
         for problem in &mut self.problems {
-            if problem.next.starts_with("raftscope ") && !problem.next.starts_with("raftscope info ") {
+            if problem.evidence_use() == EvidenceUse::Replays {
                 problem.next += &options;
             }
         }

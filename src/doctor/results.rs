@@ -4,6 +4,7 @@ use std::sync::LazyLock;
 
 use super::checked_job::CheckedJob;
 use super::checks::{CheckId, CheckRole, Symptom};
+use super::commands::NextCommand;
 use super::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
 use super::identity::ProblemTopic;
 use super::links::ProblemLinks;
@@ -13,7 +14,6 @@ use super::{Mark, Problem, ProblemObject, ProblemSeverity};
 use crate::acts::{job_name, short};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
-use crate::shell;
 use crate::types::Index;
 
 /// What the checks need to know of a job's open problems.
@@ -176,6 +176,7 @@ impl CheckResult<'_> {
         };
         evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
         evidence.tidy();
+        let next = next.unwrap_or_else(|| NextCommand::History(vec![history_of]));
         let job = self.job.filter(|_| self.is_about_allocations);
         let is_overdue = self.check.info().role != CheckRole::LastResort
             && job.is_some_and(|job| !job.is_child() && job.is_overdue());
@@ -192,13 +193,14 @@ impl CheckResult<'_> {
             outage: job.is_some_and(CheckedJob::is_down),
             text: String::new(),
             cause: is_new.then(cause).flatten(),
-            next: if next.is_empty() { format!("raftscope history {}", shell::quote(&history_of)) } else { next },
+            next: next.line(),
+            repair: None,
             evidence,
             stages: Vec::new(),
             shortfall: None,
             id: String::new(),
             incident: String::new(),
-            links: ProblemLinks { error, place, needs, ..ProblemLinks::default() },
+            links: ProblemLinks { error, place, needs, next: Some(next), ..ProblemLinks::default() },
         };
         Description { problem, subject, symptom, last_seen, extent, wants_counts }
     }

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Problem;
 use super::episodes::EpisodeKey;
+use super::view::ClusterView;
 use crate::types::Index;
 
 /// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
@@ -25,9 +26,18 @@ pub(super) struct Revisions {
     pub examined: BTreeSet<EpisodeKey>,
     /// The episodes that quote nodes which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
+    is_scheduler_paused: bool,
 }
 
 impl Revisions {
+    /// Counts the episodes as examined whose repairs can have changed with another object than their own.
+    pub fn review_repairs(&mut self, cluster: &ClusterView<'_>) {
+        let is_paused = cluster.tracker.scheduler.paused.is_some();
+        if std::mem::replace(&mut self.is_scheduler_paused, is_paused) != is_paused {
+            self.examined.extend(self.latest.keys().cloned());
+        }
+    }
+
     pub fn note(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
         if self.latest.get(key) != Some(&problem) {
             self.list.push(ProblemRevision { at, problem: problem.clone() });

@@ -124,7 +124,7 @@ impl<'t> ProblemText<'t> {
             self.shared(incident, worst, detail);
         }
         if detail != Detail::Short {
-            self.next(if first.severity == worst.severity { first } else { worst });
+            self.commands(incident, if first.severity == worst.severity { first } else { worst }, detail);
         }
     }
 
@@ -186,13 +186,25 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    /// Commands are copied, so they are not wrapped.
-    fn next(&mut self, problem: &Problem) {
-        if problem.open {
-            let next = format!("  Next: {}", visible(&problem.next));
-            self.text += &table::painted(&next, Tone::Dim, self.style.color);
-            self.text.push('\n');
+    /// Prints the suggested command of `lead`, and the repairs of the incident's problems.
+    fn commands(&mut self, incident: &Incident<'_>, lead: &Problem, detail: Detail) {
+        let repairs = incident.repairs();
+        if lead.open && !repairs.contains(&&*lead.next) {
+            self.command("Next", &lead.next, Tone::Dim);
         }
+        let shown = if detail == Detail::All { repairs.len() } else { PER_INCIDENT };
+        for repair in repairs.iter().take(shown) {
+            self.command("Repair", repair, Tone::Plain);
+        }
+        if let more @ 1.. = repairs.len().saturating_sub(shown) {
+            self.line(2, &format!("and {}; see --all", counted(more, "more repair")));
+        }
+        self.text.push('\n');
+    }
+
+    /// Commands are copied, so they are not wrapped.
+    fn command(&mut self, label: &str, command: &str, tone: Tone) {
+        self.text += &table::painted(&format!("  {label}: {}", visible(command)), tone, self.style.color);
         self.text.push('\n');
     }
 

@@ -30,7 +30,6 @@ impl Check for AwaitingPromotion {
                 .because(|| causes::versions::deployed(job.cluster, last))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))
                 .in_deployment(last)
-                .next_nomad("deployment promote", &job.row.key.namespace, &short(&last.id))
         })
     }
 

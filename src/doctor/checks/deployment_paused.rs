@@ -20,7 +20,6 @@ impl Check for DeploymentPaused {
             Diagnosis::warning(status.at, DeploymentPaused { version: paused.job_version })
                 .because(|| cause)
                 .in_deployment(paused)
-                .next_nomad("deployment resume", &job.row.key.namespace, &id)
         })
     }
 

@@ -1,6 +1,7 @@
 //! One job gets evaluations at a high rate, or very many wait for the scheduler.
 
 use super::*;
+use crate::doctor::commands::NextCommand;
 
 /// So many pending evaluations are a flood, whichever jobs they are for.
 const BACKLOG: usize = 1000;
@@ -50,7 +51,7 @@ impl Check for EvalFlood {
             Diagnosis::error(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
                 .extent(scheduler.pending_evals)
                 .because(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
-                .next("raftscope info --types")
+                .next(NextCommand::EntryTypes)
         })
     }
 

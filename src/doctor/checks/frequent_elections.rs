@@ -28,7 +28,7 @@ impl Check for FrequentElections {
             Diagnosis::error(elections.first, FrequentElections { count: elections.count, nanos: elections.span() })
                 .warning_if(elections.count <= TOLERATED)
                 .extent(elections.count)
-                .next("nomad operator raft list-peers")
+                .next_nomad("operator raft list-peers", "", "")
         })
     }
 

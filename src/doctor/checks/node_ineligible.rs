@@ -32,7 +32,6 @@ impl Check for NodeIneligible {
                 NodeIneligible { was_drained: turn.is_some_and(|turn| turn.kind != MadeIneligible) },
             )
             .because(move || causes::nodes::ineligibility(node))
-            .next_nomad("node eligibility -enable", "", &short(&node.row.id))
         })
     }
 

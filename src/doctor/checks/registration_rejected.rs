@@ -13,7 +13,6 @@ impl Check for RegistrationRejected {
         found(move || {
             Diagnosis::warning(switch.at, RegistrationRejected)
                 .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
-                .next("nomad operator scheduler set-config -reject-job-registration=false")
         })
     }
 

@@ -3,7 +3,6 @@
 use super::*;
 
 pub const SETTING: &str = "PauseEvalBroker";
-pub const REMEDY: &str = "nomad operator scheduler set-config -pause-eval-broker=false";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SchedulerPaused {
@@ -23,7 +22,6 @@ impl Check for SchedulerPaused {
             Diagnosis::warning(pause.at, SchedulerPaused { pending_evals })
                 .extent(pending_evals)
                 .because(|| Some(cluster.switch(pause, SETTING)))
-                .next(REMEDY)
         })
     }
 

@@ -32,6 +32,13 @@ pub enum PlacementWait {
     Nothing,
 }
 
+impl TooFewRunning {
+    /// Returns true if an allocation is not placed, and no node, evaluation or deployment holds it up.
+    pub fn waits_for_nothing(&self) -> bool {
+        matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Nothing, .. })
+    }
+}
+
 impl PlacementWait {
     fn words(&self, tense: Tense) -> String {
         let is = tense.is();

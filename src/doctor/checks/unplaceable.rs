@@ -6,7 +6,7 @@ use crate::doctor::obstacles::Obstacles;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {
-    obstacles: Obstacles,
+    pub(in crate::doctor) obstacles: Obstacles,
 }
 
 impl Check for Unplaceable {
@@ -58,15 +58,11 @@ impl Check for Unplaceable {
             let first = groups.first().filter(|_| !is_queued).map(|group| group.name.clone());
             let obstacles = Obstacles::of(job, groups, unplaced.last);
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
-            let needs_evaluation = obstacles.needs_evaluation();
             let mut diagnosis = Diagnosis::error(unplaced.since, Unplaceable { obstacles })
                 .warning_if(is_queued)
                 .with_error(error.filter(|_| !is_queued))
                 .because(move || causes::placement::of(job, &first?, unplaced.since))
                 .in_eval(&eval.id);
-            if needs_evaluation {
-                diagnosis = diagnosis.next_nomad("job eval", &job.row.key.namespace, &job.row.key.id);
-            }
             diagnosis.needs = needed;
             diagnosis.evidence.nodes = nodes;
             if job.tracked.allocs.is_empty() { diagnosis } else { diagnosis.with_counts() }

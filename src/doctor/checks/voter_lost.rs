@@ -26,7 +26,7 @@ impl Check for VoterLost {
             Diagnosis::error(loss.since, symptom)
                 .warning_if(voters > WITHOUT_RESERVE)
                 .extent(loss.addresses.len())
-                .next("nomad operator raft list-peers")
+                .next_nomad("operator raft list-peers", "", "")
         })
     }
 

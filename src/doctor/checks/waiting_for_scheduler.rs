@@ -38,7 +38,6 @@ impl Check for WaitingForScheduler {
                 .warning_if(!job.cluster.has_passed(WARN_AFTER, since))
                 .because(|| Some(job.cluster.switch(pause, scheduler_paused::SETTING)))
                 .in_eval(&oldest.id)
-                .next(scheduler_paused::REMEDY)
         })
     }
 

@@ -1,21 +1,20 @@
 //! A job's summary counts wrong. The audit finds that; here its faults become problems.
 
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
-use crate::audit::words::FaultWords;
+use crate::audit::words::{FaultWords, entry_clause};
+use crate::doctor::commands::NextCommand;
 use crate::doctor::links::ProblemLinks;
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 
 pub fn problem(fault: &Fault) -> Problem {
-    let known = fault.causes.first().filter(|cause| cause.first.mechanism().is_known());
-    let cause = known.map(|cause| {
-        let sentence = cause.explanation.split(". ").next().unwrap_or_default().trim_end_matches('.');
+    let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first)?)));
+    let cause = known.map(|(cause, clause)| {
         let by = cause.first.by.as_deref().map(str::to_owned);
         let sender = by.as_ref().map(|by| format!(", sent by {by}")).unwrap_or_default();
         let at = Mark { index: cause.first.at.index, time: cause.time.map(|at| at.time), or_earlier: false };
-        let clause: String =
-            sentence.char_indices().map(|(i, c)| if i == 0 { c.to_ascii_lowercase() } else { c }).collect();
         ProblemCause { by, ..ProblemCause::event(at, clause + &sender) }
     });
+    let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     Problem {
         check: Problem::WRONG_COUNT.to_owned(),
         severity: ProblemSeverity::Error,
@@ -32,13 +31,14 @@ pub fn problem(fault: &Fault) -> Problem {
         outage: false,
         text: FaultWords::of(fault, None).headline,
         cause,
-        next: format!("raftscope audit{}", if fault.wrong_now { "" } else { " --all" }),
+        next: next.line(),
+        repair: None,
         evidence: ProblemEvidence::default(),
         stages: Vec::new(),
         shortfall: None,
         id: String::new(),
         incident: String::new(),
-        links: ProblemLinks::default(),
+        links: ProblemLinks { next: Some(next), ..ProblemLinks::default() },
     }
 }
 

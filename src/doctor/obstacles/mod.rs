@@ -152,6 +152,11 @@ impl Obstacles {
         self.later_acts.shown().any(|act| matches!(act, LaterAct::VolumeRegistered { .. }))
     }
 
+    /// Returns true if a node that fits has become usable since the evaluation.
+    pub fn has_new_node(&self) -> bool {
+        self.later_acts.shown().any(|act| matches!(act, LaterAct::Node { objection: None, .. }))
+    }
+
     pub fn words(&self, tense: Tense) -> String {
         let reasons_tense = if self.later_acts.is_empty() { tense } else { Tense::Past };
         let mut words = Vec::from_iter(self.groups.iter().map(|group| group.words(reasons_tense, tense))).join("; ");

@@ -82,5 +82,5 @@ fn a_task_that_runs_has_not_failed_whatever_its_last_events_say() {
 fn a_reason_is_old_once_the_missing_volume_is_registered() {
     let blocked = problem("reports/csi-blocked-after-register/raft.tar.gz", "unplaceable wiki");
     says(&blocked, "before volume wiki-data was registered (entry 45)");
-    assert!(blocked["next"].as_str().unwrap().starts_with("nomad job eval"), "{blocked}");
+    assert_eq!(blocked["repair"]["command"], "nomad job eval wiki");
 }

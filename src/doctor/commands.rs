@@ -1,0 +1,148 @@
+//! The commands that a problem suggests, as data. Ledgers store them, and a report adds the path of its evidence.
+
+use serde::{Deserialize, Serialize};
+
+use super::Problem;
+use crate::shell::quote;
+
+/// The command that shows more about a problem.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum NextCommand {
+    /// `raftscope history`, with these arguments.
+    History(Vec<String>),
+    /// `raftscope why`, for the object with this ID.
+    Why(String),
+    Audit {
+        has_healed_too: bool,
+    },
+    /// `raftscope info --types`.
+    EntryTypes,
+    Nomad(NomadCommand),
+    /// The command line of the problem's repair.
+    Repair(String),
+}
+
+/// A command line for Nomad's own program.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct NomadCommand {
+    /// The subcommand with its fixed options, such as `job eval -force-reschedule`.
+    subcommand: String,
+    /// `None` for the default namespace, and for an object that has no namespace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    namespace: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    operands: Vec<String>,
+}
+
+impl NomadCommand {
+    pub fn new(subcommand: &str) -> Self {
+        NomadCommand { subcommand: subcommand.to_owned(), namespace: None, operands: Vec::new() }
+    }
+
+    pub fn in_namespace(self, namespace: &str) -> Self {
+        NomadCommand { namespace: (!["", "default"].contains(&namespace)).then(|| namespace.to_owned()), ..self }
+    }
+
+    /// Adds an operand, unless it is empty.
+    pub fn with(mut self, operand: impl ToString) -> Self {
+        self.operands.extend(Some(operand.to_string()).filter(|operand| !operand.is_empty()));
+        self
+    }
+
+    pub fn line(&self) -> String {
+        let mut line = format!("nomad {}", self.subcommand);
+        if let Some(namespace) = &self.namespace {
+            line += &format!(" -namespace={}", quote(namespace));
+        }
+        if self.operands.first().is_some_and(|operand| operand.starts_with('-')) {
+            line += " --";
+        }
+        line + &quoted(&self.operands)
+    }
+}
+
+/// Returns the arguments as words of a shell command, each after a space.
+fn quoted(arguments: &[String]) -> String {
+    arguments.iter().map(|argument| format!(" {}", quote(argument))).collect()
+}
+
+impl NextCommand {
+    /// Returns the command line without the path of the evidence.
+    pub fn line(&self) -> String {
+        match self {
+            NextCommand::History(arguments) => format!("raftscope history{}", quoted(arguments)),
+            NextCommand::Why(id) => format!("raftscope why {}", quote(id)),
+            NextCommand::Audit { has_healed_too: false } => "raftscope audit".to_owned(),
+            NextCommand::Audit { has_healed_too: true } => "raftscope audit --all".to_owned(),
+            NextCommand::EntryTypes => "raftscope info --types".to_owned(),
+            NextCommand::Nomad(command) => command.line(),
+            NextCommand::Repair(line) => line.clone(),
+        }
+    }
+
+    pub fn evidence_use(&self) -> EvidenceUse {
+        match self {
+            NextCommand::History(_) | NextCommand::Why(_) | NextCommand::Audit { .. } => EvidenceUse::Replays,
+            NextCommand::EntryTypes => EvidenceUse::Reads,
+            NextCommand::Nomad(_) | NextCommand::Repair(_) => EvidenceUse::Nothing,
+        }
+    }
+}
+
+/// What a suggested command does with the evidence, which decides the arguments that it needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum EvidenceUse {
+    Nothing,
+    /// The command needs the path.
+    Reads,
+    /// The command needs the path and the backups.
+    Replays,
+}
+
+impl EvidenceUse {
+    /// Migrates the problems of older ledgers, which have only the text of their command.
+    pub fn of_released_command(line: &str) -> Self {
+        match Vec::from_iter(line.split(' ').take(2))[..] {
+            ["raftscope", "info"] => EvidenceUse::Reads,
+            ["raftscope", _] => EvidenceUse::Replays,
+            _ => EvidenceUse::Nothing,
+        }
+    }
+}
+
+impl Problem {
+    pub(super) fn evidence_use(&self) -> EvidenceUse {
+        let next = self.links.next.as_ref();
+        next.map_or_else(|| EvidenceUse::of_released_command(&self.next), NextCommand::evidence_use)
+    }
+
+    fn suggest(&mut self, command: NextCommand) {
+        (self.next, self.links.next) = (command.line(), Some(command));
+    }
+
+    /// Settles the commands that a report prints for the problem. `path` is that of the evidence.
+    pub(super) fn suggest_commands(&mut self, path: &str) {
+        // A ledger closes a problem that ended in a gap without describing it again.
+        self.repair.take_if(|_| !self.open);
+        if let (Some(repair), None, Some(NextCommand::History(_))) = (&self.repair, &self.cause, &self.links.next) {
+            self.suggest(NextCommand::Repair(repair.command.clone()));
+        }
+        if self.evidence_use() != EvidenceUse::Nothing {
+            self.next += &format!(" {}", quote(path));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_single_operands() {
+        let revert = |namespace, job| NomadCommand::new("job revert").in_namespace(namespace).with(job).with(3).line();
+        assert_eq!(revert("default", "web"), "nomad job revert web 3");
+        assert_eq!(revert("shop", "-web"), "nomad job revert -namespace=shop -- -web 3");
+        assert_eq!(revert("", "a;$(b)"), "nomad job revert 'a;$(b)' 3");
+    }
+}
