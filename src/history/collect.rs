@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::Wanted;
 use super::error_text::{ErrorFit, ErrorText};
 use super::live::Announced;
 use super::revisions::SummaryRevisions;
 use super::shortfalls::Shortfalls;
 use super::stretches::{Causes, Folding, Summaries};
+use super::{OperationList, Wanted};
 use crate::acts::object::ObjectKind;
 use crate::acts::senders::Namesakes;
 use crate::acts::{Act, ActReader, Action, Horizon, Scope, Subject};
@@ -27,6 +27,8 @@ use crate::types::{Index, Term};
 pub struct ActHistory<'b> {
     /// In order of index, until somebody takes them.
     pub acts: Vec<Act>,
+    /// The operations among all acts, listed or not. This is `None` unless somebody sets it before the replay runs.
+    pub operations: Option<OperationList>,
     pub(super) reader: ActReader<'b>,
     /// Keeps only the requests that were refused with this error.
     error: Option<ErrorText>,
@@ -53,6 +55,7 @@ impl<'b> ActHistory<'b> {
         let horizon = Horizon::Log;
         ActHistory {
             acts,
+            operations: None,
             reader,
             error: None,
             error_fits: HashMap::new(),
@@ -146,6 +149,9 @@ impl<'b> ActHistory<'b> {
     fn collect_entry(&mut self, data: &[u8]) {
         let has_summaries = self.has_summaries();
         for act in self.reader.acts.drain(..) {
+            if let Some(operations) = &mut self.operations {
+                operations.note(&act);
+            }
             if has_summaries {
                 self.causes.act(&act);
             }

@@ -11,6 +11,7 @@ mod error_words;
 mod event_id;
 mod fold;
 mod live;
+mod operations;
 #[doc(hidden)]
 pub mod panic;
 mod rendered;
@@ -38,6 +39,8 @@ pub(crate) use error_text::{ErrorText, best_fitting};
 pub use event_id::EventId;
 #[doc(hidden)]
 pub use fold::{Folded, fold};
+#[doc(hidden)]
+pub use operations::OperationList;
 pub use rendered::{Drained, History, Stretch};
 pub(crate) use stretches::{Folding, Summaries, SummedUp};
 pub use wanted::{EventTest, Wanted};

@@ -4,13 +4,14 @@ use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use super::postmortem::{LaneKey, PersonAct, mark};
+use super::postmortem::{ActRole, LaneKey, PersonAct, mark};
+use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding, Action};
 use crate::doctor::Mark;
 use crate::evidence::Record;
 use crate::fsm::state::State;
-use crate::history::{ActHistory, Folding, Summaries, Wanted};
+use crate::history::{ActHistory, Folding, OperationList, Summaries, Wanted};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, Term};
@@ -23,6 +24,8 @@ const ENTRIES_PER_DRAIN: u64 = 4096;
 #[derive(Default)]
 pub struct PersonActs {
     acts: Vec<UnsignedAct>,
+    /// The operations among all acts, including those of clients.
+    pub operations: OperationList,
     namesakes: Namesakes,
     /// The acts share one copy of each sender and each target.
     senders: HashSet<Arc<SenderName>>,
@@ -73,15 +76,40 @@ impl PersonActs {
         });
     }
 
-    /// The acts up to the entry `last`, each with its sender.
-    pub(super) fn finish(self, last: Index) -> Vec<PersonAct> {
+    /// The acts up to the entry `last`, each with its sender, and one line for each operation.
+    pub(super) fn finish(&mut self, last: Index) -> Vec<PersonAct> {
         let mut names = HashSet::new();
         let signed = |UnsignedAct { at, sender, sentence, target }| {
+            let (role, remark) = match self.operations.of_entry(at.index) {
+                None => (ActRole::Single, String::new()),
+                // The dispatches all belong to one lane, where the line of the burst stands for them.
+                Some(Operation { kind: OperationKind::Dispatches { .. }, .. }) => return None,
+                Some(operation) => (ActRole::Step(operation.id()), operation.remark(false, &self.namesakes)),
+            };
             let by: Arc<str> = shared(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());
-            let text = [if by.is_empty() { "sender unknown" } else { &by }, ": ", &sentence].concat().into();
-            PersonAct { at, by, text, target }
+            let text = [if by.is_empty() { "sender unknown" } else { &by }, ": ", &sentence, &remark].concat().into();
+            Some(PersonAct { at, by, text, target, role })
         };
-        self.acts.into_iter().filter(|act| act.at.index <= last).map(signed).collect()
+        let acts = std::mem::take(&mut self.acts).into_iter().filter(|act| act.at.index <= last);
+        let mut acts = Vec::from_iter(acts.filter_map(signed));
+        acts.extend(self.operations.all().filter(|operation| operation.id() <= last).map(|one| self.line_of(one)));
+        acts
+    }
+
+    fn line_of(&self, operation: &Operation) -> PersonAct {
+        let sender = operation.distinct_sender(&self.namesakes).unwrap_or_default();
+        let (by, target) = match &operation.kind {
+            OperationKind::Dispatches { parent } => (sender, LaneKey::Job(parent.clone())),
+            OperationKind::NodeReplacement { .. } => (String::new(), LaneKey::Several),
+            _ => (sender, LaneKey::Several),
+        };
+        PersonAct {
+            at: operation.first,
+            by: by.into(),
+            text: self.operations.summary(operation, &self.namesakes).into(),
+            target: Arc::new(target),
+            role: ActRole::Operation { last: operation.last.index },
+        }
     }
 }
 
@@ -101,8 +129,10 @@ impl<'b> PersonActReader<'b> {
     /// For a replay that has not run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let wanted = Wanted::default();
+        let mut history = ActHistory::answering(&wanted, replay, bodies);
+        history.operations = Some(OperationList::default());
         PersonActReader {
-            history: ActHistory::answering(&wanted, replay, bodies),
+            history,
             folding: Folding::of(&wanted, replay.since().unwrap_or_default()),
             acts: PersonActs::default(),
             possible_steps: Vec::new(),
@@ -118,6 +148,7 @@ impl<'b> PersonActReader<'b> {
             self.acts.add(act);
         }
         runs.acts.iter().for_each(|run| self.acts.add(run));
+        self.acts.operations = self.history.operations.unwrap_or_default();
         self.acts
     }
 

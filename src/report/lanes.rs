@@ -42,9 +42,11 @@ pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
         by_target.entry(&act.target).or_default().push(act);
     }
     for lane in &mut lanes {
-        let causes: BTreeSet<Index> =
-            lane.problems.iter().filter_map(|problem| Some(problem.cause.as_ref()?.index)).collect();
         let mut acts = by_target.remove(&lane.target).unwrap_or_default();
+        let is_own = |index: Index| acts.binary_search_by_key(&index, |act| act.at.index).is_ok();
+        let causes = lane.problems.iter().filter_map(|problem| Some(problem.cause.as_ref()?.index));
+        let causes: BTreeSet<Index> =
+            causes.map(|index| if is_own(index) { index } else { mortem.line_of_cause(index) }).collect();
         acts.extend(causes.iter().filter_map(|index| mortem.act_at(*index)));
         acts.sort_by_key(|act| act.at.index);
         acts.dedup_by_key(|act| act.at.index);
@@ -53,10 +55,10 @@ pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
     lanes
 }
 
-/// The acts on objects without a lane.
+/// The operations, and the other acts on objects without a lane.
 pub(super) fn other_marks<'p>(lanes: &[TimelineLane<'_>], mortem: &'p PostMortem) -> Vec<ActMark<'p>> {
     let targets: HashSet<&LaneKey> = lanes.iter().map(|lane| &lane.target).collect();
-    marks(mortem.acts.iter().filter(|act| !targets.contains(&*act.target)), &BTreeSet::new())
+    marks(mortem.acts.iter().filter(|act| !act.is_step() && !targets.contains(&*act.target)), &BTreeSet::new())
 }
 
 fn marks<'p>(acts: impl IntoIterator<Item = &'p PersonAct>, causes: &BTreeSet<Index>) -> Vec<ActMark<'p>> {

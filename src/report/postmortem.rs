@@ -1,6 +1,6 @@
 //! The first half of the page: the doctor's problems, and what people did around them.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -19,6 +19,8 @@ pub struct PostMortem {
     pub(super) unlisted: usize,
     /// In order of index.
     pub(super) acts: Vec<PersonAct>,
+    /// The first entry of the operation of each cause that is part of one.
+    operations_of_causes: HashMap<Index, Index>,
     /// The timeline begins no earlier.
     pub(super) start: Option<Mark>,
 }
@@ -32,6 +34,18 @@ pub(super) struct PersonAct {
     /// With the sender.
     pub text: Box<str>,
     pub target: Arc<LaneKey>,
+    pub role: ActRole,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ActRole {
+    Single,
+    /// The line stands for all acts of an operation, which ends at this entry.
+    Operation {
+        last: Index,
+    },
+    /// The act is part of the operation that begins at this entry. Only the lane of its own object lists it.
+    Step(Index),
 }
 
 /// The object that a problem and an act can have in common.
@@ -39,7 +53,22 @@ pub(super) struct PersonAct {
 pub(super) enum LaneKey {
     Job(JobKey),
     Scheduler,
-    Other { namespace: String, id: String },
+    /// The objects of an operation.
+    Several,
+    Other {
+        namespace: String,
+        id: String,
+    },
+}
+
+impl PersonAct {
+    pub fn is_step(&self) -> bool {
+        matches!(self.role, ActRole::Step(_))
+    }
+
+    pub fn last_entry(&self) -> Index {
+        if let ActRole::Operation { last } = self.role { last } else { self.at.index }
+    }
 }
 
 impl LaneKey {
@@ -74,15 +103,23 @@ impl PostMortem {
     #[doc(hidden)]
     pub fn of_acts(doctor: DoctorReport, unlisted: usize, history: &[Act], start: Option<Mark>) -> Self {
         let mut acts = PersonActs::default();
-        history.iter().for_each(|act| acts.add(act));
+        for act in history {
+            acts.operations.note(act);
+            acts.add(act);
+        }
         PostMortem::of_person_acts(doctor, unlisted, acts, start)
     }
 
     #[doc(hidden)]
-    pub fn of_person_acts(doctor: DoctorReport, unlisted: usize, acts: PersonActs, start: Option<Mark>) -> Self {
-        let mut acts = acts.finish(doctor.at.index);
+    pub fn of_person_acts(doctor: DoctorReport, unlisted: usize, mut all: PersonActs, start: Option<Mark>) -> Self {
+        let mut acts = all.finish(doctor.at.index);
+        let causes = doctor.problems.iter().filter_map(|problem| problem.cause.as_ref());
+        let operations_of_causes = HashMap::from_iter(
+            causes.filter_map(|cause| Some((cause.index, all.operations.of_entry(cause.index)?.id()))),
+        );
         // A snapshot can show a cause that the history lacks.
         let mut known: HashSet<Index> = acts.iter().map(|act| act.at.index).collect();
+        known.extend(operations_of_causes.keys());
         for problem in &doctor.problems {
             if let Some(cause) = &problem.cause
                 && let Some(by) = cause.by.clone()
@@ -93,11 +130,12 @@ impl PostMortem {
                     by: by.into(),
                     text: cause.text.as_str().into(),
                     target: Arc::new(LaneKey::of(problem)),
+                    role: ActRole::Single,
                 });
             }
         }
         acts.sort_by_key(|act| act.at.index);
-        PostMortem { doctor, unlisted, acts, start }
+        PostMortem { doctor, unlisted, acts, operations_of_causes, start }
     }
 
     pub fn diagnosis(&self) -> &DoctorReport {
@@ -120,8 +158,15 @@ impl PostMortem {
         self.open().next().is_some() && self.open().all(|problem| problem.check == Problem::WRONG_COUNT)
     }
 
+    /// The entry at which the timeline lists the cause at `index`: the first of its operation, if it is part of one.
+    pub(super) fn line_of_cause(&self, index: Index) -> Index {
+        self.operations_of_causes.get(&index).copied().unwrap_or(index)
+    }
+
+    /// The single act or the operation that is listed at this entry.
     pub(super) fn act_at(&self, index: Index) -> Option<&PersonAct> {
-        self.acts.get(self.acts.partition_point(|act| act.at.index < index)).filter(|act| act.at.index == index)
+        let later = self.acts.get(self.acts.partition_point(|act| act.at.index < index)..)?;
+        later.iter().take_while(|act| act.at.index == index).find(|act| !act.is_step())
     }
 }
 

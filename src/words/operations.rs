@@ -1,11 +1,12 @@
 //! The words for an operation.
 
-use super::changes::{job_field, job_map};
-use super::{counted, time_span};
+use super::changes::{job_field, job_map, node_field};
+use super::{counted, time_span, times};
 use crate::acts::job_changes::{JobField, MapKeyChange};
 use crate::acts::job_name;
 use crate::acts::node_changes::{NodeField, NodeSetting};
 use crate::acts::operations::{Operation, OperationKind, SharedChange, StopMethod};
+use crate::acts::senders::Namesakes;
 
 /// A clause in parts, so that it can be put in the active or the passive voice.
 struct Clause {
@@ -31,6 +32,35 @@ impl Operation {
     /// A clause in the past tense, with the sender if it is known: `autoscaler drained 20 nodes of pool compute`.
     pub(crate) fn words(&self) -> String {
         self.words_by(self.sender.as_ref().map(|sender| &*sender.name))
+    }
+
+    /// The clause, with the sender's accessor if another token has the same name.
+    pub(crate) fn words_among(&self, namesakes: &Namesakes) -> String {
+        self.words_by(self.distinct_sender(namesakes).as_deref())
+    }
+
+    pub(crate) fn distinct_sender(&self, namesakes: &Namesakes) -> Option<String> {
+        let sender = self.sender.as_ref()?;
+        Some(namesakes.distinct(&sender.name, sender.accessor.as_deref().unwrap_or_default()))
+    }
+
+    /// The line that stands for all acts of the operation. `names` are those of its first objects.
+    pub(crate) fn summary(&self, names: &[String], namesakes: &Namesakes) -> String {
+        let names = match self.objects.saturating_sub(names.len()) {
+            _ if names.is_empty() => String::new(),
+            0 => format!(": {}", names.join(", ")),
+            more => format!(": {} and {more} more", names.join(", ")),
+        };
+        let time = self.last.time.map(|time| format!("{}, ", times::beside(time, self.first.time))).unwrap_or_default();
+        format!("{}{names} (until {time}entry {})", self.words_among(namesakes), self.last.index)
+    }
+
+    /// What follows the text of one of its acts. `is_repeated` leaves out what the operation was.
+    pub(crate) fn remark(&self, is_repeated: bool, namesakes: &Namesakes) -> String {
+        match is_repeated {
+            true => format!(" (part of the operation from entry {})", self.id()),
+            false => format!(" (part of an operation from entry {}: {})", self.id(), self.words_among(namesakes)),
+        }
     }
 
     /// The clause with this name for the sender, or in the passive voice without one.
@@ -117,7 +147,7 @@ fn stops(ways: &[StopMethod], jobs: String) -> Clause {
 fn with_first(values: &[NodeSetting]) -> String {
     let with = |NodeSetting { field, value }: &NodeSetting| match field {
         NodeField::Attribute(key) => format!(" with {key} {value}"),
-        _ => format!(" with {} {value}", super::changes::node_field(field)),
+        _ => format!(" with {} {value}", node_field(field)),
     };
     values.first().map(with).unwrap_or_default()
 }

@@ -57,6 +57,11 @@ impl DispatchStream {
         self.window.back().is_some_and(|last| now.is_within(STREAM_PAUSE, *last))
     }
 
+    /// The first dispatch that can still become part of a burst.
+    pub fn first_undecided(&self) -> Option<Index> {
+        self.window.get(self.window.len().saturating_sub(self.unclaimed)).map(|at| at.index)
+    }
+
     pub fn add(&mut self, at: Mark) -> BurstProgress {
         let has_paused = self.window.back().is_some_and(|last| !at.is_within(BURST_PAUSE, *last));
         if self.window.len() == WINDOW {

@@ -25,6 +25,9 @@ const FOUNDING_PAUSE: SignedDuration = SignedDuration::from_secs(20);
 /// Drains go with a replacement of nodes until this long after its last new node.
 const DRAINS_AFTER_REPLACEMENT: SignedDuration = SignedDuration::from_mins(10);
 
+/// The finder keeps the names of this many objects of each operation.
+const NAMED_OBJECTS: usize = 5;
+
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct SeriesKey {
     sender: Option<OperationSender>,
@@ -46,6 +49,8 @@ pub(crate) struct OperationFinder {
     members: HashMap<Index, Index>,
     /// The ID of each node's latest upgrade or replacement.
     node_versions: HashMap<Id, Index>,
+    /// The names of the first jobs or nodes of each operation.
+    names: HashMap<Index, Vec<String>>,
     series: HashMap<SeriesKey, ActSeries>,
     streams: HashMap<StreamKey, DispatchStream>,
     /// When the latest of the first nodes of each new pool joined.
@@ -54,9 +59,15 @@ pub(crate) struct OperationFinder {
     grown: Vec<Index>,
     latest_entry: Index,
     swept: Mark,
+    keeps_old_operations: bool,
 }
 
 impl OperationFinder {
+    /// A finder for a whole history. Its memory grows with the number of acts that are part of an operation.
+    pub fn without_forgetting() -> Self {
+        OperationFinder { keeps_old_operations: true, ..OperationFinder::default() }
+    }
+
     /// Takes the next act, and returns the operation that it has made or extended.
     pub fn note(&mut self, act: &Act) -> Option<&Operation> {
         if std::mem::replace(&mut self.latest_entry, act.at.index) != act.at.index {
@@ -106,6 +117,22 @@ impl OperationFinder {
     /// The operations that the entry at `index` made or changed, if that is the latest entry.
     pub fn grown_at(&self, index: Index) -> impl Iterator<Item = &Operation> {
         self.grown.iter().filter(move |_| index == self.latest_entry).filter_map(|id| self.operations.get(id))
+    }
+
+    /// The operations in the order of their first acts.
+    pub fn all(&self) -> impl Iterator<Item = &Operation> {
+        self.operations.values()
+    }
+
+    /// The names of the first few jobs or nodes of an operation. Runs have no names.
+    pub fn first_objects(&self, operation: &Operation) -> &[String] {
+        self.names.get(&operation.id()).map_or(&[], Vec::as_slice)
+    }
+
+    /// The first entry that later acts can still make part of an operation.
+    pub fn first_undecided(&self) -> Option<Index> {
+        let waiting = self.series.values().filter_map(|series| Some(series.waiting.first()?.at.index));
+        waiting.chain(self.streams.values().filter_map(DispatchStream::first_undecided)).min()
     }
 
     fn has_grown(&mut self, id: Index) {
@@ -163,7 +190,8 @@ impl OperationFinder {
             return None;
         }
         self.forget_old(at);
-        let (object, sender) = (StepObject::of(act)?, OperationSender::of(&act.sender));
+        let (object, name) = StepObject::of(act)?;
+        let sender = OperationSender::of(&act.sender);
         let keyed = |step: OperationStep| (SeriesKey { sender: sender.clone(), pattern: step.pattern.clone() }, step);
         let mut steps = Vec::from_iter(steps.into_iter().map(keyed));
         for (key, _) in &steps {
@@ -176,7 +204,7 @@ impl OperationFinder {
         steps.sort_by_key(|(key, _)| self.series.get(key).is_none_or(|series| series.operation.is_none()));
         for (key, OperationStep { kind, is_counted, .. }) in steps {
             let series = self.series.get_mut(&key)?;
-            series.add(WaitingAct { at, object: object.clone(), kind, is_counted });
+            series.add(WaitingAct { at, object: object.clone(), name: name.clone(), kind, is_counted });
             if series.operation.is_none() && is_counted {
                 series.release(|index| self.members.contains_key(&index));
             }
@@ -202,7 +230,11 @@ impl OperationFinder {
         });
         operation.last = at;
         operation.objects = series.objects.len();
+        let names = self.names.entry(id).or_default();
         for act in acts {
+            if names.len() < NAMED_OBJECTS && !names.contains(&act.name) {
+                names.push(act.name);
+            }
             operation.kind.include(&act.kind);
             self.members.insert(act.at.index, id);
             if let StepObject::Node(node) = act.object
@@ -253,12 +285,15 @@ impl OperationFinder {
         self.streams.retain(|_, stream| stream.goes_on(now));
         self.new_pools.retain(|_, last| now.is_within(FOUNDING_PAUSE, *last));
         let count = self.operations.len();
-        self.operations.retain(|_, operation| now.is_within(MEMORY, operation.last));
+        if !self.keeps_old_operations {
+            self.operations.retain(|_, operation| now.is_within(MEMORY, operation.last));
+        }
         self.series.retain(|key, series| {
             series.goes_on(&key.pattern, now) && series.operation.is_none_or(|id| self.operations.contains_key(&id))
         });
         if self.operations.len() < count {
             self.members.retain(|_, id| self.operations.contains_key(id));
+            self.names.retain(|id, _| self.operations.contains_key(id));
             self.node_versions.retain(|_, id| self.operations.contains_key(id));
         }
     }

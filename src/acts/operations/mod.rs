@@ -11,6 +11,7 @@ mod finder;
 mod series;
 mod steps;
 
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::job_changes::{JobField, JobMap, MapKeyChange};
@@ -19,6 +20,9 @@ use super::senders::{Sender, workload_name};
 use crate::health::Mark;
 use crate::types::{Index, JobKey};
 pub(crate) use finder::OperationFinder;
+
+/// An operation ends after this time even without a pause, which bounds its memory.
+pub(crate) const LONGEST_OPERATION: SignedDuration = SignedDuration::from_hours(24);
 
 /// Many acts that are one decision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

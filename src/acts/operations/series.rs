@@ -4,7 +4,7 @@ use foldhash::HashSet;
 use jiff::SignedDuration;
 
 use super::steps::{StepObject, StepPattern};
-use super::{OperationKind, SharedChange};
+use super::{LONGEST_OPERATION, OperationKind, SharedChange};
 use crate::acts::job_changes::JobField;
 use crate::health::Mark;
 use crate::types::Index;
@@ -15,8 +15,6 @@ const FEW: usize = 3;
 const MANY: usize = 5;
 /// A few drains are a wave if they all begin within this time.
 const SUDDEN_DRAINS: SignedDuration = SignedDuration::from_mins(1);
-/// A series ends after this time even without a pause, which bounds its memory.
-const LONGEST_SERIES: SignedDuration = SignedDuration::from_hours(24);
 
 impl StepPattern {
     /// True for a change to a number, since unrelated updates often choose the same round number.
@@ -41,6 +39,7 @@ impl StepPattern {
 pub(super) struct WaitingAct {
     pub at: Mark,
     pub object: StepObject,
+    pub name: String,
     pub kind: OperationKind,
     pub is_counted: bool,
 }
@@ -61,7 +60,7 @@ impl ActSeries {
     }
 
     pub fn goes_on(&self, pattern: &StepPattern, now: Mark) -> bool {
-        now.is_within(pattern.longest_pause(), self.last) && now.is_within(LONGEST_SERIES, self.began)
+        now.is_within(pattern.longest_pause(), self.last) && now.is_within(LONGEST_OPERATION, self.began)
     }
 
     pub fn add(&mut self, act: WaitingAct) {

@@ -3,7 +3,7 @@
 use super::{OperationKind, SharedChange, StopMethod};
 use crate::acts::job_changes::{JobChange, JobField, MapKeyChange};
 use crate::acts::node_changes::{NodeChange, NodeField, NodeSetting, NodeValue, is_version};
-use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction};
+use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction, job_name};
 use crate::fsm::id::Id;
 use crate::types::JobKey;
 
@@ -139,10 +139,11 @@ fn by_significance(mut values: Vec<NodeSetting>) -> Vec<NodeSetting> {
 }
 
 impl StepObject {
-    pub fn of(act: &Act) -> Option<Self> {
+    /// The object of the act, and its name.
+    pub fn of(act: &Act) -> Option<(Self, String)> {
         match &act.action {
-            Action::Job(job, _) => Some(StepObject::Job(job.key.clone())),
-            Action::Node(node, _) => Some(StepObject::Node(node.id.clone())),
+            Action::Job(job, _) => Some((StepObject::Job(job.key.clone()), job_name(&job.key))),
+            Action::Node(node, _) => Some((StepObject::Node(node.id.clone()), node.name.clone())),
             _ => None,
         }
     }

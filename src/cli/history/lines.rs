@@ -1,6 +1,6 @@
 //! Prints events, one line each.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::RangeInclusive;
 
 use jiff::Timestamp;
@@ -9,7 +9,7 @@ use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::Subject;
-use raftscope::history::{Act, ActHistory, ActStanding, Event, Scope, Wanted, fold};
+use raftscope::history::{Act, ActHistory, ActStanding, Event, OperationList, Scope, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -22,12 +22,18 @@ use raftscope::fsm::table::TableName;
 use raftscope::replay::base::Base;
 use raftscope::words::times::{self, TimeStyle};
 
+/// A history that is printed while the replay runs waits for this many acts at a time.
+const BATCH: usize = 1024;
+
 #[derive(serde::Serialize)]
 struct Line {
     #[serde(flatten)]
     event: Event,
     #[serde(skip_serializing_if = "Option::is_none")]
     standing: Option<ActStanding>,
+    /// The first entry of the operation that the act is part of.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    operation: Option<Index>,
     /// With the date and the zone where they change.
     #[serde(skip)]
     time: String,
@@ -73,6 +79,10 @@ pub struct EventLines<'p> {
     pub last: Index,
     /// The allocation that `why` traces. The end of its run belongs to the answer, although it is an act of the job.
     pub traced: Option<String>,
+    /// The lines of operations that are yet to be printed. This is `None` if every act gets its own line.
+    operation_lines: Option<VecDeque<Event>>,
+    /// The operations that an earlier line has described.
+    described: HashSet<Index>,
     /// The types of the entries, if the filter asks for them.
     types: HashMap<Index, EntryType>,
     any: bool,
@@ -94,6 +104,8 @@ impl<'p> EventLines<'p> {
             wanted,
             range,
             traced: None,
+            operation_lines: None,
+            described: HashSet::new(),
             namespace,
             filter,
             last,
@@ -115,18 +127,75 @@ impl<'p> EventLines<'p> {
             && self.filter.matches_act(act, kind, self.last)
     }
 
+    fn is_table(&self) -> bool {
+        self.output.style.format == Format::Table
+    }
+
+    /// Prints one line in place of each operation's acts, if this is a table of the whole cluster without a filter.
+    pub fn fold_operations(
+        &mut self,
+        operations: &OperationList,
+        entries: &RangeInclusive<Index>,
+        namesakes: &Namesakes,
+    ) {
+        let is_everything = matches!(self.wanted, Wanted { subject: None, by: None, all: false, only: None })
+            && self.namespace.is_none()
+            && self.filter.is_empty();
+        if is_everything && self.is_table() {
+            self.operation_lines = Some(operations.lines(entries, namesakes).into());
+        }
+    }
+
     pub fn print(&mut self, acts: Vec<Act>, namesakes: &Namesakes) -> Result<(), Error> {
-        let acts = acts.into_iter().filter(|act| self.takes(act));
-        let is_table = self.output.style.format == Format::Table;
-        for line in if is_table { fold(acts.collect()) } else { acts.map(Into::into).collect() } {
-            let (event, standing) = (line.event(), Some(line.act.standing()).filter(|s| *s != ActStanding::Current));
-            let time =
-                event.time.map(|at| times::beside(at.time, self.shown_time.replace(at.time))).unwrap_or_default();
-            self.lacks_sender |= event.by.is_empty();
-            self.any = true;
-            self.rows.row(&Line { sender: namesakes.distinct(&event.by, &event.accessor), event, standing, time })?;
+        self.print_with(acts, &OperationList::default(), namesakes)
+    }
+
+    /// Prints acts that can be part of the `operations`.
+    pub fn print_with(
+        &mut self,
+        mut acts: Vec<Act>,
+        operations: &OperationList,
+        namesakes: &Namesakes,
+    ) -> Result<(), Error> {
+        acts.retain(|act| self.takes(act) && !(self.operation_lines.is_some() && operations.stands_for(act)));
+        let has_remarks = self.is_table() && matches!(self.wanted.subject, Some(Subject::Job(_) | Subject::Node(..)));
+        for line in if self.is_table() { fold(acts) } else { acts.into_iter().map(Into::into).collect() } {
+            let (mut event, standing) = (line.event(), line.act.standing());
+            if standing <= ActStanding::Unproven {
+                self.print_operations(event.index, namesakes)?;
+            }
+            let operation = operations.id_of(&line.act);
+            if let Some(id) = operation.filter(|_| has_remarks) {
+                let is_repeated = !self.described.insert(id);
+                event.text.extend(operations.remark(&line.act, is_repeated, namesakes));
+            }
+            self.write(event, standing, operation, namesakes)?;
         }
         Ok(())
+    }
+
+    /// Prints the operations that begin no later than the entry `last`.
+    pub fn print_operations(&mut self, last: Index, namesakes: &Namesakes) -> Result<(), Error> {
+        while let Some(event) = self.operation_lines.as_mut().and_then(|lines| lines.pop_front_if(|e| e.index <= last))
+        {
+            self.write(event, ActStanding::Current, None, namesakes)?;
+        }
+        Ok(())
+    }
+
+    fn write(
+        &mut self,
+        event: Event,
+        standing: ActStanding,
+        operation: Option<Index>,
+        namesakes: &Namesakes,
+    ) -> Result<(), Error> {
+        let time = event.time.map(|at| times::beside(at.time, self.shown_time.replace(at.time))).unwrap_or_default();
+        let standing = Some(standing).filter(|standing| *standing != ActStanding::Current);
+        self.lacks_sender |= event.by.is_empty();
+        self.any = true;
+        let sender = namesakes.distinct(&event.by, &event.accessor);
+        self.rows.row(&Line { event, standing, operation, time, sender })
     }
 
     /// How far back the evidence reaches: the log of a busy server has minutes.
@@ -163,16 +232,19 @@ impl<'p> EventLines<'p> {
         }
         // Only the end of the log shows restarts and shortfalls, and which names a table has to tell apart.
         let streams = self.wanted.scope() == Scope::Cluster && self.output.style.format != Format::Table;
-        let mut printer = Printer { history, lines: self, streams, held: Vec::new(), began: None, failed: None };
+        let mut printer =
+            Printer { history, lines: self, streams, held: Vec::new(), batch_end: BATCH, began: None, failed: None };
         reporter.run(replay, &mut [&mut printer])?;
         let Printer { mut history, mut lines, mut held, began, failed, .. } = printer;
         failed.map_or(Ok(()), Err)?;
         held.append(&mut history.acts);
         history.acts = held;
         lines.begin(began, "log")?;
-        lines.print(history.finish(), history.namesakes())?;
-        let is_table = lines.output.style.format == Format::Table;
-        let is_anonymous = is_table && lines.lacks_sender && has_no_acls(replay);
+        let operations = history.operations.take().unwrap_or_default();
+        lines.fold_operations(&operations, &lines.range.clone(), history.namesakes());
+        lines.print_with(history.finish(), &operations, history.namesakes())?;
+        lines.print_operations(*lines.range.end(), history.namesakes())?;
+        let is_anonymous = lines.is_table() && lines.lacks_sender && has_no_acls(replay);
         let any = lines.finish()?;
         if is_anonymous {
             reporter.note(
@@ -193,6 +265,8 @@ struct Printer<'p> {
     lines: EventLines<'p>,
     streams: bool,
     held: Vec<Act>,
+    /// The held acts are printed when they are this many.
+    batch_end: usize,
     began: Option<EntryTime>,
     failed: Option<Error>,
 }
@@ -202,11 +276,20 @@ impl Printer<'_> {
         self.began = self.began.or(self.history.time());
         let acts = std::mem::take(&mut self.history.acts);
         self.streams &= !self.history.may_revise();
-        if !self.streams {
-            self.held.extend(acts.into_iter().filter(|act| self.lines.takes(act)));
-        } else if self.failed.is_none() {
-            self.failed = self.lines.print(acts, self.history.namesakes()).err();
+        self.held.extend(acts.into_iter().filter(|act| self.lines.takes(act)));
+        if self.streams && self.failed.is_none() && self.held.len() >= self.batch_end {
+            self.failed = self.print_decided().err();
+            self.batch_end = self.held.len() + BATCH;
         }
+    }
+
+    /// Prints the held acts up to the first that may yet become part of an operation.
+    fn print_decided(&mut self) -> Result<(), Error> {
+        let none = OperationList::default();
+        let operations = self.history.operations.as_ref().unwrap_or(&none);
+        let undecided = operations.first_undecided();
+        let count = self.held.iter().take_while(|act| undecided.is_none_or(|first| act.index() < first)).count();
+        self.lines.print_with(self.held.drain(..count).collect(), operations, self.history.namesakes())
     }
 }
 

@@ -10,7 +10,7 @@ use clap::Args;
 use raftscope::error::Error;
 use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
-use raftscope::history::{ActHistory, ActStanding, Wanted};
+use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
@@ -83,7 +83,8 @@ impl HistoryCommand {
         let wanted = self.wanted(what.as_deref(), Haystack::Log(&replay))?;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let history = ActHistory::answering(&wanted, &replay, &bodies);
+        let mut history = ActHistory::answering(&wanted, &replay, &bodies);
+        history.operations = Some(OperationList::default());
         if !self.lines(wanted).of_replay(history, &mut replay, reporter)? {
             let hint = if self.ask.by.is_some() { "; some entries do not say who sent them" } else { "" };
             reporter.note(format!("there is no such event{hint}"));
@@ -124,15 +125,18 @@ impl HistoryCommand {
         let asked = Wanted { subject: wanted.subject.clone(), by: wanted.by.clone(), only: None, ..wanted };
         let namesakes = ledger.namesakes(&span)?;
         let mut lines = self.lines(wanted);
-        if span.entries.is_some() {
+        let operations = ledger.operations(asked.subject.as_ref(), &span)?;
+        if let Some((first, last)) = span.entries {
             lines.begin(ledger.began()?, "ledger")?;
+            lines.fold_operations(&operations, &(first..=last), &namesakes);
         }
         ledger.acts(&asked, &span, &mut |mut acts| {
             acts.retain(|act| {
                 !self.replay.committed_only || matches!(act.standing(), ActStanding::Current | ActStanding::Undone)
             });
-            lines.print(acts, &namesakes)
+            lines.print_with(acts, &operations, &namesakes)
         })?;
+        lines.print_operations(Index(u64::MAX), &namesakes)?;
         lines.finish()?;
         Ok(judge(&span.gaps, &self.replay, reporter))
     }

@@ -32,6 +32,7 @@ impl ReportCommand {
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
         report.problems.truncate(rows.limit.unwrap_or(usize::MAX));
         let (wanted, mut acts) = (Wanted::default(), PersonActs::default());
+        acts.operations = ledger.operations(None, &span)?;
         ledger.acts(&wanted, &span, &mut |page| {
             page.iter().filter(|act| wanted.takes_act(act)).for_each(|act| acts.add(act));
             Ok(())

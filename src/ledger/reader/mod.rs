@@ -6,6 +6,7 @@ mod events;
 pub(super) mod health;
 mod names;
 mod older_health;
+mod operations;
 pub(super) mod problems;
 mod specs;
 mod standing;

@@ -7,7 +7,7 @@ use super::text::{ReportClock, cell, table};
 use super::{NumberedIncident, ReportSource, check_words, incidents};
 use crate::doctor::{Mark, Problem, ProblemCause};
 use crate::report::fit::Allowance;
-use crate::report::postmortem::{LaneKey, PersonAct, PostMortem};
+use crate::report::postmortem::{ActRole, LaneKey, PersonAct, PostMortem};
 use crate::types::Index;
 use crate::words::times::TimeStyle;
 use crate::words::{counted, first_of};
@@ -103,7 +103,11 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
         for cause in
             incident.cause.into_iter().chain(own.filter(|own| own.version.is_none() || incident.cause.is_none()))
         {
-            caused.entry(cause.index).or_insert_with(|| (cause, BTreeSet::new())).1.insert(*number);
+            caused
+                .entry(mortem.line_of_cause(cause.index))
+                .or_insert_with(|| (cause, BTreeSet::new()))
+                .1
+                .insert(*number);
         }
     }
     let cause_row = |at, text: &str, numbers: &BTreeSet<usize>| TimelineRow {
@@ -114,10 +118,11 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
         incidents: first_of(&Vec::from_iter(numbers.iter().map(usize::to_string)), 4),
     };
     let (mut rows, mut others) = (Vec::new(), Vec::new());
-    for act in &mortem.acts {
+    for act in mortem.acts.iter().filter(|act| !act.is_step()) {
         match caused.remove(&act.at.index) {
             Some((_, numbers)) => rows.push(cause_row(act.at, &act.text, &numbers)),
-            None if mortem.start.is_some_and(|start| act.at.index < start.index) => {}
+            None if mortem.start.is_some_and(|start| act.last_entry() < start.index) => {}
+            None if act.role != ActRole::Single => rows.push(operation_row(act, mortem, &affected)),
             None => others.push(act),
         }
     }
@@ -130,6 +135,15 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
     }
     rows.extend(folded(&others, &affected, ReportClock { today: mortem.doctor.at }));
     rows
+}
+
+fn operation_row(operation: &PersonAct, mortem: &PostMortem, affected: &HashSet<LaneKey>) -> TimelineRow {
+    let from_first = mortem.acts.iter().skip(mortem.acts.partition_point(|act| act.at.index < operation.at.index));
+    let during = from_first.take_while(|act| act.at.index <= operation.last_entry());
+    let steps = during.filter(|act| act.role == ActRole::Step(operation.at.index));
+    let is_related = steps.chain([operation]).any(|act| affected.contains(&*act.target));
+    let kind = if is_related { RowKind::RelatedAct } else { RowKind::OtherAct };
+    TimelineRow { at: operation.at, kind, incident: 0, text: cell(&operation.text), incidents: String::new() }
 }
 
 /// Routine work, such as that of an autoscaler, would bury the rest.
