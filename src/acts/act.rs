@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::hidden_values::RepeatedValue;
 use super::job_changes::JobChange;
 use super::node_changes::NodeChange;
 use super::node_facts::NodeFacts;
@@ -30,6 +31,8 @@ pub struct Act {
     pub(crate) related: Vec<ObjectRef>,
     /// The facts about the node, if the act is a request about a node that the evidence has.
     pub(crate) node: Option<Box<NodeFacts>>,
+    /// The hidden values that this update of a job has in common with earlier updates.
+    pub(crate) repeated_values: Vec<RepeatedValue>,
 }
 
 /// Who has to ask for an event to see it.
@@ -564,6 +567,7 @@ impl Act {
             standing: ActStanding::Current,
             related: Vec::new(),
             node: None,
+            repeated_values: Vec::new(),
         }
     }
 

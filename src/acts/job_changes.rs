@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::hidden_values::{HiddenSetting, HiddenValue};
 use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
 
@@ -88,7 +89,7 @@ impl JobField {
 }
 
 /// Parts of a job that are named when they change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum ChangedBlock {
     Constraints,
@@ -128,7 +129,7 @@ pub(crate) enum JobMap {
     Meta,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum MapKeyChange {
     Added,
@@ -138,15 +139,29 @@ pub(crate) enum MapKeyChange {
 
 const NAMED_FIELDS: usize = 3;
 
+/// Unrelated updates often change a key to the same value if it is shorter than this, such as a small counter.
+const SHORTEST_DISTINCTIVE_VALUE: usize = 4;
+
 /// The changes between two rows of one job; empty if it stayed the same.
 pub(crate) fn changes(before: &Row, after: &Row) -> Vec<JobChange> {
+    changes_and_values(before, after).0
+}
+
+/// The changes between two rows of one job, and the new values that those changes leave out.
+pub(super) fn changes_and_values(before: &Row, after: &Row) -> (Vec<JobChange>, Vec<HiddenValue>) {
     let was_stopped = before["Stop"] == Row::Bool(true);
-    let mut diff = JobDiff { changes: Vec::new(), others: Vec::new(), was_stopped, redactor: Redactor::hiding() };
+    let mut diff = JobDiff {
+        changes: Vec::new(),
+        others: Vec::new(),
+        values: Vec::new(),
+        was_stopped,
+        redactor: Redactor::hiding(),
+    };
     diff.object(before, after, Secrecy::ROW, JobPlace::default());
     let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
     diff.changes.extend(diff.others.into_iter().take(NAMED_FIELDS));
     diff.changes.extend((unnamed > 0).then_some(JobChange::Others(unnamed)));
-    diff.changes
+    (diff.changes, diff.values)
 }
 
 /// Servers turn empty lists and maps into null, so a stored job and a submitted one differ in that.
@@ -172,6 +187,7 @@ struct JobPlace<'r> {
 struct JobDiff {
     changes: Vec<JobChange>,
     others: Vec<JobChange>,
+    values: Vec<HiddenValue>,
     was_stopped: bool,
     redactor: Redactor,
 }
@@ -204,7 +220,10 @@ impl JobDiff {
             (Row::Object(_), Row::Object(_), _) if key == "Config" && old["image"] != new["image"] => {
                 self.object(old, new, secrecy, inside);
             }
-            (_, _, Some(block)) => self.changes.push(JobChange::Block { within, block }),
+            (_, _, Some(block)) => {
+                self.changes.push(JobChange::Block { within, block });
+                self.values.push(HiddenValue { setting: HiddenSetting::Block(block), value: new.clone() });
+            }
             (Row::Object(_), Row::Object(_), _) => self.object(old, new, secrecy, inside),
             _ => match JobField::of(key)
                 .and_then(|field| Some((field, self.text(old, secrecy)?, self.text(new, secrecy)?)))
@@ -252,6 +271,11 @@ impl JobDiff {
                 _ => continue,
             };
             self.changes.push(JobChange::Key { within: at.map(str::to_owned), map, key: key.to_owned(), how });
+            let is_short = |value: &Row| value.as_text().is_some_and(|text| text.len() < SHORTEST_DISTINCTIVE_VALUE);
+            if let Some(value) = new.filter(|value| old.is_none() || !is_short(value)) {
+                let setting = HiddenSetting::Key { map, key: key.to_owned() };
+                self.values.push(HiddenValue { setting, value: value.clone() });
+            }
         }
     }
 

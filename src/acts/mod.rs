@@ -13,6 +13,7 @@
 mod act;
 pub mod carried;
 mod facts;
+pub(crate) mod hidden_values;
 pub(crate) mod job_changes;
 mod message;
 mod names;

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::sql::{CachedQueries, index, insert, int, non_empty, time_at, time_text};
+use crate::acts::hidden_values::RepeatedValue;
 use crate::acts::node_facts::NodeFacts;
 use crate::acts::object::ClusterObject;
 use crate::acts::released::{self, ReleasedEvent};
@@ -33,6 +34,8 @@ struct StoredFacts {
     time_from: Option<TimeSource>,
     #[serde(skip_serializing_if = "Option::is_none")]
     node: Option<Box<NodeFacts>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    repeated_values: Vec<RepeatedValue>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -82,6 +85,7 @@ impl VerbFacts {
             workload,
             time_from: act.at.time.and_then(|at| at.time_from),
             node: act.node.clone(),
+            repeated_values: act.repeated_values.clone(),
         };
         VerbFacts { verb, facts: Some(json!(facts).to_string()) }
     }
@@ -232,7 +236,7 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
     let (by, accessor) = (text(Column::done_by)?, text(Column::accessor)?);
     let verb = text(Column::verb)?;
     let act = match facts.and_then(|mut facts| Some((action(&target, verb, facts.details.take())?, facts))) {
-        Some((action, StoredFacts { effect, related, workload, node, .. })) => {
+        Some((action, StoredFacts { effect, related, workload, node, repeated_values, .. })) => {
             let sender = match (&*text(Column::sender_kind)?, workload) {
                 (_, Some(StoredWorkload { job, task, allocation })) => {
                     Sender::Workload { job, task, alloc: allocation }
@@ -243,7 +247,13 @@ pub(super) fn read(row: &Row<'_>) -> Result<ActRow> {
                 ("client", _) => Sender::Client,
                 _ => Sender::Unnamed,
             };
-            Act { effect: effect.unwrap_or(Effect::Applied), related, node, ..Act::new(at, sender, action) }
+            Act {
+                effect: effect.unwrap_or(Effect::Applied),
+                related,
+                node,
+                repeated_values,
+                ..Act::new(at, sender, action)
+            }
         }
         None => {
             let scope = serde_json::from_value(text(Column::scope)?.into()).unwrap_or(Scope::Job);

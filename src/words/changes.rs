@@ -59,7 +59,7 @@ pub(super) fn job_field(field: JobField) -> &'static str {
     }
 }
 
-fn job_block(block: ChangedBlock) -> &'static str {
+pub(super) fn job_block(block: ChangedBlock) -> &'static str {
     match block {
         ChangedBlock::Constraints => "constraints",
         ChangedBlock::Affinities => "affinities",

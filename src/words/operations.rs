@@ -1,8 +1,9 @@
 //! The words for an operation.
 
-use super::changes::{job_field, job_map, node_field};
+use super::changes::{job_block, job_field, job_map, node_field};
 use super::{counted, time_span, times};
-use crate::acts::job_changes::{JobField, MapKeyChange};
+use crate::acts::hidden_values::HiddenSetting;
+use crate::acts::job_changes::{ChangedBlock, JobField};
 use crate::acts::job_name;
 use crate::acts::node_changes::{NodeField, NodeSetting};
 use crate::acts::operations::{Operation, OperationKind, SharedChange, StopMethod};
@@ -120,11 +121,16 @@ fn job_change(change: &SharedChange, task: Option<&str>, jobs: &str) -> Clause {
         }
         SharedChange::Task { name, is_added } => added_or_removed(format!("task {name}"), *is_added),
         SharedChange::Group { name, is_added } => added_or_removed(format!("group {name}"), *is_added),
-        SharedChange::Key { map, key, how } => {
-            let object = format!("{} {key}", job_map(*map));
-            match how {
-                MapKeyChange::Changed => Clause::singular("set", object, format!(" to the same new value in {jobs}")),
-                _ => added_or_removed(object, *how == MapKeyChange::Added),
+        SharedChange::KeyRemoved { map, key } => added_or_removed(format!("{} {key}", job_map(*map)), false),
+        SharedChange::Hidden(setting) => {
+            let rest = format!(" to the same new value in {jobs}");
+            match setting {
+                HiddenSetting::Key { map, key } => Clause::singular("set", format!("{} {key}", job_map(*map)), rest),
+                HiddenSetting::Block(block) => {
+                    let is_plural =
+                        !matches!(block, ChangedBlock::Networks | ChangedBlock::Update | ChangedBlock::Config);
+                    Clause { is_plural, ..Clause::singular("set", format!("the {}", job_block(*block)), rest) }
+                }
             }
         }
     }
@@ -140,7 +146,11 @@ fn stops(ways: &[StopMethod], jobs: String) -> Clause {
         StopMethod::Purged => "purged",
         StopMethod::ScaledToZero => "scaled down",
     });
-    Clause::plural(&Vec::from_iter(verbs).join(" or "), jobs, String::new())
+    let verb = match Vec::from_iter(verbs)[..] {
+        [first, second, third] => format!("{first}, {second} or {third}"),
+        ref verbs => verbs.join(" or "),
+    };
+    Clause::plural(&verb, jobs, String::new())
 }
 
 /// ` with nomad.version 1.12.0`.

@@ -85,7 +85,7 @@ impl OperationFinder {
         let facts = act.node.as_deref();
         let id = match &act.action {
             Action::Job(job, JobAction::Dispatched) => self.dispatched(act, job.parent.as_ref()?, at),
-            Action::Job(_, action) => self.take_steps(act, steps::of_job(action), at),
+            Action::Job(_, action) => self.take_steps(act, steps::of_job(act, action), at),
             Action::Node(_, action) => {
                 let steps = match facts.and_then(|facts| Some((&facts.pool, facts.arrival.as_ref()?))) {
                     Some((pool, arrival)) => self.arrival_steps(pool, arrival, at),

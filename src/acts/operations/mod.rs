@@ -14,7 +14,8 @@ mod steps;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
-use super::job_changes::{JobField, JobMap, MapKeyChange};
+use super::hidden_values::HiddenSetting;
+use super::job_changes::{JobField, JobMap};
 use super::node_changes::NodeSetting;
 use super::senders::{Sender, workload_name};
 use crate::health::Mark;
@@ -78,10 +79,24 @@ pub(crate) enum OperationKind {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SharedChange {
-    Value { field: JobField, to: String },
-    Task { name: String, is_added: bool },
-    Group { name: String, is_added: bool },
-    Key { map: JobMap, key: String, how: MapKeyChange },
+    Value {
+        field: JobField,
+        to: String,
+    },
+    Task {
+        name: String,
+        is_added: bool,
+    },
+    Group {
+        name: String,
+        is_added: bool,
+    },
+    KeyRemoved {
+        map: JobMap,
+        key: String,
+    },
+    /// The setting got the same value in every job.
+    Hidden(HiddenSetting),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

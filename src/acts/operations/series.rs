@@ -9,29 +9,37 @@ use crate::acts::job_changes::JobField;
 use crate::health::Mark;
 use crate::types::Index;
 
-/// Acts on this many objects can be an operation.
+/// Acts on this many objects are an operation if their pattern is distinctive, or if they come in quick succession.
 const FEW: usize = 3;
-/// Acts that could also coincide by chance need this many objects.
+/// Acts on this many objects are always an operation.
 const MANY: usize = 5;
-/// A few drains are a wave if they all begin within this time.
-const SUDDEN_DRAINS: SignedDuration = SignedDuration::from_mins(1);
+
+/// How close together the acts of one pattern must be.
+struct SeriesPace {
+    /// A pause of this length ends a series.
+    longest_pause: SignedDuration,
+    /// A few acts are enough if they all come within this time.
+    few_within: SignedDuration,
+}
 
 impl StepPattern {
-    /// True for a change to a number, since unrelated updates often choose the same round number.
-    fn is_common_value(&self) -> bool {
+    fn pace(&self) -> SeriesPace {
         use JobField::{Driver, Image, NodePool};
-        matches!(self, StepPattern::JobChange(SharedChange::Value { field, .. }) if !matches!(field, Image | NodePool | Driver))
-    }
-
-    /// A pause of this length ends a series.
-    fn longest_pause(&self) -> SignedDuration {
-        SignedDuration::from_mins(match self {
-            StepPattern::Stop => 1,
-            StepPattern::JobChange(_) if self.is_common_value() => 2,
-            StepPattern::JobChange(_) => 5,
-            StepPattern::Drain { .. } => 10,
-            StepPattern::NodeUpgrade(_) | StepPattern::NodeReplacement { .. } => 30,
-        })
+        let (minutes, seconds) = (SignedDuration::from_mins, SignedDuration::from_secs);
+        let (longest_pause, few_within) = match self {
+            StepPattern::Stop => (minutes(1), seconds(30)),
+            StepPattern::JobChange(SharedChange::Value { field: Image | NodePool | Driver, .. }) => {
+                (minutes(5), LONGEST_OPERATION)
+            }
+            // Unrelated updates often choose the same round number, or the same flag.
+            StepPattern::JobChange(SharedChange::Value { .. }) | StepPattern::HiddenValue { .. } => {
+                (minutes(2), seconds(10))
+            }
+            StepPattern::JobChange(_) => (minutes(5), LONGEST_OPERATION),
+            StepPattern::Drain { .. } => (minutes(10), minutes(1)),
+            StepPattern::NodeUpgrade(_) | StepPattern::NodeReplacement { .. } => (minutes(30), LONGEST_OPERATION),
+        };
+        SeriesPace { longest_pause, few_within }
     }
 }
 
@@ -60,7 +68,7 @@ impl ActSeries {
     }
 
     pub fn goes_on(&self, pattern: &StepPattern, now: Mark) -> bool {
-        now.is_within(pattern.longest_pause(), self.last) && now.is_within(LONGEST_OPERATION, self.began)
+        now.is_within(pattern.pace().longest_pause, self.last) && now.is_within(LONGEST_OPERATION, self.began)
     }
 
     pub fn add(&mut self, act: WaitingAct) {
@@ -78,11 +86,7 @@ impl ActSeries {
 
     /// True if the waiting acts are enough for an operation.
     pub fn is_operation(&self, pattern: &StepPattern) -> bool {
-        match pattern {
-            StepPattern::Drain { .. } => self.objects.len() >= MANY || self.recent_objects(SUDDEN_DRAINS) >= FEW,
-            _ if pattern.is_common_value() => self.objects.len() >= MANY,
-            _ => self.objects.len() >= FEW,
-        }
+        self.objects.len() >= MANY || self.recent_objects(pattern.pace().few_within) >= FEW
     }
 
     fn recent_objects(&self, span: SignedDuration) -> usize {

@@ -1,19 +1,30 @@
 //! What an act could have in common with other acts of an operation.
 
 use super::{OperationKind, SharedChange, StopMethod};
+use crate::acts::hidden_values::HiddenSetting;
 use crate::acts::job_changes::{JobChange, JobField, MapKeyChange};
 use crate::acts::node_changes::{NodeChange, NodeField, NodeSetting, NodeValue, is_version};
 use crate::acts::{Act, Action, JobAction, JobEdit, NodeAction, job_name};
 use crate::fsm::id::Id;
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 
 /// Acts of one sender can form an operation if they have the same pattern.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum StepPattern {
     JobChange(SharedChange),
-    Drain { pool: Option<String> },
+    /// The entry that first set the value identifies it.
+    HiddenValue {
+        setting: HiddenSetting,
+        first: Index,
+    },
+    Drain {
+        pool: Option<String>,
+    },
     NodeUpgrade(NodeSetting),
-    NodeReplacement { pool: String, version: NodeSetting },
+    NodeReplacement {
+        pool: String,
+        version: NodeSetting,
+    },
     Stop,
 }
 
@@ -39,7 +50,7 @@ impl OperationStep {
 }
 
 /// The steps that an act on a job could be, the most significant first.
-pub(super) fn of_job(action: &JobAction) -> Vec<OperationStep> {
+pub(super) fn of_job(act: &Act, action: &JobAction) -> Vec<OperationStep> {
     if let Some(way) = StopMethod::of(action) {
         return vec![OperationStep::counted(StepPattern::Stop, OperationKind::Stops { ways: vec![way] })];
     }
@@ -51,7 +62,13 @@ pub(super) fn of_job(action: &JobAction) -> Vec<OperationStep> {
     let step = |(change, task): (SharedChange, Option<String>)| {
         OperationStep::counted(StepPattern::JobChange(change.clone()), OperationKind::JobChange { change, task })
     };
-    shared.into_iter().map(step).collect()
+    let hidden_step = |setting: HiddenSetting| {
+        let repeated = act.repeated_values.iter().find(|repeated| repeated.setting == setting);
+        let first = repeated.map_or(act.at.index, |repeated| repeated.first);
+        let kind = OperationKind::JobChange { change: SharedChange::Hidden(setting.clone()), task: None };
+        OperationStep::counted(StepPattern::HiddenValue { setting, first }, kind)
+    };
+    shared.into_iter().map(step).chain(changes.iter().filter_map(hidden_setting).map(hidden_step)).collect()
 }
 
 impl StopMethod {
@@ -78,18 +95,25 @@ fn are_all_zero(counts: impl Iterator<Item = i64>) -> Option<StopMethod> {
     (counts.max() == Some(0)).then_some(StopMethod::ScaledToZero)
 }
 
-/// What the change set, with the name of its task.
-///
-/// A change whose new value is hidden proves nothing: routine deploys change the same variable or template in every
-/// job, each to a value of its own.
+/// The setting that got a hidden value. Its name alone proves nothing: routine deploys change the same variable or
+/// template in every job, each to a value of its own.
+fn hidden_setting(change: &JobChange) -> Option<HiddenSetting> {
+    match change {
+        JobChange::Key { map, key, how: MapKeyChange::Added | MapKeyChange::Changed, .. } => {
+            Some(HiddenSetting::Key { map: *map, key: key.clone() })
+        }
+        JobChange::Block { block, .. } => Some(HiddenSetting::Block(*block)),
+        _ => None,
+    }
+}
+
+/// What the change set, with the name of its task, unless the new value is hidden.
 fn shared_change(change: &JobChange) -> Option<(SharedChange, Option<String>)> {
     Some(match change.clone() {
         JobChange::Value { field, to: Some(to), task, .. } => (SharedChange::Value { field, to }, task),
         JobChange::Task { name, is_added } => (SharedChange::Task { name, is_added }, None),
         JobChange::Group { name, is_added } => (SharedChange::Group { name, is_added }, None),
-        JobChange::Key { map, key, how: how @ (MapKeyChange::Added | MapKeyChange::Removed), .. } => {
-            (SharedChange::Key { map, key, how }, None)
-        }
+        JobChange::Key { map, key, how: MapKeyChange::Removed, .. } => (SharedChange::KeyRemoved { map, key }, None),
         _ => return None,
     })
 }

@@ -5,12 +5,15 @@ use std::sync::Arc;
 use super::ActReader;
 use super::recall::{Prior, RecalledJob, VersionPair};
 use super::requests::Request;
+use crate::acts::hidden_values::HiddenValue;
 use crate::acts::job_changes::{self, JobChange};
 use crate::acts::job_key;
 use crate::acts::message::message;
 pub(super) use crate::acts::parent_by_name;
 use crate::acts::senders::Sender;
-use crate::acts::{Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport};
+use crate::acts::{
+    Act, Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport,
+};
 use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
@@ -25,6 +28,10 @@ pub(crate) fn is_launch(job: &JobBody<'_>) -> bool {
 
 impl ActReader<'_> {
     pub(super) fn job_act(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
+        self.push(self.act_on_job(key, action, request));
+    }
+
+    fn act_on_job(&self, key: JobKey, action: JobAction, request: &Request<'_>) -> Act {
         let row = request.replayed.and_then(|entry| entry.net.jobs.iter().find(|row| *row.key == key));
         let parent = match row.and_then(|row| row.after.or(row.before)) {
             Some(job) => job.parent(),
@@ -34,7 +41,7 @@ impl ActReader<'_> {
         let is_launched =
             matches!(action, JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. });
         let sender = if is_launched { Sender::Server } else { self.sender(request) };
-        self.add(sender, Action::Job(JobTarget { key, parent }, action));
+        Act { effect: self.effect, ..Act::new(self.at, sender, Action::Job(JobTarget { key, parent }, action)) }
     }
 
     pub(super) fn deregister(&mut self, key: JobKey, action: JobAction, request: &Request<'_>) {
@@ -74,6 +81,7 @@ impl ActReader<'_> {
         if stored.is_none() && register.enforce_index && self.checks_job_index {
             self.effect = Effect::Unknown;
         }
+        let mut values = Vec::new();
         let action = match stored {
             // A periodic job that was dispatched hands `dispatched` down to its launches.
             _ if is_launch(body) && !is_scaling(register) => self.launch(&key, body, request),
@@ -83,13 +91,13 @@ impl ActReader<'_> {
                     true => JobEdit::RevertedByScaling { to: body.version },
                     false => edit(register, body, before.stop),
                 };
-                JobAction::Changed(edit, self.job_changes(&before, &after))
+                JobAction::Changed(edit, self.job_changes(&before, &after, &mut values))
             }
             Some(VersionPair { after, .. }) if after.indexes.create == self.at.index => {
                 let groups = after.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count });
                 JobAction::Registered(groups.collect())
             }
-            _ => self.recalled_register(&key, register, body),
+            _ => self.recalled_register(&key, register, body, &mut values),
         };
         if request.replayed.is_none() {
             let spec = self.carried_spec(register, body).filter(|_| self.effect == Effect::Applied);
@@ -98,7 +106,8 @@ impl ActReader<'_> {
                 Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: body.stop })),
             );
         }
-        self.job_act(key, action, request);
+        let repeated_values = self.recent_values.note(values, self.at.index);
+        self.push(Act { repeated_values, ..self.act_on_job(key, action, request) });
     }
 
     /// Where the request has the job as it was stored; `None` if the server kept parts of the earlier version.
@@ -107,13 +116,19 @@ impl ActReader<'_> {
         is_whole.then_some(self.here(body.at))
     }
 
-    fn recalled_register(&self, key: &JobKey, register: &JobRegister<'_>, body: &JobBody<'_>) -> JobAction {
+    fn recalled_register(
+        &self,
+        key: &JobKey,
+        register: &JobRegister<'_>,
+        body: &JobBody<'_>,
+        values: &mut Vec<HiddenValue>,
+    ) -> JobAction {
         let before = self.recall.job_before(key, self.at.index);
         let groups = body.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count }).collect();
         let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
         let row = |origin: Option<Origin>| canonical::job_of(origin?, None, self.bodies).ok();
-        let changes =
-            || Some(job_changes::changes(&row(before.value()?.spec)?, &row(self.carried_spec(register, body))?));
+        let mut changes =
+            || Some(compare(&row(before.value()?.spec)?, &row(self.carried_spec(register, body))?, values));
         match (&before, edit, changes()) {
             (Prior::Absent, ..) => JobAction::Registered(groups),
             (_, JobEdit::Scaled, None) => JobAction::ScaledTo(groups),
@@ -124,9 +139,9 @@ impl ActReader<'_> {
         }
     }
 
-    pub(super) fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>) -> Changes<JobChange> {
+    fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>, values: &mut Vec<HiddenValue>) -> Changes<JobChange> {
         let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
-        Some(job_changes::changes(&row(before)?, &row(after)?))
+        Some(compare(&row(before)?, &row(after)?, values))
     }
 
     pub(super) fn scaling_event(&mut self, register: &ScalingEventRegister<'_>, request: &Request<'_>) {
@@ -171,6 +186,13 @@ impl ActReader<'_> {
             self.job_act(job, JobAction::Evaluated, request);
         }
     }
+}
+
+/// Returns the changes between two rows of a job, and adds the new values that they leave out to `values`.
+fn compare(before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
+    let (changes, hidden) = job_changes::changes_and_values(before, after);
+    values.extend(hidden);
+    changes
 }
 
 fn edit(register: &JobRegister<'_>, body: &JobBody<'_>, was_stopped: bool) -> JobEdit {

@@ -32,6 +32,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use super::hidden_values::RecentValues;
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
 use super::{Act, ActStanding, Action, Effect, Scope, Stamp};
@@ -92,6 +93,7 @@ pub(crate) struct ActReader<'b> {
     losses: NodeLosses,
     stops: StopOrders,
     variable_writes: VariableWrites,
+    recent_values: RecentValues,
     /// The acts that come last in the current entry, so that the IDs of the others do not depend on them.
     closing_acts: Vec<Act>,
     /// The evidence is a snapshot without a log.
@@ -129,6 +131,7 @@ impl<'b> ActReader<'b> {
             losses: NodeLosses::default(),
             stops: StopOrders::default(),
             variable_writes: VariableWrites::default(),
+            recent_values: RecentValues::default(),
             closing_acts: Vec::new(),
             is_backup: false,
             leader_since: None,

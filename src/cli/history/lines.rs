@@ -176,8 +176,8 @@ impl<'p> EventLines<'p> {
 
     /// Prints the operations that begin no later than the entry `last`.
     pub fn print_operations(&mut self, last: Index, namesakes: &Namesakes) -> Result<(), Error> {
-        while let Some(event) = self.operation_lines.as_mut().and_then(|lines| lines.pop_front_if(|e| e.index <= last))
-        {
+        let Some(lines) = &mut self.operation_lines else { return Ok(()) };
+        for event in Vec::from_iter(lines.drain(..lines.partition_point(|line| line.index <= last))) {
             self.write(event, ActStanding::Current, None, namesakes)?;
         }
         Ok(())

@@ -140,8 +140,10 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
 fn operation_row(operation: &PersonAct, mortem: &PostMortem, affected: &HashSet<LaneKey>) -> TimelineRow {
     let from_first = mortem.acts.iter().skip(mortem.acts.partition_point(|act| act.at.index < operation.at.index));
     let during = from_first.take_while(|act| act.at.index <= operation.last_entry());
-    let steps = during.filter(|act| act.role == ActRole::Step(operation.at.index));
-    let is_related = steps.chain([operation]).any(|act| affected.contains(&*act.target));
+    let mut steps = during.filter(|act| act.role == ActRole::Step(operation.at.index)).peekable();
+    // No person sends the acts of an upgrade or a replacement of nodes, and either can affect any job.
+    let is_of_clients = steps.peek().is_none() && *operation.target == LaneKey::Several;
+    let is_related = is_of_clients || steps.chain([operation]).any(|act| affected.contains(&*act.target));
     let kind = if is_related { RowKind::RelatedAct } else { RowKind::OtherAct };
     TimelineRow { at: operation.at, kind, incident: 0, text: cell(&operation.text), incidents: String::new() }
 }
