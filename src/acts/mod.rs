@@ -1,7 +1,7 @@
 //! Extracts acts from the log. An act records what happened, to which object, and who sent the request. Acts are plain
 //! data; `words/` turns them into sentences as the last step.
 //!
-//! `act.rs` defines the types. [`ActReader`] subscribes to a replay and reads the acts of each entry. It uses
+//! `act/` defines the types. [`ActReader`] subscribes to a replay and reads the acts of each entry. It uses
 //! `senders.rs` to identify who sent an entry, and `tasks.rs` to read the task events that clients report. Other files
 //! describe the details of an act, such as what changed in a job or why a placement failed. `operations/` finds the acts
 //! that are one decision.
