@@ -10,6 +10,8 @@ mod dispatches;
 mod finder;
 mod series;
 mod steps;
+#[cfg(test)]
+mod tests;
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};

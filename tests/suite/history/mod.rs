@@ -2,6 +2,7 @@
 
 pub mod command;
 mod facts;
+mod operations;
 mod production;
 mod restores;
 mod storage;
