@@ -8,7 +8,7 @@ use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
 
 /// `within` names the group or task if there are several.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum JobChange {
     Count {

@@ -13,7 +13,7 @@ const LONGEST_META: usize = 24;
 const UNSTEADY: &[&str] =
     &["cpu.frequency", "cpu.totalcompute", "cpu.usablecompute", "os.signals", "unique.storage.bytesfree"];
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeChange {
     Value { field: NodeField, from: NodeValue, to: NodeValue },
@@ -32,7 +32,7 @@ pub(crate) enum NodeField {
     Attribute(String),
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeValue {
     Unset,
@@ -40,7 +40,7 @@ pub(crate) enum NodeValue {
     Text(String),
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum DriverState {
     Healthy,
@@ -86,7 +86,7 @@ pub(super) fn pool_or_default(pool: &str) -> &str {
 }
 
 /// True for an attribute that identifies a release of some software, or a machine image.
-pub(super) fn is_version(key: &str) -> bool {
+pub(crate) fn is_version(key: &str) -> bool {
     !key.starts_with("unique.") && key.split(['.', '-', '_']).any(|word| matches!(word, "version" | "ami" | "image"))
 }
 

@@ -1,5 +1,6 @@
 //! What a check answers.
 
+use super::causes::errors::ExternalError;
 use super::checks::Symptom;
 use super::commands::{NextCommand, NomadCommand};
 use super::links::{NeededObject, Place, SharedError};
@@ -19,6 +20,25 @@ pub(super) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
     Some(Box::new(describe))
 }
 
+/// What a cause explains. Another reason needs another cause, and so does a failure that spreads to an older version.
+#[derive(Clone, Default)]
+pub(super) struct CauseScope {
+    /// The error or the obstacle; `None` if the evidence does not have it, or no longer does.
+    pub reason: Option<String>,
+    /// The oldest version of the job that has the failure.
+    pub oldest_version: Option<u64>,
+}
+
+impl CauseScope {
+    pub fn has_other_reason(&self, earlier: &CauseScope) -> bool {
+        self.reason.is_some() && earlier.reason.is_some() && self.reason != earlier.reason
+    }
+
+    pub fn has_older_version(&self, earlier: &CauseScope) -> bool {
+        self.oldest_version.zip(earlier.oldest_version).is_some_and(|(now, before)| now < before)
+    }
+}
+
 /// `since` and `cause` count only when the symptom is new.
 pub(super) struct Diagnosis<'e> {
     pub severity: ProblemSeverity,
@@ -26,6 +46,9 @@ pub(super) struct Diagnosis<'e> {
     pub symptom: Symptom,
     /// The last event of a series. A problem that ends because no further event comes has ended with this one.
     pub last_seen: Option<Mark>,
+    /// The cause is looked for again when this changes. By default, it has only the error.
+    pub cause_scope: CauseScope,
+    pub external: Option<ExternalError>,
     /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
     pub extent: usize,
     pub cause: Box<dyn FnOnce() -> Option<ProblemCause> + 'e>,
@@ -47,6 +70,8 @@ impl<'e> Diagnosis<'e> {
             since,
             symptom: symptom.into(),
             last_seen: None,
+            cause_scope: CauseScope::default(),
+            external: None,
             extent: 0,
             cause: Box::new(|| None),
             next,
@@ -80,6 +105,11 @@ impl<'e> Diagnosis<'e> {
 
     pub fn with_error(self, error: impl Into<Option<SharedError>>) -> Self {
         Diagnosis { error: error.into(), ..self }
+    }
+
+    /// Notes whether the client's message names a system outside Nomad.
+    pub fn with_message(self, message: Option<&str>) -> Self {
+        Diagnosis { external: message.and_then(ExternalError::of), ..self }
     }
 
     pub fn at(self, place: impl Into<Option<Place>>) -> Self {

@@ -1,5 +1,7 @@
 //! One open problem: its start, its stages, and how bad it has been.
 
+mod causes;
+
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,7 +11,7 @@ use super::facts::{OtherTargets, ProblemFacts, StageFacts};
 use super::results::Description;
 use super::targets::CheckTarget;
 use super::view::ClusterView;
-use super::{Mark, Problem, ProblemCause, ProblemSeverity};
+use super::{Mark, Problem, ProblemSeverity};
 use crate::health::capacity::LowestCapacity;
 use crate::health::outages::Outage;
 use crate::health::supply::Supply;
@@ -20,7 +22,6 @@ use crate::types::Index;
 pub(super) struct Episode {
     pub id: String,
     pub since: Mark,
-    pub cause: Option<ProblemCause>,
     /// Only an outage has more than one stage.
     stages: Vec<Stage>,
     /// How much of the job runs now.
@@ -44,7 +45,6 @@ pub(super) struct Episode {
 struct Stage {
     since: Mark,
     until: Option<Mark>,
-    cause: Option<ProblemCause>,
     latest: Description,
     worst: Description,
 }
@@ -64,6 +64,11 @@ struct CoveredOutages {
 impl Stage {
     fn check(&self) -> CheckId {
         self.latest.symptom.check()
+    }
+
+    /// A stage that has ended is described by its worst moment.
+    fn shown(&self) -> &Description {
+        if self.until.is_some() { &self.worst } else { &self.latest }
     }
 
     /// Whether a deployment failed after the tasks had begun the run that ended the outage.
@@ -96,11 +101,9 @@ impl Episode {
     ) -> Option<Self> {
         let first = found.iter().min_by_key(|one| (one.problem.since.index, one.symptom.check()))?;
         let since = outage.map_or(first.problem.since, |outage| start_of(outage, first.problem.since));
-        let cause = first.problem.cause.clone().or_else(|| found.iter().find_map(|one| one.problem.cause.clone()));
         let mut episode = Episode {
             id: String::new(),
             since,
-            cause,
             stages: Vec::new(),
             supply: None,
             fewest_running: None,
@@ -151,29 +154,30 @@ impl Episode {
         }
         for mut description in found {
             self.was_down |= description.problem.outage;
-            let (since, cause) = (description.problem.since, description.problem.cause.take());
-            if self.cause.is_none() {
-                self.cause = cause.clone().filter(|cause| cause.index <= self.since.index);
-            }
+            let since = description.problem.since;
+            self.settle_cause(&mut description);
             let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
                 // The job was short before, but the wait for a retry or for the repair begins only now.
                 let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
                 let since = if is_wait && !self.stages.is_empty() { now } else { since };
-                self.stages.push(Stage { since, until: None, cause, worst: description.clone(), latest: description });
+                self.stages.push(Stage { since, until: None, worst: description.clone(), latest: description });
                 continue;
             };
             let badness = |one: &Description| (one.problem.is_open_error(), one.extent);
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
+            } else if !description.cause_scope.has_other_reason(&stage.worst.cause_scope) {
+                stage.worst.problem.cause.clone_from(&description.problem.cause);
             }
-            (stage.until, stage.cause, stage.latest) = (None, cause.or(stage.cause.take()), description);
+            (stage.until, stage.latest) = (None, description);
         }
     }
 
     /// Takes a newer description of a current symptom, without judging the problem anew.
-    pub fn reword(&mut self, description: Description) {
+    pub fn reword(&mut self, mut description: Description) {
         let check = description.symptom.check();
         if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
+            description.problem.cause = stage.latest.problem.cause.take();
             stage.latest = description;
         }
     }
@@ -213,6 +217,8 @@ impl Episode {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
             let known = &most_telling.1.worst.problem;
             (problem.check, problem.links.error) = (known.check.clone(), known.links.error.clone());
+            (problem.cause, problem.links.external) = (known.cause.clone(), known.links.external);
+            problem.outside_log = known.links.external.filter(|_| known.cause.is_none());
         }
         if self.outages.is_some() && self.was_error() {
             problem.severity = ProblemSeverity::Error;
@@ -255,20 +261,19 @@ impl Episode {
 
     /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
     fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
-        let shown = |stage: &'_ Stage| if stage.until.is_some() { stage.worst.clone() } else { stage.latest.clone() };
-        let mut problem =
-            Problem { id: self.id.clone(), since: self.since, cause: self.cause.clone(), ..lead.problem.clone() };
+        let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.problem.clone() };
+        problem.outside_log = problem.links.external.filter(|_| problem.cause.is_none());
         let mut wants_counts = lead.wants_counts;
-        for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(shown) {
-            problem.evidence.add(other.problem.evidence);
-            problem.links.needs = problem.links.needs.or(other.problem.links.needs);
+        for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(Stage::shown) {
+            problem.evidence.add(other.problem.evidence.clone());
+            problem.links.needs = problem.links.needs.or_else(|| other.problem.links.needs.clone());
             wants_counts |= other.wants_counts;
         }
         let stages = self.stages.iter().map(|stage| StageFacts {
-            symptom: if stage.until.is_some() { &stage.worst } else { &stage.latest }.symptom.clone(),
+            symptom: stage.shown().symptom.clone(),
             since: stage.since,
             until: stage.until,
-            cause: stage.cause.clone(),
+            cause: stage.shown().problem.cause.clone(),
         });
         problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
         problem.links.facts = Some(Arc::new(ProblemFacts {

@@ -5,9 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use foldhash::HashMap;
 
+use super::cause::{ActChange, ChangedObject};
 use super::checked_job::CheckedJob;
 use super::checks::{CheckId, CheckRole};
 use super::episode::Episode;
@@ -16,11 +18,12 @@ use super::results::{CheckResult, Description, OpenProblems, run_checks};
 use super::revisions::{ProblemRevision, Revisions};
 use super::targets::CheckTarget;
 use super::view::{ClusterView, Occasion};
-use super::{Mark, Problem, ProblemCause};
+use super::{Mark, Problem};
 use crate::fsm::table::RowKey;
 use crate::health::outages::Outage;
 use crate::health::supply::{Supply, SupplyMeasure};
 use crate::health::thresholds::UNRELATED_FAILURES;
+use crate::types::Index;
 
 #[derive(Default)]
 pub(super) struct Episodes {
@@ -138,18 +141,32 @@ impl Episodes {
         }
     }
 
-    /// Of the targets that share a problem, only one is described. Only a new symptom gets a cause, which takes time.
+    /// Of the targets that share a problem, only one is described.
     fn describe_if_needed(
         &self,
         key: &EpisodeKey,
         target: &CheckTarget,
         result: CheckResult<'_>,
     ) -> Option<Description> {
-        let Some(episode) = self.open.get(key) else { return Some(result.describe(true)) };
-        // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
-        let is_new =
-            episode.checks().all(|check| check != result.check) && result.check.info().role != CheckRole::LastResort;
-        episode.example.as_ref().is_none_or(|example| example == target).then(|| result.describe(is_new))
+        let Some(episode) = self.open.get(key) else { return Some(result.describe(|_| true)) };
+        let (check, is_described) = (result.check, episode.example.as_ref().is_none_or(|example| example == target));
+        is_described.then(|| result.describe(|scope| episode.needs_cause(check, scope)))
+    }
+
+    /// Gives the open problems what is now known of the operations that their causes are part of.
+    pub fn follow_operations(&mut self, cluster: &ClusterView<'_>) {
+        let finder = &cluster.tracker.operations;
+        for operation in finder.grown_at(cluster.now.index) {
+            let operation = Arc::new(operation.clone());
+            let is_member = |act: Index| finder.of(act).is_some_and(|own| own.id() == operation.id());
+            for (key, episode) in &mut self.open {
+                if episode.set_operation(&operation, is_member)
+                    && let Some(revisions) = &mut self.revisions
+                {
+                    revisions.examined.insert(key.clone());
+                }
+            }
+        }
     }
 
     /// Updates only the counts of a job's problems, which is cheap enough for every entry.
@@ -182,7 +199,7 @@ impl Episodes {
             outage = None;
             for Description { problem, .. } in &mut found {
                 problem.since = cluster.now;
-                problem.cause = Some(ProblemCause::event(cluster.now, "a backup was restored"));
+                problem.cause = Some(cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored));
             }
         }
         if let Some(episode) = Episode::new(target, found, is_outage, outage) {
@@ -249,7 +266,7 @@ impl Episodes {
             let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
             let shares_cause = |own: &&Episode| {
                 let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(CheckTarget::Job(_))));
-                own.cause.is_some() && jobs.any(|other| other.cause == own.cause)
+                jobs.any(|other| other.causes().any(|cause| own.causes().any(|own| own.identity() == cause.identity())))
             };
             if held.iter().any(shares_cause) {
                 self.collected_nodes.insert(node);
@@ -288,7 +305,7 @@ impl Episodes {
         let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
         run_checks(target, cluster, open, &mut |result| {
             if result.topic() == key.topic {
-                episode.reword(result.describe(false));
+                episode.reword(result.describe(|_| false));
             }
         });
         Some(episode.open_problem()?.with_repair(target, cluster))

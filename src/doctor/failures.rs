@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::checked_job::{CheckedAlloc, CheckedJob};
 use super::checks::Symptom;
-use super::diagnosis::Diagnosis;
+use super::diagnosis::{CauseScope, Diagnosis};
 use super::links::SharedError;
 use super::name_list::NameList;
 use super::view::CheckedNode;
@@ -174,16 +174,26 @@ impl<'e> CheckedJob<'e> {
         symptom: impl Into<Symptom>,
     ) -> Diagnosis<'e> {
         let node = self.cluster.node(&first.alloc.row.node_id);
-        Diagnosis::error(first.run.first, symptom)
-            .because(move || causes::tasks::of_failure(self, first))
-            .with_error(self.error_of(first))
-            .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
-            .needing(
-                ProblemObject::Node,
-                node.filter(|node| self.broken_driver(*node, first).is_some()).map(|node| node.tracked.name.clone()),
-            )
-            .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
-            .next_why(&first.alloc.row.id)
+        let is_alike = |other: &&FailingTask<'_>| {
+            other.task.has_failed_here
+                && other.task.name == first.task.name
+                && other.run.failure.is_like(&first.run.failure)
+        };
+        let oldest_version = tasks.iter().filter(is_alike).map(|failing| failing.alloc.version()).min();
+        Diagnosis {
+            cause_scope: CauseScope { reason: None, oldest_version },
+            ..Diagnosis::error(first.run.first, symptom)
+        }
+        .with_message(first.run.message())
+        .because(move || causes::tasks::of_failure(self, first))
+        .with_error(self.error_of(first))
+        .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
+        .needing(
+            ProblemObject::Node,
+            node.filter(|node| self.broken_driver(*node, first).is_some()).map(|node| node.tracked.name.clone()),
+        )
+        .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
+        .next_why(&first.alloc.row.id)
     }
 
     /// The nodes on which the task has failed in a row, also in the allocations before this one.

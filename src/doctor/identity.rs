@@ -78,10 +78,16 @@ impl Problem {
         short_hash(&[topic, &self.object_name(), &self.since.index.to_string()])
     }
 
-    /// Keeps the problem's ID, start and cause, and takes all else from what a later replay says of it.
+    /// Keeps the problem's ID and start, and takes all else from what a later replay says of it. That replay may not
+    /// see the cause, so the known one stays for as long as the symptom does.
     pub(crate) fn continued(&self, later: &Problem) -> Problem {
-        let cause = self.cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index));
-        let mut problem = Problem { since: self.since, cause, id: self.id.clone(), ..later.clone() };
+        let has_same_symptom = self.check == later.check || self.links.error == later.links.error;
+        let cause = match has_same_symptom {
+            true => self.cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index)),
+            false => later.cause.clone(),
+        };
+        let outside_log = later.outside_log.filter(|_| cause.is_none());
+        let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
         problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
         problem
     }

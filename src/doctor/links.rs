@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::ProblemObject;
 use super::commands::NextCommand;
 use super::facts::ProblemFacts;
+use super::{ExternalSystem, ProblemObject};
 use crate::health::capacity::LowestCapacity;
 use crate::types::Index;
 
@@ -22,6 +22,9 @@ pub(crate) struct ProblemLinks {
     /// A broken object that the problem's own object needs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) needs: Option<NeededObject>,
+    /// The system outside Nomad that the error names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) external: Option<ExternalSystem>,
     pub(super) is_in_past_tense: bool,
     /// The command that the check suggests. An older ledger has only its text.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -5,6 +5,7 @@
 //! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
 //! problems. A [`DoctorReport`] groups the problems into `incidents/`.
 
+mod cause;
 mod causes;
 mod checked_job;
 mod checks;
@@ -54,13 +55,12 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
+pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
 pub(crate) use checks::wrong_count;
 use episodes::Episodes;
 pub(crate) use identity::ProblemKey;
 pub use incidents::Incident;
-pub use problem::{
-    Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage,
-};
+pub use problem::{Problem, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage};
 pub use repairs::ProblemRepair;
 #[doc(hidden)]
 pub use repairs::RepairKind;
@@ -206,6 +206,7 @@ impl<'b> Doctor<'b> {
                 self.schedule.recheck(time, target);
             }
         };
+        self.episodes.follow_operations(&cluster);
         due.iter().for_each(|target| examine(&mut self.episodes, target));
         if due.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
             self.episodes.nodes_to_judge_again().iter().for_each(|target| examine(&mut self.episodes, target));

@@ -1,11 +1,9 @@
 //! A problem as outputs and ledgers have it.
 
-use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
-use super::Mark;
 use super::links::ProblemLinks;
-use crate::types::Index;
+use super::{ExternalSystem, Mark, ProblemCause};
 use crate::words::time_span;
 
 /// In nanoseconds.
@@ -58,8 +56,14 @@ pub struct Problem {
     /// One sentence that names the object.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
-    /// `None` if it is unknown.
+    /// The cause of the leading symptom, or a suspect; `None` if neither is known.
     pub cause: Option<ProblemCause>,
+    /// The evidence shows that the job had never worked when it had this problem.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_worked: bool,
+    /// The system that the error names, if no act explains the error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside_log: Option<ExternalSystem>,
     /// A command to type.
     pub next: String,
     /// The Nomad command that repairs an open problem, if the evidence supports one.
@@ -107,25 +111,6 @@ pub struct ProblemShortfall {
     /// The evidence does not show the whole outage, so it may have been worse or longer.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub partial: bool,
-}
-
-/// The act or event that led to a problem.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ProblemCause {
-    pub index: Index,
-    pub time: Option<Timestamp>,
-    /// The name of a token or a workload, if the evidence has it.
-    pub by: Option<String>,
-    pub accessor: Option<String>,
-    /// A clause that includes the sender: `ci updated prod/web to version 3`.
-    pub text: String,
-    /// The job version that the act made, if it did no more than submit the job.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub version: Option<u64>,
-    /// The job whose outage passed the effect on, as `prod/db`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub through: Option<String>,
 }
 
 /// The IDs of the rows that show a problem.
@@ -188,12 +173,6 @@ impl ProblemObject {
             ProblemObject::Token => "token",
             ProblemObject::Servers => "servers",
         }
-    }
-}
-
-impl ProblemCause {
-    pub fn at(&self) -> Mark {
-        Mark { index: self.index, time: self.time, or_earlier: false }
     }
 }
 

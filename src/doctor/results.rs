@@ -2,10 +2,11 @@
 
 use std::sync::LazyLock;
 
+use super::causes::track_record::has_never_worked;
 use super::checked_job::CheckedJob;
 use super::checks::{CheckId, CheckRole, Symptom};
 use super::commands::NextCommand;
-use super::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
+use super::diagnosis::{CauseScope, Diagnosis, LazyDiagnosis, SCHEDULER};
 use super::identity::ProblemTopic;
 use super::links::ProblemLinks;
 use super::targets::CheckTarget;
@@ -49,6 +50,7 @@ pub(super) struct Description {
     /// `web`, `node birch`.
     pub subject: String,
     pub symptom: Symptom,
+    pub cause_scope: CauseScope,
     pub last_seen: Option<Mark>,
     pub extent: usize,
     pub wants_counts: bool,
@@ -138,14 +140,16 @@ impl CheckResult<'_> {
         }
     }
 
-    /// Finding the cause takes time, so only a new symptom gets one.
-    pub fn describe(self, is_new: bool) -> Description {
+    /// Finding the cause takes time, so the caller says whether it needs one for what the symptom now is.
+    pub fn describe(self, needs_cause: impl FnOnce(&CauseScope) -> bool) -> Description {
         let (object, object_kind) = (self.object(), self.target.kind());
         let Diagnosis {
             severity,
             since,
             symptom,
             last_seen,
+            mut cause_scope,
+            external,
             extent,
             cause,
             next,
@@ -180,6 +184,11 @@ impl CheckResult<'_> {
         let job = self.job.filter(|_| self.is_about_allocations);
         let is_overdue = self.check.info().role != CheckRole::LastResort
             && job.is_some_and(|job| !job.is_child() && job.is_overdue());
+        cause_scope.reason = cause_scope.reason.or_else(|| Some(error.as_ref()?.pattern.clone()));
+        let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
+        let never_worked = is_about_work && self.job.is_some_and(has_never_worked);
+        // A job that has never worked may ask for something that never existed.
+        let external = external.filter(|error| error.is_unavailable || !never_worked).map(|error| error.system);
         let problem = Problem {
             check: self.check.name().to_owned(),
             severity: if is_overdue { ProblemSeverity::Error } else { severity },
@@ -192,7 +201,9 @@ impl CheckResult<'_> {
             seconds: None,
             outage: job.is_some_and(CheckedJob::is_down),
             text: String::new(),
-            cause: is_new.then(cause).flatten(),
+            cause: needs_cause(&cause_scope).then(cause).flatten(),
+            never_worked,
+            outside_log: None,
             next: next.line(),
             repair: None,
             evidence,
@@ -200,8 +211,8 @@ impl CheckResult<'_> {
             shortfall: None,
             id: String::new(),
             incident: String::new(),
-            links: ProblemLinks { error, place, needs, next: Some(next), ..ProblemLinks::default() },
+            links: ProblemLinks { error, place, needs, external, next: Some(next), ..ProblemLinks::default() },
         };
-        Description { problem, subject, symptom, last_seen, extent, wants_counts }
+        Description { problem, subject, symptom, cause_scope, last_seen, extent, wants_counts }
     }
 }

@@ -168,7 +168,7 @@ impl<'e> ClusterView<'e> {
 
 impl CheckedNode<'_> {
     pub fn is_down(&self) -> bool {
-        self.row.status == "down" || self.row.status == "disconnected"
+        self.tracked.is_down
     }
 
     /// Why it takes no work.

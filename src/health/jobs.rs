@@ -28,6 +28,8 @@ pub struct TrackedJob {
     pub evals: Option<Box<EvalRate>>,
     /// How a batch job without a parent has ended. It outlives the collection of the job's allocations.
     pub ended: Option<Box<RunEnd>>,
+    /// Garbage collection has removed an allocation that may have worked.
+    pub worked_before_collection: bool,
     pub(super) runs: Option<Box<ParentRuns>>,
 }
 
@@ -37,6 +39,7 @@ impl TrackedJob {
             failing: None,
             last_failed: None,
             last_success: Index(0),
+            longest_success: None,
             live: 0,
             schedules: Vec::new(),
             live_launch: None,
@@ -84,6 +87,12 @@ impl HealthRecord {
         let mut may_have_ended = Vec::new();
         for row in &net.allocs {
             let Some(alloc) = row.after.or(row.before).filter(|alloc| self.covers(&alloc.job_key)) else { continue };
+            if row.after.is_none()
+                && self.alloc(&alloc.id).may_have_worked(alloc, now)
+                && let Some(job) = self.jobs.get_mut(&alloc.job_key)
+            {
+                job.worked_before_collection = true;
+            }
             self.alloc_changed(alloc, state, stored);
             if recounted.last() != Some(&alloc.job_key) {
                 recounted.push(alloc.job_key.clone());

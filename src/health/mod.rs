@@ -24,6 +24,7 @@ pub mod needs;
 pub mod nodes;
 pub mod outages;
 pub mod recount;
+pub mod resources;
 pub mod restart_history;
 pub mod rollouts;
 pub mod runs;
@@ -50,10 +51,11 @@ use acts::RecentActs;
 use allocs::TrackedAlloc;
 use jobs::TrackedJob;
 pub use mark::Mark;
-use nodes::TrackedNode;
+use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
 use services::Providers;
 use stored::StoredValues;
+use thresholds::RECENT_CHANGE;
 
 #[derive(Default)]
 pub struct HealthRecord {
@@ -64,6 +66,8 @@ pub struct HealthRecord {
     /// The allocations of each job that were told to stop, and that their clients still call running.
     stopping: HashMap<JobKey, BTreeSet<Id>>,
     pub nodes: HashMap<Id, TrackedNode>,
+    /// The nodes that were purged or collected a short time ago.
+    pub removed_nodes: HashMap<Id, RemovedNode>,
     /// The allocations of each node that its client has not ended.
     on_node: HashMap<Id, HashSet<Id>>,
     /// How many nodes have each trait.
@@ -226,7 +230,12 @@ impl HealthRecord {
     }
 
     fn set_node(&mut self, id: &Id, node: Option<TrackedNode>) {
-        let old = self.nodes.remove(id).map(|old| old.traits).unwrap_or_default();
+        let before = self.nodes.remove(id);
+        let old = before.as_ref().map(|old| old.traits.clone()).unwrap_or_default();
+        match before.filter(|_| node.is_none()) {
+            Some(tracked) => self.removed_nodes.insert(id.clone(), RemovedNode { tracked, at: self.now }),
+            None => self.removed_nodes.remove(id),
+        };
         let new = node.as_ref().map(|node| &node.traits[..]).unwrap_or_default();
         if old != new {
             self.traits_changed = self.now.index;
@@ -239,6 +248,12 @@ impl HealthRecord {
             }
         }
         self.nodes.extend(node.map(|node| (id.clone(), node)));
+    }
+
+    /// Forgets the nodes that were removed too long ago to explain a new problem.
+    pub fn forget_removed_nodes(&mut self) {
+        let now = self.now;
+        self.removed_nodes.retain(|_, node| now.is_within(RECENT_CHANGE, node.at));
     }
 
     /// Makes the record fit the state of a snapshot.

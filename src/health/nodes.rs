@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::Mark;
 use super::constraints::resolve;
+use super::resources::{NodeCapacity, ResourceAmounts};
 use super::stored::StoredValues;
-use crate::acts::node_changes::shown_meta;
+use crate::acts::node_changes::{is_version, shown_meta};
 use crate::acts::{message, short};
 use crate::entry::body::details::{NodeDetails, NodeEventDetails};
 use crate::fsm::row::{Node, NodeEvent};
@@ -16,10 +17,16 @@ pub struct TrackedNode {
     pub datacenter: String,
     pub pool: Arc<str>,
     pub takes_work: bool,
+    /// True if it is down or disconnected.
+    pub is_down: bool,
+    pub is_ineligible: bool,
+    pub capacity: ResourceAmounts,
     /// By their names in constraints, such as `meta.rack`; sorted. Values can be secret.
     properties: Vec<(Box<str>, Box<str>)>,
     /// What it can have in common with other nodes, such as `meta.rack = r7`. None is secret.
     pub traits: Vec<Arc<str>>,
+    /// The last so many traits are versions.
+    version_count: usize,
     /// Sorted by name. Empty before Nomad 0.8.
     pub drivers: Vec<NodeDriver>,
     /// The name and ID of each.
@@ -32,6 +39,11 @@ pub struct TrackedNode {
     reserved_ports: String,
     /// Oldest first.
     pub turns: Vec<NodeTurn>,
+}
+
+pub struct RemovedNode {
+    pub tracked: TrackedNode,
+    pub at: Mark,
 }
 
 pub struct NodeDriver {
@@ -82,7 +94,8 @@ impl TrackedNode {
     pub(super) fn read(node: &Node, stored: &StoredValues<'_>) -> Self {
         let value = stored.value(node.origin);
         let details: NodeDetails<'_> = value.read();
-        let (traits, drivers) = (traits(node, &details), drivers(node.indexes.modify, &details));
+        let (versions, drivers) = (versions(&details), drivers(node.indexes.modify, &details));
+        let (version_count, traits) = (versions.len(), traits(node, &details, versions));
         let NodeDetails { name, datacenter, class, attributes, meta, reserved, resources, host_volumes, .. } = details;
         let own = [
             ("unique.id", node.id.to_string().into()),
@@ -104,8 +117,12 @@ impl TrackedNode {
             datacenter: datacenter.into(),
             pool: node.node_pool.clone(),
             takes_work: node.status == "ready" && node.eligibility != "ineligible" && node.drain.is_none(),
+            is_down: node.status == "down" || node.status == "disconnected",
+            is_ineligible: node.eligibility == "ineligible",
+            capacity: value.read::<NodeCapacity>().0,
             properties,
             traits,
+            version_count,
             drivers,
             host_volumes: node.host_volumes.clone(),
             read_only_volumes: read_only.map(|(name, _)| name.to_string()).collect(),
@@ -124,6 +141,11 @@ impl TrackedNode {
     /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.
     pub fn resolve<'s>(&'s self, text: &'s str) -> Option<&'s str> {
         resolve(text, |name| self.property(name))
+    }
+
+    /// The traits that are versions of the node's software, such as `kernel.version = 6.14`.
+    pub fn versions(&self) -> impl Iterator<Item = &str> {
+        self.traits.iter().rev().take(self.version_count).rev().map(|text| &**text)
     }
 
     pub fn driver(&self, name: &str) -> Option<&NodeDriver> {
@@ -173,19 +195,23 @@ impl TrackedNode {
 }
 
 /// The most telling first.
-fn traits(node: &Node, details: &NodeDetails<'_>) -> Vec<Arc<str>> {
+fn traits(node: &Node, details: &NodeDetails<'_>, versions: Vec<String>) -> Vec<Arc<str>> {
     let own = [("datacenter", &*details.datacenter), ("pool", &node.node_pool), ("class", &details.class)];
     let own = own.into_iter().filter_map(|(key, value)| Some(format!("{key} = {}", message(value)?)));
     // Each release of Nomad has its own defaults for `connect.`.
     let meta = details.meta.0.iter().filter(|(key, _)| !key.starts_with("connect."));
     let mut meta =
         Vec::from_iter(meta.filter_map(|(key, value)| Some(format!("meta.{key} = {}", shown_meta(key, value)?))));
-    let versions = details.attributes.0.iter().filter(|(key, _)| key.ends_with(".version"));
+    meta.sort();
+    own.chain(meta).chain(versions).map(Into::into).collect()
+}
+
+fn versions(details: &NodeDetails<'_>) -> Vec<String> {
+    let versions = details.attributes.0.iter().filter(|(key, _)| is_version(key));
     let mut versions =
         Vec::from_iter(versions.filter_map(|(key, value)| Some(format!("{key} = {}", shown_meta(key, value)?))));
-    meta.sort();
     versions.sort();
-    own.chain(meta).chain(versions).map(Into::into).collect()
+    versions
 }
 
 fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {

@@ -1,5 +1,6 @@
 //! How the runs of batch jobs ended, and what the runs of a periodic or parameterized job have shown.
 
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::{HealthRecord, Mark};
@@ -73,6 +74,8 @@ pub struct ParentRuns {
     pub last_failed: Option<ChildRun>,
     /// The entry that launched the newest child that succeeded.
     pub last_success: Index,
+    /// The longest time that an allocation of a child took to succeed.
+    pub longest_success: Option<SignedDuration>,
     /// How many children have not ended, without those that are schedules of their own.
     pub live: usize,
     /// The dispatched children that are periodic and not stopped, so that they launch runs themselves.
@@ -219,9 +222,11 @@ impl HealthRecord {
         }
         let launch = job.indexes.create;
         let group = state.alloc(&end.alloc).map(|alloc| (*alloc.task_group).into()).unwrap_or_default();
+        let lasted = end.at.elapsed(self.alloc(&end.alloc).placed);
         self.changes.jobs.extend(job.parent());
         let Some(runs) = self.runs_of_parent(job, state) else { return };
         if end.outcome == RunOutcome::Succeeded {
+            runs.longest_success = runs.longest_success.max(lasted);
             runs.last_success = runs.last_success.max(launch);
             runs.failing.take_if(|failing| failing.last.launch <= launch);
             runs.last_failed.take_if(|failed| failed.launch == launch);

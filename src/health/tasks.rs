@@ -45,6 +45,8 @@ pub struct TrackedTask {
     /// By the client's clock.
     started: i64,
     signal: Option<Box<Signal>>,
+    /// The restart by a template that began the current run.
+    reloaded: Option<Box<Mark>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -86,6 +88,8 @@ pub struct FailureRun {
     pub first_attempt: Option<TaskRun>,
     /// The signal that the client sent just before the first failure.
     pub signalled: Option<Mark>,
+    /// The restart by a template that began the first of these attempts, if that attempt was short.
+    pub reloaded: Option<Mark>,
     /// The longest run between two of the failures.
     longest: SignedDuration,
 }
@@ -103,6 +107,11 @@ impl FailureRun {
 
     pub fn facts(&self, task: &str) -> FailedTaskFacts {
         FailedTaskFacts { task: task.to_owned(), trouble: self.trouble.clone() }
+    }
+
+    /// Whether the task had run steadily before the first of these failures.
+    pub fn follows_steady_run(&self) -> bool {
+        self.first_attempt.is_some_and(|first| first.lasted > Some(self.steady_after()))
     }
 
     /// How long the task must run to show that it does better than in these attempts.
@@ -226,8 +235,10 @@ impl TrackedTask {
             }
             TaskStep::Interrupted(interruption) => {
                 self.end_run(attempt, context.at);
+                self.reloaded = None;
                 match interruption {
                     Interruption::Restart(reason) => {
+                        self.reloaded = (reason == RestartReason::Template).then(|| Box::new(context.at));
                         self.trigger = Some(Box::new(RestartTrigger::new(reason, context.at)));
                     }
                     Interruption::Kill(message) => self.killed = Some(message),
@@ -288,6 +299,7 @@ impl TrackedTask {
                 latest,
                 first_attempt: attempt,
                 signalled: None,
+                reloaded: self.reloaded.take().map(|at| *at).filter(|_| lasted < STEADY_RUN),
                 longest: SignedDuration::ZERO,
             },
         };

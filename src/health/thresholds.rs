@@ -60,6 +60,10 @@ pub const RECENT_ELECTIONS: SignedDuration = minutes(60);
 
 /// Within this time, garbage collection and the clients' short lists of events hide little.
 pub const RECENT_CHANGE: SignedDuration = minutes(30);
+/// A version that begins to crash within this time is a suspect, although it worked at first.
+pub const SOON_AFTER_DEPLOY: SignedDuration = minutes(10);
+/// A batch run is not overdue before this time, however short the others were.
+pub const OVERDUE_RUN: SignedDuration = seconds(30);
 /// A task that works for this long without a service does not need it.
 pub const SURVIVAL_WITHOUT_SERVICE: SignedDuration = minutes(5);
 /// A task that fails this long after a service was withdrawn has another reason.

@@ -1,46 +1,114 @@
 //! Why a task group needs a node, or why no node fits it any more.
+//!
+//! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
+//! obstacle on the nodes that came closest.
 
-use super::versions::{self, PLACEMENT};
-use super::{ActWords, nodes, storage, tasks};
+use super::deploys::has_no_success;
+use super::nodes::KnownNode;
+use super::versions::{Aspect, JobVersion, NODE_CHOICE, VersionHistory};
+use super::{capacity, nodes, ports, storage};
+use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
+use crate::doctor::cause::{CauseLink, ChangedObject};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::view::{CheckedNode, ClusterView};
 use crate::doctor::{Mark, ProblemCause};
-use crate::fsm::row::{Alloc, Eval};
+use crate::fsm::row::Eval;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::acts::ActTarget;
+use crate::health::resources::Resource;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::types::Index;
 
-pub fn of<'e>(job: &'e CheckedJob<'e>, group: &str, since: Mark) -> Option<ProblemCause> {
-    loss(job, group, since.index).or_else(|| unplaced_version(job, group, since))
+/// These fields decide whether a group needs more nodes than it may use, as with `distinct_hosts` or a static port.
+const NODE_COUNT: Aspect = Aspect { group: &["Count", "Constraints", "Networks", "Volumes"], ..NODE_CHOICE };
+/// A task's resources include its devices, which exclude nodes as a constraint does.
+const DEVICES: Aspect = Aspect { job: &[], group: &[], task: &["Resources"] };
+
+/// Why the job's last evaluation could not place everything.
+pub fn of_job<'e>(job: &'e CheckedJob<'e>) -> Option<ProblemCause> {
+    let (state, unplaced) = (job.cluster.state, job.tracked.unplaced.as_ref()?);
+    let eval = state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked))?;
+    of(job, of_stored(eval.origin, job.cluster.stored).first()?, unplaced.since)
+}
+
+pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Option<ProblemCause> {
+    let (name, by) = (&*group.name, since.index);
+    let own = |aspect| unplaced_version(job, name, aspect, since);
+    let named = |aspect| own(aspect).map(|cause: ProblemCause| cause.proven().linked(CauseLink::NamedInError));
+    let displacing = || last_displacement(job, name, by);
+    let latest = |causes: [Option<ProblemCause>; 3]| causes.into_iter().flatten().max_by_key(|cause| cause.index);
+    match group.obstacles.first()? {
+        Obstacle::Exhausted { resource, .. } => match Resource::named(resource) {
+            Some(resource) => {
+                let claimant = capacity::claimant(job, name, resource, since, &displaced(job, name));
+                // A version that narrows the choice of nodes can leave only full ones.
+                match (claimant, own(NODE_CHOICE)) {
+                    (Some(claimant), _) if claimant.is_proven() => Some(claimant),
+                    (claimant, narrowed) => narrowed.or(claimant),
+                }
+            }
+            None => own(NODE_CHOICE).or_else(|| own(DEVICES)).or_else(|| displacing().map(ProblemCause::suspected)),
+        },
+        Obstacle::PortTaken { port, .. } => match (ports::holder(job, name, *port, since), named(NODE_COUNT)) {
+            (Some(holder), None) => Some(holder),
+            // A port that was taken before the job's registration is no more a cause than the registration.
+            (holder, version) => latest([holder, version, displacing()]),
+        },
+        Obstacle::Quota(_) => own(Aspect { group: &["Count"], ..DEVICES }),
+        _ => {
+            let has_constraint = |word: &str| {
+                group
+                    .obstacles
+                    .iter()
+                    .any(|one| matches!(one, Obstacle::Constraint { text, .. } if text.contains(word)))
+            };
+            let lacks_nodes = has_constraint("distinct_") || has_constraint("claims") || has_constraint("volume");
+            missing_need(job, name, by).or_else(|| match lacks_nodes {
+                true => latest([named(NODE_COUNT), displacing(), None]),
+                false => (named(NODE_CHOICE))
+                    .or_else(|| has_constraint("device").then(|| named(DEVICES))?)
+                    .or_else(|| displacing().map(ProblemCause::suspected)),
+            })
+        }
+    }
 }
 
 /// What took away an allocation of the group, or what it needs, up to an entry.
 pub fn loss<'e>(job: &'e CheckedJob<'e>, group: &str, by: Index) -> Option<ProblemCause> {
-    let displaced = job
-        .all_allocs(group)
-        .into_iter()
-        .filter(|alloc| !job.is_replaced(*alloc) && (!alloc.row.is_terminal() || job.is_missed(*alloc)));
+    last_displacement(job, group, by).or_else(|| missing_need(job, group, by))
+}
+
+/// The allocations of the group that nothing has replaced, without those that it no longer wants.
+fn displaced<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedAlloc<'e>> {
+    let mut allocs = job.all_allocs(group);
+    allocs.retain(|alloc| !job.is_replaced(*alloc) && (!alloc.row.is_terminal() || job.is_missed(*alloc)));
+    allocs
+}
+
+fn last_displacement<'e>(job: &'e CheckedJob<'e>, group: &str, by: Index) -> Option<ProblemCause> {
+    let causes = displaced(job, group).into_iter().filter_map(|alloc| displacement(job.cluster, alloc, by));
+    causes.filter(|cause| cause.index <= by).max_by_key(|cause| cause.index)
+}
+
+/// What took away a volume that the group needs, or the last node that fitted it.
+fn missing_need<'e>(job: &'e CheckedJob<'e>, group: &str, by: Index) -> Option<ProblemCause> {
     let is_earlier = |cause: &ProblemCause| cause.index <= by;
-    (displaced
-        .filter_map(|alloc| displacement(job.cluster, alloc, by))
-        .filter(is_earlier)
-        .max_by_key(|cause| cause.index))
-    .or_else(|| deleted_volume(job, group).filter(is_earlier))
-    .or_else(|| storage::of_group(job, group).filter(is_earlier))
-    .or_else(|| absent_nodes(job, group, by))
+    (deleted_volume(job, group).filter(is_earlier))
+        .or_else(|| storage::of_group(job, group).filter(is_earlier))
+        .or_else(|| absent_nodes(job, group, by))
 }
 
 /// What took this allocation off its node. A failure to place it is written before the plan that stops it.
 pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Option<ProblemCause> {
     let (row, node) = (alloc.row, cluster.node(&alloc.row.node_id));
     if !row.preempted_by.is_empty() {
-        preemption(cluster, row)
+        capacity::preemption(&CheckedJob::new(cluster, cluster.state.job(&row.job_key)?), alloc)
     } else if row.client_status == "lost" || (!row.is_terminal() && node.is_none_or(|node| node.is_down())) {
         nodes::loss(cluster, row, by)
     } else {
         let moved = row.indexes.create..=row.indexes.modify;
-        nodes::drain(node?).filter(|drain| row.transition.migrate == Some(true) && moved.contains(&drain.index))
+        let drain = nodes::drain(cluster.known_node(&row.node_id).filter(|_| row.transition.migrate == Some(true))?);
+        drain.filter(|drain| moved.contains(&drain.index))
     }
 }
 
@@ -48,20 +116,7 @@ pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, b
 pub fn removal<'e>(job: &'e CheckedJob<'e>, group: &str, node: CheckedNode<'e>) -> Option<ProblemCause> {
     let (cluster, allocs) = (job.cluster, &job.tracked.allocs);
     let last = allocs.slot_on(allocs.group(group)?, &node.row.id)?.allocs.last()?;
-    displacement(
-        cluster,
-        CheckedAlloc { row: cluster.state.alloc(last)?, tracked: cluster.health.alloc(last) },
-        cluster.now.index,
-    )
-}
-
-/// The version whose first placement evicted this allocation.
-pub fn preemption(cluster: &ClusterView<'_>, evicted: &Alloc) -> Option<ProblemCause> {
-    let winner = cluster.state.alloc(&evicted.preempted_by)?;
-    let trigger = cluster.state.eval(&winner.eval_id)?.triggered_by.as_str();
-    let is_rollout = ["job-register", "job-scaling", "deployment-watcher"].contains(&trigger);
-    let cause = versions::current_at(cluster, &winner.job_key, winner.indexes.create).filter(|_| is_rollout)?;
-    Some(ProblemCause { version: None, ..cause })
+    displacement(cluster, cluster.alloc(last)?, cluster.now.index)
 }
 
 /// The deletion of a sticky volume that the group claims.
@@ -70,8 +125,8 @@ fn deleted_volume(job: &CheckedJob<'_>, group: &str) -> Option<ProblemCause> {
     claims.filter(|(_, row)| row.indexes.modify > job.cluster.tracker.claim_deleted).find_map(|(key, row)| {
         let claim = row.volume_claim().filter(|claim| claim.job_id == job.row.key.id && *claim.task_group == *group)?;
         let volume = RowKey::new(key.namespace.clone(), claim.volume_id.clone());
-        let words = ActWords { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
-        job.cluster.deletion(&ActTarget::Volume(volume), words).filter(|_| key.namespace == job.row.key.namespace)
+        let object = ChangedObject::host_volume(&key.namespace, &claim.volume_name);
+        job.cluster.deletion(&ActTarget::Volume(volume), object).filter(|_| key.namespace == job.row.key.namespace)
     })
 }
 
@@ -79,40 +134,54 @@ fn deleted_volume(job: &CheckedJob<'_>, group: &str) -> Option<ProblemCause> {
 fn absent_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, by: Index) -> Option<ProblemCause> {
     let needs = job.needs();
     let needs = needs.group(group)?;
-    let mut causes = Vec::new();
-    for node in job.cluster.nodes() {
+    let mut causes = Vec::<(KnownNode<'_>, ProblemCause)>::new();
+    for node in job.cluster.known_nodes() {
         let is_known = |cause: &ProblemCause| cause.index <= by && needs.has_known_constraints(node.tracked);
-        match needs.may_fit(node.tracked) {
-            true => causes.push(nodes::absence(node).filter(is_known)?),
-            false => causes.extend(nodes::unfitness(node, needs).filter(is_known)),
-        }
+        let cause = match needs.may_fit(node.tracked) {
+            true if job.cluster.state.node(node.id).is_some() => Some(nodes::absence(node).filter(is_known)?),
+            true => nodes::absence(node).filter(is_known),
+            false => nodes::unfitness(node, needs).filter(is_known),
+        };
+        causes.extend(cause.map(|cause| (node, cause)));
     }
     let count = causes.len();
-    let mut last = causes.into_iter().max_by(|a, b| (a.index, &a.text).cmp(&(b.index, &b.text)))?;
+    let (node, mut last) = causes.into_iter().max_by_key(|(node, cause)| (cause.index, node.id))?;
     if count > 1 {
-        last.text += &format!(" (the last of the {count} nodes that fitted)");
+        last = last.linked(CauseLink::LastFittingNode { of: count });
     }
-    Some(last)
+    let volumes = needs.host_volumes.iter().flat_map(|need| need.offers(node.tracked)).map(|(name, _)| name.to_owned());
+    let volumes = Vec::from_iter(volumes);
+    Some(if volumes.is_empty() { last } else { last.linked(CauseLink::VolumesOnNode { volumes }) })
 }
 
-/// The version that last changed what the group needs, if it was never placed in full.
-fn unplaced_version(job: &CheckedJob<'_>, group: &str, since: Mark) -> Option<ProblemCause> {
+/// The version that last changed this aspect of the group, as a suspect, if it was never placed in full.
+fn unplaced_version(job: &CheckedJob<'_>, group: &str, aspect: Aspect, since: Mark) -> Option<ProblemCause> {
+    let history = VersionHistory::of(job.cluster, &job.row.parent().unwrap_or_else(|| job.row.key.clone()));
+    let by = if job.is_child() { job.row.indexes.create } else { since.index };
+    let version = history.changes(group, aspect, by).next()?;
+    version.suspect().filter(|_| is_unplaced(job, group, version, since))
+}
+
+/// Whether the evidence shows that the group has never been placed in full since this version. The version of a child is
+/// one of its parent.
+pub fn is_unplaced(job: &CheckedJob<'_>, group: &str, version: JobVersion<'_>, since: Mark) -> bool {
     if let Some(parent) = job.row.parent() {
-        return tasks::untried_parent(job.cluster, &parent, group, &PLACEMENT, job.row.indexes.create);
+        let mut runs = job.cluster.state.children(&parent).filter(|run| run.indexes.create > version.at().index);
+        return has_no_success(job.cluster, &parent, version)
+            && !runs.any(|run| job.cluster.state.allocs_of(&run.key).next().is_some());
     }
-    let version = versions::last_change(job.cluster, &job.row.key, group, &PLACEMENT, since.index)?;
-    let placed = job.all_allocs(group).iter().filter(|alloc| alloc.version() >= version.number).count();
-    let is_short = job.is_on_every_node() || (placed as i64) < job.group(group)?.count;
+    let at = version.at();
+    let placed = job.all_allocs(group).iter().filter(|alloc| alloc.version() >= version.number()).count();
+    let is_short = job.is_on_every_node() || job.group(group).is_some_and(|group| (placed as i64) < group.count);
     let is_its_own = |eval: &Eval| {
         ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str())
-            && (version.at.index..=since.index).contains(&eval.indexes.create)
+            && (at.index..=since.index).contains(&eval.indexes.create)
             && (eval.status == "pending" || eval.indexes.modify >= since.index)
     };
-    let is_within = |at: Mark, limit| at.is_within(limit, version.at);
     // In a much later snapshot, only trouble that began at once rules out an earlier run.
-    let limit = if is_within(job.cluster.now, RECENT_CHANGE) { RECENT_CHANGE } else { STEADY_RUN };
+    let limit = if job.cluster.now.is_within(RECENT_CHANGE, at) { RECENT_CHANGE } else { STEADY_RUN };
     // Otherwise it may have had allocations that were collected. A scaling copies the flag `Stable`.
-    let is_all_known = job.cluster.state.evals_of(&job.row.key).any(|eval| is_its_own(eval))
-        || ((!version.was_stable || job.is_on_every_node()) && is_within(since, limit));
-    (is_short && is_all_known).then_some(version.cause)
+    is_short
+        && (job.cluster.state.evals_of(&job.row.key).any(|eval| is_its_own(eval))
+            || ((!version.was_stable || job.is_on_every_node()) && since.is_within(limit, at)))
 }

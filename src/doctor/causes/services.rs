@@ -4,8 +4,10 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use super::{placement, tasks, versions};
+use super::versions::VersionHistory;
+use super::{placement, tasks};
 use crate::acts::job_name;
+use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
 use crate::doctor::checked_job::CheckedJob;
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
@@ -49,8 +51,10 @@ pub fn outage(
         let cause = of_provider(cluster, provider, since);
         cluster.chain_length.set(cluster.chain_length.get() - 1);
         let cause = cause.filter(|cause| cause.index <= trouble.index)?;
-        let text = format!("{}, so the service {name}, which {} reads, was down", cause.text, job_name(&job.row.key));
-        Some(ProblemCause { text, version: None, through: Some(job_name(&provider.job)), ..cause })
+        let link = CauseLink::ServiceDown { service: name.clone(), reader: job_name(&job.row.key) };
+        // The log shows that the task reads the service, but not that the task fails without it.
+        let cause = ProblemCause { version: None, through: Some(job_name(&provider.job)), alternative: None, ..cause };
+        Some(cause.suspected().linked(link))
     };
     services.iter().filter_map(of_service).max_by_key(|cause| cause.index)
 }
@@ -72,23 +76,23 @@ fn down_since(cluster: &ClusterView<'_>, provider: &Provider, at: Mark) -> Optio
     provider.withdrawn.or(since).filter(|since| !since.is_after(at))
 }
 
-fn of_provider(cluster: &ClusterView<'_>, provider: &Provider, since: Mark) -> Option<ProblemCause> {
+fn of_provider<'e>(cluster: &'e ClusterView<'e>, provider: &Provider, since: Mark) -> Option<ProblemCause> {
     let (key, group) = (&provider.job, &*provider.group);
     let Some(row) = cluster.state.job(key).filter(|job| !job.stop) else { return cluster.job_removal(key) };
     let job = &CheckedJob::new(cluster, row);
     if provider.withdrawn.is_some() || job.group(group)?.count == 0 {
-        return versions::current_at(cluster, key, since.index);
+        return Some(VersionHistory::of(cluster, key).current_at(since.index)?.act());
     }
     if let Some(&failing) = job.failing_tasks().iter().find(|failing| *failing.alloc.row.task_group == *group) {
         return tasks::of_failure(job, failing)
-            .or(Some(ProblemCause::event(failing.run.first, format!("{} failed", job_name(key)))));
+            .or_else(|| Some(cluster.event(failing.run.first, ChangedObject::Job(key.clone()), ActChange::Failed)));
     }
     let allocs = job.all_allocs(group);
     let lost = allocs.iter().filter(|alloc| alloc.row.indexes.modify >= since.index);
     let displaced =
         lost.filter_map(|alloc| placement::displacement(cluster, *alloc, since.index)).max_by_key(|cause| cause.index);
     displaced.or_else(|| match job.tracked.unplaced.as_ref().filter(|unplaced| !unplaced.is_superseded) {
-        Some(unplaced) => placement::of(job, group, unplaced.since),
+        Some(_) => placement::of_job(job),
         None => {
             let mut waiting = allocs.iter().filter(|alloc| !alloc.row.is_terminal());
             waiting.find_map(|alloc| alloc.tracked.tasks.iter().find_map(|task| tasks::of_template(job, *alloc, task)))

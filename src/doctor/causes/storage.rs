@@ -1,8 +1,8 @@
 //! Why a volume cannot be used.
 
-use super::{ActWords, nodes, placement};
-use crate::acts::job_name;
+use super::{nodes, placement};
 use crate::doctor::ProblemCause;
+use crate::doctor::cause::{ActChange, ChangedObject};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::tracker::storage::TrackedClaim;
 use crate::doctor::view::ClusterView;
@@ -16,8 +16,8 @@ pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedCl
     let is_its_end = |cause: &ProblemCause| (claim.taken.index..=ended.index).contains(&cause.index);
     // The job may have been registered again since.
     let acts = cluster.health.acts.on(&ActTarget::Job(job.clone())).iter().filter(|act| act.is_deletion);
-    let mut purges = acts
-        .map(|act| cluster.act(act.at, act.by.as_ref(), ActWords { verb: "purged", object: &job_name(job), rest: "" }));
+    let mut purges =
+        acts.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job.clone()), ActChange::Deleted));
     purges.find(is_its_end).or_else(|| cluster.job_removal(job).filter(is_its_end)).or_else(|| {
         let alloc = CheckedAlloc { row: cluster.state.alloc(holder)?, tracked: cluster.health.alloc(holder) };
         placement::displacement(cluster, alloc, ended.index)
@@ -28,10 +28,7 @@ pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedCl
 pub fn of_node<'e>(cluster: &'e ClusterView<'e>, node: &Id) -> Option<ProblemCause> {
     match cluster.node(node) {
         Some(node) => nodes::silence(node, cluster.now.index).filter(|_| node.is_down()),
-        None => {
-            let object = &format!("node {}", cluster.former_name(node));
-            cluster.deletion(&ActTarget::Node(node.clone()), ActWords { verb: "purged", object, rest: "" })
-        }
+        None => nodes::purge(cluster, node, cluster.former_name(node)),
     }
 }
 
@@ -56,10 +53,9 @@ pub fn of_group<'e>(job: &'e CheckedJob<'e>, group: &str) -> Option<ProblemCause
     let deleted =
         own.csi_volumes.iter().chain(own.host_volumes.iter().filter(|need| is_gone(&need.source))).find_map(|need| {
             let target = ActTarget::NamedVolume(RowKey::new(job.row.key.namespace.clone(), &*need.source));
-            cluster.deletion(
-                &target,
-                ActWords { verb: "deleted", object: &format!("the volume {}", need.source), rest: "" },
-            )
+            let is_csi = own.csi_volumes.iter().any(|csi| csi.source == need.source);
+            let (namespace, name) = (job.row.key.namespace.to_string(), need.source.clone());
+            cluster.deletion(&target, ChangedObject::Volume { namespace, name, is_csi })
         });
     deleted.or_else(|| {
         let volumes = csi_volumes(job, group);

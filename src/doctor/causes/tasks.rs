@@ -1,67 +1,179 @@
 //! What changed for a task between its last good run and its trouble: its job, its node, or a variable or a service
 //! that it reads.
+//!
+//! Each of these is asked on its own. An act that the error names is the cause. Otherwise the act that is closest to the
+//! task leads, and a second suspect keeps an update from counting as proven.
 
-use super::versions::{self, Aspect, EXECUTION};
-use super::{ActWords, nodes, services};
-use crate::acts::job_name;
+use std::sync::Arc;
+
+use super::errors::ExternalError;
+use super::hosts::HostSuspicion;
+use super::track_record::last_good_run;
+use super::versions::VersionHistory;
+use super::{deploys, hosts, nodes, services, variables};
 use crate::acts::node_changes::NodeChange;
-use crate::acts::templates::{variable_key, variables_read};
+use crate::acts::tasks::TaskFailure;
+use crate::acts::templates::variables_read;
+use crate::acts::trouble::Trouble;
+use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::failures::FailingTask;
-use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, ProblemCause};
-use crate::entry::body::details::VariableDetails;
-use crate::fsm::table::{RowKey, TableName};
-use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::needs::property_name;
+use crate::health::runs::{FailedRuns, FailedTaskFacts};
 use crate::health::stored::named;
 use crate::health::tasks::{TaskRun, TrackedTask};
-use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, STEADY_RUN, SURVIVAL_WITHOUT_SERVICE};
+use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE, UNRELATED_FAILURES};
 use crate::rows::Row;
-use crate::types::{Index, JobKey};
 
-/// How a client begins to name a variable: `nomad.var.block(path@namespace.region)`.
-pub const VARIABLE: &str = "nomad.var.block(";
+/// The trouble of one task, as far as it decides which acts bear on it.
+pub struct TaskSymptom<'s> {
+    pub task: &'s str,
+    pub since: Mark,
+    pub kind: TroubleKind,
+    /// The client's error. It can quote secrets, so it is only searched.
+    pub message: Option<&'s str>,
+    /// False for a single crash, which any version can have.
+    pub is_repeatable: bool,
+}
 
-pub fn template_variable(key: &RowKey) -> String {
-    format!("the template's variable {}", key.id)
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TroubleKind {
+    /// The task could not be started, or its start takes too long.
+    Start,
+    /// A template waits for a value.
+    Template,
+    Crash,
+    OutOfMemory,
+    /// The task runs, but its allocation does not become healthy.
+    Unhealthy,
+}
+
+impl<'e> TaskSymptom<'e> {
+    fn of_failure(FailingTask { task, run, .. }: FailingTask<'e>) -> Self {
+        let (kind, message) = match &run.failure {
+            TaskFailure::Start { message, .. } => (TroubleKind::Start, Some(message.unredacted())),
+            TaskFailure::Killed(message) => (TroubleKind::Crash, Some(message.unredacted())),
+            TaskFailure::Exit { .. } => (TroubleKind::Crash, None),
+            TaskFailure::OutOfMemory => (TroubleKind::OutOfMemory, None),
+        };
+        let is_repeatable = run.count > 1 || kind == TroubleKind::Start;
+        TaskSymptom { task: &task.name, since: run.first, kind, message, is_repeatable }
+    }
+
+    fn is_external(&self) -> bool {
+        self.message.and_then(ExternalError::of).is_some()
+    }
 }
 
 pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<ProblemCause> {
+    let failing = first_like(job, failing);
     let FailingTask { alloc, task, run } = failing;
-    let version = untried_version(job, alloc, task, run.first);
-    let good = last_good_run(job, task);
-    let is_suspect = |write: Mark| match (good, &version) {
-        (_, Some(version)) => write.index > version.index,
-        (Some(TaskRun { started, lasted: Some(_), .. }), _) => write.is_after(started),
-        (Some(good), _) => write.is_after(good.started) && run.first.is_within(RECENT_CHANGE, write),
-        (None, None) => false,
-    };
-    let is_cause = |at: Mark| run.first.is_after(at) && is_suspect(at);
-    let (spec, group) = (job.spec_of(alloc).unwrap_or_default(), &alloc.row.task_group);
-    let node = job.cluster.node(&alloc.row.node_id);
+    let (cluster, symptom) = (job.cluster, TaskSymptom::of_failure(failing));
+    let node = cluster.node(&alloc.row.node_id);
     // A client can report that a driver is broken after the first failure that it caused.
-    let driver = || {
-        nodes::driver_failure(node?, &job.broken_driver(node?, failing)?)
-            .filter(|cause| cause.at().elapsed(run.first) < Some(REPORT_DELAY))
+    let driver = node.and_then(|node| nodes::driver_failure(node, &job.broken_driver(node, failing)?));
+    let driver = driver.filter(|cause| cause.at().elapsed(run.first) < Some(REPORT_DELAY));
+    let denial = || variables::denial(cluster, &job.row.key, symptom.message?, run.first);
+    if let Some(cause) = driver.or_else(denial) {
+        return Some(cause);
+    }
+    let update = deploys::of_task(job, alloc, &symptom);
+    if symptom.is_external()
+        || update.cause.as_ref().is_some_and(|cause| cause.links.contains(&CauseLink::NamedInError))
+    {
+        return update.cause;
+    }
+    let good = last_good_run(job, task);
+    let is_suspect = |change: Mark| {
+        run.first.is_after(change)
+            && match good {
+                Some(TaskRun { started, lasted: Some(_), .. }) => change.is_after(started),
+                Some(good) => change.is_after(good.started) && run.first.is_within(RECENT_CHANGE, change),
+                None => update.untried_since.is_some_and(|version| change.index > version),
+            }
     };
-    let property = || {
+    let (spec, group) = (job.spec_of(alloc).unwrap_or_default(), &alloc.row.task_group);
+    let property = node.and_then(|node| {
         let task = named(named(&spec, "TaskGroups", group), "Tasks", &task.name);
         let is_read = |change: &NodeChange| matches!(change, NodeChange::Value { field, .. } if mentions(task, &property_name(field)));
-        nodes::last_change(node?, is_read).filter(|cause| is_cause(cause.at()))
-    };
-    let variable = last_write(job.cluster, variables_read(&job.row.key, &spec, group, &task.name), is_cause);
-    let service = services::outage(job, &services::services_read(&spec, group, &task.name), run.first, |down| {
-        could_miss(good, down, run.first)
+        nodes::last_change(node, is_read).filter(|cause| is_suspect(cause.at())).map(ProblemCause::suspected)
     });
-    let signal = || {
-        Some(ProblemCause::event(
-            run.signalled?,
-            format!("task {} of {} was sent a signal", task.name, job_name(&job.row.key)),
-        ))
+    let services = services::services_read(&spec, group, &task.name);
+    let service = services::outage(job, &services, run.first, |down| could_miss(good, down, run.first));
+    let variable = variable_write(job, failing, &spec, is_suspect);
+    let dependency = [variable, service, property].into_iter().flatten().max_by_key(|cause| (cause.basis, cause.index));
+    let signal = run.signalled.map(|at| {
+        let change = ActChange::Signalled { task: task.name.to_string() };
+        cluster.event(at, ChangedObject::Job(job.row.key.clone()), change).suspected()
+    });
+    weigh(job, alloc, &symptom, dependency.or(signal), update.cause)
+}
+
+/// Chooses among a change of something that the task depends on, an update of its job, and its node.
+fn weigh<'e>(
+    job: &CheckedJob<'e>,
+    alloc: CheckedAlloc<'e>,
+    symptom: &TaskSymptom<'_>,
+    dependency: Option<ProblemCause>,
+    update: Option<ProblemCause>,
+) -> Option<ProblemCause> {
+    let host = hosts::of_task(job, alloc, symptom);
+    let Some(update) = update else { return dependency.or(host.map(|host| host.cause)) };
+    let doubted =
+        |other: ProblemCause| ProblemCause { alternative: Some(Arc::new(other)), ..update.clone().suspected() };
+    let has_worked = update.links.iter().any(|link| matches!(link, CauseLink::FailedSoonAfter { .. }));
+    Some(match (dependency, host) {
+        (Some(dependency), _) if dependency.is_proven() || has_worked || dependency.index > update.index => dependency,
+        (Some(dependency), _) if dependency.through.is_some() => dependency.suspected(),
+        (Some(dependency), _) => doubted(dependency),
+        (None, Some(HostSuspicion { cause, outweighs_update: true })) => cause,
+        (None, Some(host)) => doubted(host.cause),
+        (None, None) if hosts::has_troubled_neighbour(job, alloc, symptom) => update.suspected(),
+        (None, None) => update,
+    })
+}
+
+/// An update is innocent if the job failed in the same way before it. This returns the failure in the oldest version
+/// from which the task has not recovered.
+fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask<'e> {
+    let (name, allocs) = (&*failing.task.name, job.all_allocs(&failing.alloc.row.task_group));
+    let is_unrecovered = |other: &FailingTask<'e>| {
+        let mut later = allocs.iter().filter(|alloc| alloc.row.indexes.create > other.run.first.index);
+        let is_recent =
+            failing.run.first.is_within(UNRELATED_FAILURES, Mark::at(other.run.first.index, other.run.latest));
+        other.task.has_trouble(job.cluster.now)
+            && (is_recent || job.is_left_failed(other.alloc))
+            && !later.any(|alloc| alloc.has_run_well(job, name, failing.run.first))
     };
-    let dependency = [variable, service, property()].into_iter().flatten().max_by_key(|cause| cause.index);
-    driver().or(dependency).or_else(signal).or(version)
+    let older =
+        allocs.iter().filter(|alloc| alloc.version() < failing.alloc.version()).flat_map(|alloc| alloc.failures());
+    let alike = older.filter(|other| {
+        *other.task.name == *name && other.task.has_failed_here && other.run.failure.is_like(&failing.run.failure)
+    });
+    alike.filter(is_unrecovered).min_by_key(|other| (other.alloc.version(), other.run.first.index)).unwrap_or(failing)
+}
+
+/// The last suspect write of a variable that the task reads. It is proven if it is the only one, and made a template
+/// restart the task, which then failed.
+fn variable_write(
+    job: &CheckedJob<'_>,
+    FailingTask { alloc, task, run }: FailingTask<'_>,
+    spec: &Row,
+    is_suspect: impl Fn(Mark) -> bool,
+) -> Option<ProblemCause> {
+    // What a variable holds cannot keep a driver from starting a task.
+    if matches!(&run.failure, TaskFailure::Start { step, .. } if step == "driver failure") {
+        return None;
+    }
+    let read = variables_read(&job.row.key, spec, &alloc.row.task_group, &task.name);
+    let mut writes = variables::writes(job.cluster, &read, is_suspect);
+    let last = writes.pop()?;
+    let has_restarted = run.reloaded.is_some_and(|at| at.is_after(last.at()) && at.is_within(REPORT_DELAY, last.at()));
+    Some(match has_restarted {
+        true => last.proven_if(writes.is_empty()).linked(CauseLink::TemplateRestart),
+        false => last,
+    })
 }
 
 /// Whether the task has not shown that it works while a service is down.
@@ -87,117 +199,64 @@ fn mentions(value: &Row, property: &str) -> bool {
     }
 }
 
+/// Why the newest runs of a periodic or parameterized job have failed.
+pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns, failure: Option<&FailedTaskFacts>) -> Option<ProblemCause> {
+    let (key, group) = (&job.row.key, &*runs.last.group);
+    let (task, trouble) = (failure.map_or("", |failure| &failure.task), failure.map(|failure| &failure.trouble));
+    let kind = match trouble {
+        Some(Trouble::NotStarted { .. }) => TroubleKind::Start,
+        Some(Trouble::OutOfMemory) => TroubleKind::OutOfMemory,
+        _ => TroubleKind::Crash,
+    };
+    let message = trouble.and_then(Trouble::message);
+    let symptom = TaskSymptom { task, since: runs.since, kind, message, is_repeatable: runs.count > 1 };
+    let update = deploys::of_run(job.cluster, key, group, &symptom, runs.first_launch);
+    if symptom.is_external() || update.cause.as_ref().is_some_and(ProblemCause::is_proven) {
+        return update.cause;
+    }
+    let last_success = Some(job.tracked.runs().last_success).filter(|index| index.0 > 0);
+    let after = update.untried_since.or(last_success)?;
+    let read = variables_read(key, &job.spec(), group, task);
+    variables::writes(job.cluster, &read, |write| write.index > after && runs.since.is_after(write))
+        .pop()
+        .or(update.cause)
+}
+
 /// Why a template of the task lacks a value.
 pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, task: &TrackedTask) -> Option<ProblemCause> {
     let wait = task.waiting.as_deref()?;
-    let deletion = |variable: &str| {
-        let key = variable_key(variable.split(')').next()?, &job.row.key);
-        let words = ActWords { verb: "deleted", object: &template_variable(&key), rest: "" };
-        job.cluster.deletion(&ActTarget::Variable(key), words).filter(|cause| cause.index < wait.since.index)
+    let (message, since) = (wait.message.unredacted(), wait.since);
+    let symptom = TaskSymptom {
+        task: &task.name,
+        since,
+        kind: TroubleKind::Template,
+        message: Some(message),
+        is_repeatable: true,
     };
-    let deleted = wait.message.unredacted().split(VARIABLE).skip(1).find_map(deletion);
-    deleted.or_else(|| untried_version(job, alloc, task, wait.since))
+    variables::denial(job.cluster, &job.row.key, message, since)
+        .or_else(|| deploys::of_task(job, alloc, &symptom).cause)
 }
 
 /// Why an allocation does not start, or does not become healthy, although none of its tasks fails.
 pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) -> Option<ProblemCause> {
     let (spec, tasks) = (job.spec_of(alloc)?, &alloc.tracked.tasks);
+    let previous = job.cluster.state.alloc(&alloc.row.previous).filter(|previous| !previous.is_client_terminal());
+    if let Some(previous) = previous.filter(|_| !alloc.tracked.has_run) {
+        // The update stopped an allocation that does not end. Why it does not end is not in the log.
+        let is_update = previous.job.as_ref().is_some_and(|old| old.version < alloc.version());
+        let history = VersionHistory::of(job.cluster, &job.row.key);
+        return history.current_at(alloc.row.indexes.create)?.suspect().filter(|_| is_update);
+    }
     let read =
         Vec::from_iter(tasks.iter().flat_map(|task| services::services_read(&spec, &alloc.row.task_group, &task.name)));
     let good = tasks.iter().filter_map(|task| task.good).max_by_key(|good| good.started.index);
-    services::outage(job, &read, since, |down| could_miss(good, down, since))
-        .or_else(|| untried_version(job, alloc, tasks.iter().find(|task| task.pending.is_some())?, since))
-        .or_else(|| {
-            // The update that replaces an allocation which does not end.
-            let previous =
-                job.cluster.state.alloc(&alloc.row.previous).filter(|previous| !previous.is_client_terminal())?;
-            let is_update =
-                previous.job.as_ref().is_some_and(|old| old.version < alloc.version()) && !alloc.tracked.has_run;
-            versions::current_at(job.cluster, &job.row.key, alloc.row.indexes.create).filter(|_| is_update)
-        })
-}
-
-/// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
-fn last_good_run(job: &CheckedJob<'_>, task: &TrackedTask) -> Option<TaskRun> {
-    let run = task.run.as_ref().filter(|_| job.row.kind == "service" || job.row.kind == "system");
-    run.and_then(|run| run.first_attempt.filter(|first| first.lasted > Some(run.steady_after()))).or(task.good)
-}
-
-/// The version that last changed what the task runs, if the task has never worked since.
-pub fn untried_version<'e>(
-    job: &CheckedJob<'e>,
-    alloc: CheckedAlloc<'e>,
-    task: &TrackedTask,
-    trouble: Mark,
-) -> Option<ProblemCause> {
-    let group = &alloc.row.task_group;
-    if let Some(parent) = job.row.parent() {
-        return untried_parent(job.cluster, &parent, group, &EXECUTION, job.row.indexes.create);
-    }
-    let placed = alloc.row.indexes.create.min(trouble.index);
-    let version = versions::last_change(job.cluster, &job.row.key, group, &EXECUTION, placed)?;
-    let was_never_healthy = !version.was_stable && !alloc.row.deployment_id.is_empty();
-    let has_worked = |other: CheckedAlloc<'e>| {
-        other.tracked.tasks.iter().filter(|other| other.name == task.name).any(|task| {
-            let good = last_good_run(job, task).filter(|good| good.lasted.is_some() || !was_never_healthy);
-            let running = task.running_since.filter(|_| task.run.is_none() && other.version() >= version.number);
-            good.is_some_and(|good| good.placed > version.at.index)
-                || running.is_some_and(|since| trouble.elapsed(since) > Some(STEADY_RUN))
-        })
-    };
-    // Garbage collection can have removed the allocations in which it worked. A snapshot can be much later than the
-    // trouble; then a successful deployment or a missing predecessor hints at such allocations.
-    let is_recent = |at: Mark| at.is_within(RECENT_CHANGE, version.at);
-    let previous = &alloc.row.previous;
-    let may_have_worked = version.was_stable || (!previous.is_empty() && job.cluster.state.alloc(previous).is_none());
-    let is_all_known = was_never_healthy || (is_recent(trouble) && (is_recent(job.cluster.now) || !may_have_worked));
-    let is_untried = !version.at.is_after(trouble)
-        && alloc.version() >= version.number
-        && is_all_known
-        && !job.all_allocs(group).into_iter().any(has_worked);
-    is_untried.then_some(version.cause)
-}
-
-/// The version of a periodic or parameterized job from which a child was launched, if no run of it has succeeded.
-pub fn untried_parent(
-    cluster: &ClusterView<'_>,
-    parent: &JobKey,
-    group: &str,
-    aspect: &Aspect,
-    launch: Index,
-) -> Option<ProblemCause> {
-    let version = versions::last_change(cluster, parent, group, aspect, launch)?;
-    let children = || cluster.state.children(parent);
-    let launched = cluster.state.summary(parent).and_then(|summary| summary.children).map(|counts| counts.as_array());
-    let is_all_known = version.at.index > cluster.health.replayed_from.index
-        || children().any(|child| child.indexes.create < version.at.index && child.status == "dead")
-        || launched.is_some_and(|counts| counts.into_iter().fold(0, i64::saturating_add) == children().count() as i64);
-    (is_all_known && cluster.health.job(parent).runs().last_success < version.at.index).then_some(version.cause)
-}
-
-/// The last suspect write or deletion of any of these variables.
-pub fn last_write(
-    cluster: &ClusterView<'_>,
-    variables: Vec<RowKey>,
-    is_suspect: impl Fn(Mark) -> bool,
-) -> Option<ProblemCause> {
-    let of_variable = |key: RowKey| {
-        let object = &template_variable(&key);
-        let row = cluster.state.row(TableName::Variables, &key);
-        let stored = row.map(|row| {
-            let time = cluster.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
-            RecentAct::anonymous(Mark::at(row.indexes.modify, time))
-        });
-        let took_effect =
-            |act: &&RecentAct| act.is_certain || row.is_some_and(|row| row.indexes.modify == act.at.index);
-        let acts = stored.iter().chain(cluster.health.acts.on(&ActTarget::Variable(key)));
-        let act = acts.filter(took_effect).filter(|act| is_suspect(act.at)).max_by_key(|act| act.at.index)?;
-        let verb = match act.is_deletion {
-            true => "deleted",
-            false if row.is_some_and(|row| row.indexes.create == act.at.index) => "created",
-            false => "changed",
-        };
-        Some(cluster.act(act.at, act.by.as_ref(), ActWords { verb, object, rest: "" }))
-    };
-    variables.into_iter().filter_map(of_variable).max_by_key(|cause| cause.index)
+    let service = services::outage(job, &read, since, |down| could_miss(good, down, since));
+    let pending = tasks.iter().find(|task| task.pending.is_some());
+    // A task can wait for a prestart task, so whatever decides what tasks do bears on a slow start.
+    let kind = if pending.is_some() { TroubleKind::Crash } else { TroubleKind::Unhealthy };
+    let Some(task) = pending.or(tasks.first()) else { return service };
+    let is_repeatable = alloc.row.health.is_some_and(|health| health.healthy == Some(false));
+    let symptom = TaskSymptom { task: &task.name, since, kind, message: None, is_repeatable };
+    let update = deploys::of_task(job, alloc, &symptom);
+    weigh(job, alloc, &symptom, service, update.cause.filter(|_| update.untried_since.is_some()))
 }

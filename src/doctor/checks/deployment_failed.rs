@@ -3,7 +3,6 @@
 use std::fmt;
 
 use super::*;
-use crate::doctor::causes::ActWords;
 use crate::doctor::failures::FailingTask;
 use crate::fsm::row::Deployment;
 
@@ -108,12 +107,13 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
     Diagnosis::error(status.at, symptom)
         .with_counts()
         .with_error(failing.map(|failing| job.error_of(failing)))
-        .because(move || {
-            let words =
-                ActWords { verb: "marked", object: &format!("deployment {}", short(&failed.id)), rest: " as failed" };
-            let marked = is_marked.then(|| cluster.act(status.at, status.by.as_ref(), words));
-            let version = || causes::versions::deployed(cluster, failed);
-            marked.or_else(|| causes::tasks::of_failure(job, failing?)).or_else(version)
+        .with_message(failing.and_then(|failing| failing.run.message()))
+        .because(move || match is_marked {
+            true => {
+                let object = ChangedObject::Deployment { id: failed.id.to_string() };
+                Some(cluster.act(status.at, status.by.as_ref(), object, ActChange::MarkedFailed))
+            }
+            false => causes::deployments::of_failure(job, failed, failing, status.at),
         })
         .in_allocs(failing.map(|failing| failing.alloc.row))
         .in_deployment(failed)

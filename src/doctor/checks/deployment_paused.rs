@@ -1,7 +1,6 @@
 //! Somebody paused a deployment.
 
 use super::*;
-use crate::doctor::causes::ActWords;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentPaused {
@@ -14,9 +13,10 @@ impl Check for DeploymentPaused {
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let paused = job.deployments().pop().filter(|last| last.status == "paused")?;
         found(move || {
-            let (status, id) = (job.cluster.status_change(paused), short(&paused.id));
-            let words = ActWords { verb: "paused", object: &format!("deployment {id}"), rest: "" };
-            let cause = (!status.at.or_earlier).then(|| job.cluster.act(status.at, status.by.as_ref(), words));
+            let status = job.cluster.status_change(paused);
+            let object = ChangedObject::Deployment { id: paused.id.to_string() };
+            let cause = (!status.at.or_earlier)
+                .then(|| job.cluster.act(status.at, status.by.as_ref(), object, ActChange::Paused));
             Diagnosis::warning(status.at, DeploymentPaused { version: paused.job_version })
                 .because(|| cause)
                 .in_deployment(paused)

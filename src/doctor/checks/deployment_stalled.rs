@@ -54,12 +54,10 @@ impl Check for DeploymentStalled {
             let (allocs, reason) = (stall.waiting.clone(), stall.reason(is_queued));
             let (version, outdated) = (deployment.job_version, job.tracked.allocs.outdated.len());
             let symptom = DeploymentStalled { version, is_retry, reason, healthy, wanted, outdated };
-            let version =
-                move || causes::versions::deployed(job.cluster, deployment).filter(|cause| cause.index <= since.index);
             Diagnosis::error(since, symptom)
                 .warning_if(is_mild)
                 .extent(usize::from(!is_new))
-                .because(move || oldest.and_then(|alloc| causes::tasks::of_delay(job, alloc, since)).or_else(version))
+                .because(move || causes::deployments::of_stall(job, oldest, since))
                 .at(job.place(&allocs.iter().map(|alloc| &alloc.row.node_id).collect()))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))
                 .needing_scheduler(is_queued)

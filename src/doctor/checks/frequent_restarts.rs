@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::acts::tasks::RestartReason;
-use crate::acts::templates::variables_read;
-use crate::doctor::causes::tasks::last_write;
+use crate::acts::templates::variables_that_restart;
+use crate::doctor::cause::CauseLink;
 use crate::health::restart_history::{RestartTally, RestartTrigger};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,8 +49,14 @@ impl Check for FrequentRestarts {
                 has_one_reason: reason.is_some(),
             };
             let write_before = move |restart: Mark| {
-                let read = variables_read(&job.row.key, &*job.spec_of(alloc)?, &alloc.row.task_group, &task.name);
-                last_write(job.cluster, read, |write| restart.is_after(write) && restart.is_within(REPORT_DELAY, write))
+                let read =
+                    variables_that_restart(&job.row.key, &*job.spec_of(alloc)?, &alloc.row.task_group, &task.name);
+                let is_just_before = |write: Mark| restart.is_after(write) && restart.is_within(REPORT_DELAY, write);
+                let mut writes = causes::variables::writes(job.cluster, &read, is_just_before);
+                let last = writes.pop()?;
+                let is_only_writer =
+                    writes.iter().all(|other| other.accessor == last.accessor && other.act == last.act);
+                Some(last.proven_if(is_only_writer).linked(CauseLink::TemplateRestart))
             };
             let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
             Diagnosis::warning(first, symptom)

@@ -3,7 +3,7 @@
 //! A skipped launch writes no entry, so the schedule has to show it.
 
 use super::*;
-use crate::doctor::causes::tasks::untried_parent;
+use crate::doctor::causes::deploys::untried_parent;
 use crate::doctor::causes::versions::SCHEDULE;
 use crate::fsm::row::Job;
 use crate::rows::Row;
@@ -59,7 +59,7 @@ impl Check for LaunchesBlocked {
                 .warning_if(count <= TOLERATED)
                 .because(move || match pause {
                     Some(pause) => Some(cluster.switch(pause, scheduler_paused::SETTING)),
-                    None => untried_parent(cluster, key, &job.row.groups.first()?.name, &SCHEDULE, since.index),
+                    None => untried_parent(cluster, key, &job.row.groups.first()?.name, SCHEDULE, since.index),
                 })
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id)

@@ -1,7 +1,7 @@
 //! An allocation runs on a node that its job's pool, datacenters or constraints exclude.
 
 use super::*;
-use crate::doctor::causes::versions::{self, PLACEMENT};
+use crate::doctor::causes::versions::{NODE_CHOICE, VersionHistory};
 use crate::doctor::unfit_node::UnfitNode;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -39,12 +39,11 @@ impl Check for Misplaced {
                 let changed =
                     causes::nodes::last_change(node, |change| needs.is_due_to(objection, change, node.tracked));
                 let is_placed_so = since.index == first.indexes.create && !since.or_earlier;
-                let version =
-                    || versions::last_change(cluster, &job.row.key, &first.task_group, &PLACEMENT, since.index);
                 changed.or_else(|| {
-                    version()
-                        .filter(|version| version.at.index > first.indexes.create || is_placed_so)
-                        .map(|version| version.cause)
+                    let history = VersionHistory::of(cluster, &job.row.key);
+                    let version = history.changes(&first.task_group, NODE_CHOICE, since.index).next()?;
+                    let is_later = version.at().index > first.indexes.create;
+                    Some(version.suspect().filter(|_| is_later || is_placed_so)?.proven_if(is_later))
                 })
             })
             .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))

@@ -1,7 +1,6 @@
 //! A variable is encrypted with a root key that is no longer in the keyring.
 
 use super::*;
-use crate::doctor::causes::ActWords;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{TableName, global};
 use crate::health::acts::ActTarget;
@@ -27,7 +26,7 @@ impl Check for MissingKey {
         found(move || {
             let key = short(&id);
             let object = &format!("the root key {key}");
-            let cause = cluster.deletion(&ActTarget::RootKey(id), ActWords { verb: "removed", object, rest: "" });
+            let cause = cluster.deletion(&ActTarget::RootKey(id.clone()), ChangedObject::RootKey { id });
             let since = cause.as_ref().map_or(cluster.by_now(), |cause| cause.at());
             let error = SharedError::exact(&format!("{object} is not in the keyring"));
             Diagnosis::error(since, MissingKey { key }).with_error(error).because(|| cause)

@@ -1,7 +1,6 @@
 //! A task group still claims a sticky host volume that was deleted.
 
 use super::*;
-use crate::doctor::causes::ActWords;
 use crate::fsm::table::TableName;
 use crate::health::acts::ActTarget;
 
@@ -42,9 +41,8 @@ impl Check for MissingVolume {
             return None;
         }
         found(move || {
-            let words =
-                ActWords { verb: "deleted", object: &format!("the host volume {}", claim.volume_name), rest: "" };
-            let cause = cluster.deletion(&ActTarget::Volume(volume), words);
+            let object = ChangedObject::host_volume(&key.namespace, &claim.volume_name);
+            let cause = cluster.deletion(&ActTarget::Volume(volume), object);
             let (job, group) = (claim.job_id.to_string(), claim.task_group.to_string());
             let symptom = MissingVolume { volume: short(&claim.volume_id), job, group, may_be_deleted };
             Diagnosis::error(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), symptom)

@@ -50,6 +50,7 @@ pub mod wrong_count;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::cause::{ActChange, ChangedObject};
 use super::checked_job::{CheckedAlloc, CheckedJob};
 use super::diagnosis::{Diagnosis, LazyDiagnosis, found};
 use super::failures::FailureScope;

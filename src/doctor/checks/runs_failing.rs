@@ -1,9 +1,6 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::acts::templates::variables_read;
-use crate::doctor::causes::tasks::{last_write, untried_parent};
-use crate::doctor::causes::versions::EXECUTION;
 use crate::health::runs::RunOutcome;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,6 +27,7 @@ impl Check for RunsFailing {
             let symptom = RunsFailing { count: runs.count, outcome: last.end.outcome.clone() };
             let mut diagnosis = Diagnosis::error(runs.since, symptom)
                 .with_error(message.map(|text| SharedError::telling(text, &[&key.id, &last.group, task])))
+                .with_message(message)
                 .extent(runs.count)
                 .warning_if(runs.count == 1)
                 .in_child(&last.child);
@@ -38,11 +36,7 @@ impl Check for RunsFailing {
                 if let RunOutcome::Killed(_) = last.end.outcome {
                     return run_unfinished::killer(job.cluster, &last.end).filter(|_| runs.count == 1);
                 }
-                let version = untried_parent(job.cluster, key, &last.group, &EXECUTION, runs.first_launch);
-                let last_success = Some(job.tracked.runs().last_success).filter(|index| index.0 > 0);
-                let after = version.as_ref().map(|version| version.index).or(last_success)?;
-                let read = variables_read(key, &job.spec(), &last.group, task);
-                last_write(job.cluster, read, |write| write.index > after && runs.since.is_after(write)).or(version)
+                causes::tasks::of_runs(job, runs, failure)
             })
         })
     }

@@ -1,8 +1,7 @@
 //! A service is still registered for an allocation that has ended or no longer exists.
 
 use super::*;
-use crate::acts::{job_key, job_name};
-use crate::doctor::causes::ActWords;
+use crate::acts::job_key;
 use crate::entry::body::details::ServiceDetails;
 use crate::health::acts::ActTarget;
 
@@ -41,8 +40,7 @@ impl Check for StaleService {
                 Diagnosis::error(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());
             diagnosis.warning_if(purge.is_some() && !cluster.has_passed(TIME_TO_DEREGISTER, since)).because(move || {
-                let words = ActWords { verb: "purged", object: &job_name(&job), rest: "" };
-                purge.map(|act| cluster.act(act.at, act.by.as_ref(), words))
+                purge.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job), ActChange::Deleted))
             })
         })
     }

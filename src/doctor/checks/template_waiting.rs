@@ -4,7 +4,8 @@ use std::fmt;
 
 use super::*;
 use crate::acts::templates::variable_key;
-use crate::doctor::causes::tasks::{VARIABLE, of_template};
+use crate::doctor::causes::tasks::of_template;
+use crate::doctor::causes::variables::VARIABLE;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -70,6 +71,7 @@ impl Check for TemplateWaiting {
             let error = job.telling_error(&format!("a template is missing {missing}"), alloc, &task.name);
             Diagnosis::error(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
                 .because(move || of_template(job, alloc, task))
+                .with_message(message.as_deref())
                 .with_error(error)
                 .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
                 .next_why(&alloc.row.id)

@@ -55,7 +55,9 @@ impl Check for Unplaceable {
             let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
             let is_queued =
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
-            let first = groups.first().filter(|_| !is_queued).map(|group| group.name.clone());
+            let first = groups.first().cloned();
+            let closest = first.as_ref().and_then(|group| group.obstacles.first());
+            let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past));
             let obstacles = Obstacles::of(job, groups, unplaced.last);
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
             let mut diagnosis = Diagnosis::error(unplaced.since, Unplaceable { obstacles })
@@ -63,7 +65,7 @@ impl Check for Unplaceable {
                 .with_error(error.filter(|_| !is_queued))
                 .because(move || causes::placement::of(job, &first?, unplaced.since))
                 .in_eval(&eval.id);
-            diagnosis.needs = needed;
+            (diagnosis.needs, diagnosis.cause_scope.reason) = (needed, reason);
             diagnosis.evidence.nodes = nodes;
             if job.tracked.allocs.is_empty() { diagnosis } else { diagnosis.with_counts() }
         })

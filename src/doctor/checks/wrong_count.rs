@@ -4,7 +4,7 @@ use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::words::{FaultWords, entry_clause};
 use crate::doctor::commands::NextCommand;
 use crate::doctor::links::ProblemLinks;
-use crate::doctor::{Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
+use crate::doctor::{CauseBasis, Mark, Problem, ProblemCause, ProblemEvidence, ProblemObject, ProblemSeverity};
 
 pub fn problem(fault: &Fault) -> Problem {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first)?)));
@@ -12,7 +12,7 @@ pub fn problem(fault: &Fault) -> Problem {
         let by = cause.first.by.as_deref().map(str::to_owned);
         let sender = by.as_ref().map(|by| format!(", sent by {by}")).unwrap_or_default();
         let at = Mark { index: cause.first.at.index, time: cause.time.map(|at| at.time), or_earlier: false };
-        ProblemCause { by, ..ProblemCause::event(at, clause + &sender) }
+        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender, CauseBasis::Proven) }
     });
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     Problem {
@@ -31,6 +31,8 @@ pub fn problem(fault: &Fault) -> Problem {
         outage: false,
         text: FaultWords::of(fault, None).headline,
         cause,
+        never_worked: false,
+        outside_log: None,
         next: next.line(),
         repair: None,
         evidence: ProblemEvidence::default(),

@@ -3,6 +3,7 @@
 //! Requests fill the tracker, so entries that are older than every snapshot count too. A snapshot adds what is missing.
 
 pub mod elections;
+mod policies;
 pub mod scheduler;
 pub mod storage;
 pub mod tokens;
@@ -30,6 +31,7 @@ use crate::health::{AllocDeparture, HealthRecord, TrackedRequest};
 use crate::replay::Replayed;
 use crate::types::Index;
 use elections::RecentElections;
+use policies::TrackedPolicies;
 use scheduler::TrackedScheduler;
 use storage::TrackedStorage;
 use tokens::TrackedTokens;
@@ -39,6 +41,7 @@ use voters::TrackedVoters;
 pub(super) struct Tracker {
     pub health: HealthRecord,
     pub operations: OperationFinder,
+    pub policies: TrackedPolicies,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub voters: TrackedVoters,
@@ -140,6 +143,10 @@ impl Tracker {
             match change {
                 RowChange::Row { table: TableName::CsiVolumes, key, .. } => self.volume_changed(key, state, now),
                 RowChange::Row { table: TableName::CsiPlugins, key, .. } => self.plugin_changed(key, state, now),
+                RowChange::Row { table: TableName::AclPolicies, key, before: Some(before) } => {
+                    let by = Some(senders.of_token(data)).filter(Sender::is_user);
+                    self.policy_changed(key, before, by, state, stored);
+                }
                 _ => {}
             }
         }
@@ -158,6 +165,7 @@ impl Tracker {
     /// Bounds the memory of a doctor that follows a log.
     pub fn forget_old(&mut self) {
         self.health.forget_withdrawn_services();
+        self.health.forget_removed_nodes();
         self.forget_expired_tokens();
     }
 

@@ -1,0 +1,136 @@
+//! Withdraws the update of a job as a cause if jobs that it did not touch share the failure.
+//!
+//! The doctor gives each symptom its cause when the symptom appears, and the first job to fail has no company yet. This
+//! review needs only the problems, so a ledger gives the same causes as its log.
+
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use crate::acts::job_changes::JobChange;
+use crate::doctor::cause::CauseLink;
+use crate::doctor::{Problem, ProblemCause, ProblemObject};
+use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
+use crate::types::Index;
+
+/// Each problem is compared with at most so many that began before it, and as many that began after it.
+const NEIGHBOURS: usize = 50;
+/// Unrelated jobs often end with the same exit code, so so many must agree.
+const WITNESSES: usize = 2;
+
+/// What takes the place of the update at an entry.
+struct Correction {
+    position: usize,
+    update: Index,
+    cause: Option<ProblemCause>,
+}
+
+pub fn review(problems: &mut [Problem]) {
+    let mut by_error = HashMap::<&str, Vec<(usize, &Problem)>>::default();
+    for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
+        if let Some(error) = &problem.links.error {
+            by_error.entry(&error.pattern).or_default().push((position, problem));
+        }
+    }
+    let mut corrections = Vec::new();
+    for mut alike in by_error.into_values() {
+        alike.sort_by_key(|(_, problem)| (problem.since.index, &problem.id));
+        for (rank, &(position, problem)) in alike.iter().enumerate() {
+            let Some(update) = problem.cause.as_ref().filter(|cause| is_open_to_doubt(cause)) else { continue };
+            let near = alike.iter().skip(rank.saturating_sub(NEIGHBOURS)).take(2 * NEIGHBOURS + 1);
+            let others =
+                Vec::from_iter(near.map(|(_, other)| *other).filter(|other| is_untouched(other, problem, update)));
+            let cause = corrected(problem, update, &others);
+            corrections.extend((cause.as_ref() != Some(update)).then_some(Correction {
+                position,
+                update: update.index,
+                cause,
+            }));
+        }
+    }
+    for Correction { position, update, cause } in corrections {
+        if let Some(problem) = problems.get_mut(position) {
+            problem.replace_cause(update, cause);
+        }
+    }
+}
+
+/// An error that names what the update changed proves it, whatever other jobs do.
+fn is_open_to_doubt(cause: &ProblemCause) -> bool {
+    cause.version.is_some() && cause.act.is_some() && !cause.links.contains(&CauseLink::NamedInError)
+}
+
+/// Whether another job had the failure at about the same time, without this change and without a proof of its own.
+fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bool {
+    let has_ended_before = |a: &Problem, b: &Problem| {
+        a.until.is_some_and(|until| b.since.is_after(until) && !b.since.is_within(UNRELATED_FAILURES, until))
+    };
+    let is_explained = other.cause.as_ref().is_some_and(|cause| {
+        cause.identity() == update.identity()
+            || has_common_change(cause, update)
+            || (cause.is_proven() && !is_open_to_doubt(cause))
+    });
+    (&other.namespace, &other.object) != (&problem.namespace, &problem.object)
+        && !has_ended_before(other, problem)
+        && !has_ended_before(problem, other)
+        && !is_explained
+}
+
+/// Two people can give two jobs the same bad image.
+fn has_common_change(a: &ProblemCause, b: &ProblemCause) -> bool {
+    let new_values = |cause: &'_ ProblemCause| {
+        let value = |change: &JobChange| match change {
+            JobChange::Value { field, to, .. } => Some((*field, to.clone())),
+            _ => None,
+        };
+        Vec::from_iter(cause.job_changes().iter().filter_map(value))
+    };
+    let others = new_values(b);
+    new_values(a).iter().any(|value| others.contains(value))
+}
+
+/// Returns the cause that the problem should have, given the `others` that have its error.
+fn corrected(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<ProblemCause> {
+    let alternative = update.alternative.as_deref();
+    let shares_suspect = |other: &Problem| {
+        let suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
+        alternative.is_some_and(|own| suspects.into_iter().any(|suspect| suspect.identity() == own.identity()))
+    };
+    let is_beside = |other: &Problem| {
+        let is_close =
+            other.since.is_within(REPORT_DELAY, problem.since) && problem.since.is_within(REPORT_DELAY, other.since);
+        is_close
+            && other
+                .cause
+                .as_ref()
+                .is_none_or(|cause| !cause.is_proven() && (cause.version.is_none() || has_worked(cause)))
+            && other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node))
+    };
+    let is_distinctive = problem.links.error.as_ref().is_some_and(|error| error.is_telling);
+    let is_witness =
+        |other: &&&Problem| is_distinctive || (!other.never_worked && (shares_suspect(other) || is_beside(other)));
+    let witnesses = HashSet::from_iter(others.iter().filter(is_witness).map(|other| (&other.namespace, &other.object)));
+    match witnesses.len() {
+        0 => Some(update.clone()),
+        1..WITNESSES if !is_distinctive => Some(update.clone().suspected()),
+        _ => alternative.cloned(),
+    }
+}
+
+fn has_worked(update: &ProblemCause) -> bool {
+    update.links.iter().any(|link| matches!(link, CauseLink::FailedSoonAfter { .. }))
+}
+
+impl Problem {
+    /// Replaces the act at an entry wherever it is the cause of the problem or of one of its stages.
+    fn replace_cause(&mut self, act: Index, replacement: Option<ProblemCause>) {
+        let facts = self.links.facts.as_mut().map(Arc::make_mut).into_iter().flat_map(|facts| &mut facts.stages);
+        let stages = self.stages.iter_mut().map(|stage| &mut stage.cause).chain(facts.map(|stage| &mut stage.cause));
+        for cause in stages.chain([&mut self.cause]) {
+            if cause.as_ref().is_some_and(|cause| cause.index == act) {
+                cause.clone_from(&replacement);
+            }
+        }
+        self.outside_log = self.links.external.filter(|_| self.cause.is_none());
+    }
+}

@@ -1,0 +1,121 @@
+//! The clause that says what a cause is.
+
+use crate::acts::{job_name, short};
+use crate::doctor::cause::{ActChange, CauseAct, CauseLink, ChangedObject};
+use crate::fsm::id::Id;
+use crate::words::{counted, first_few, job_changes, node_changes, time_span};
+
+impl ChangedObject {
+    fn words(&self) -> String {
+        match self {
+            ChangedObject::Job(key) => job_name(key),
+            ChangedObject::Deployment { id } => format!("deployment {}", short(&Id::new(id))),
+            ChangedObject::Node { name, .. } => format!("node {name}"),
+            ChangedObject::Variable(key) => format!("the template's variable {}", key.id),
+            ChangedObject::Policy { name } => format!("the ACL policy {name}"),
+            ChangedObject::Volume { name, is_csi: true, .. } => format!("the volume {name}"),
+            ChangedObject::Volume { name, .. } => format!("the host volume {name}"),
+            ChangedObject::RootKey { id } => format!("the root key {}", short(&Id::new(id))),
+            ChangedObject::SchedulerConfig => "the scheduler configuration".to_owned(),
+            ChangedObject::Cluster => "a backup".to_owned(),
+        }
+    }
+}
+
+impl CauseAct {
+    /// `ci updated prod/web to version 3`, or without a sender, `prod/web was updated to version 3`.
+    pub fn words(&self, sender: Option<&str>) -> String {
+        let object = self.object.words();
+        let done_to = |verb: &str, object: &str, rest: &str| match sender {
+            Some(sender) => format!("{sender} {verb} {object}{rest}"),
+            None => format!("{object} was {verb}{rest}"),
+        };
+        let done = |verb: &str, rest: &str| done_to(verb, &object, rest);
+        let listed = |changes| match job_changes(changes) {
+            changes if changes.is_empty() => String::new(),
+            changes => format!(": {}", first_few(&changes)),
+        };
+        match (&self.change, &self.object) {
+            (ActChange::Created, ChangedObject::Job(_)) => done("registered", ""),
+            (ActChange::Created, _) => done("created", ""),
+            (ActChange::Changed, _) => done("changed", ""),
+            (ActChange::Deleted, ChangedObject::Job(_) | ChangedObject::Node { .. }) => done("purged", ""),
+            (ActChange::Deleted, ChangedObject::RootKey { .. }) => done("removed", ""),
+            (ActChange::Deleted, _) => done("deleted", ""),
+            (ActChange::Updated { version, changes }, _) => {
+                done("updated", &format!(" to version {version}{}", listed(changes)))
+            }
+            (ActChange::Reverted { to, changes }, _) => {
+                done("reverted", &format!(" to version {to}{}", listed(changes)))
+            }
+            (ActChange::Scaled { changes }, _) => done("scaled", &listed(changes)),
+            (ActChange::Stopped, _) => done("stopped", ""),
+            (ActChange::Failed, _) => format!("{object} failed"),
+            (ActChange::Signalled { task }, _) => format!("task {task} of {object} was sent a signal"),
+            (ActChange::Dispatched, _) => done_to("dispatched", &format!("a run of {object}"), ""),
+            (ActChange::Placed, _) => format!("the scheduler placed {object}"),
+            (ActChange::RunsPlaced { count }, _) => {
+                format!("the scheduler placed {} of {object}", counted(count, "run"))
+            }
+            (ActChange::RunsOverdue { count, first, usual_nanos }, _) => format!(
+                "{} of {object} ({}{first}) went on for far longer than the usual {}",
+                counted(count, "run"),
+                if *count > 1 { "the first is " } else { "" },
+                time_span(*usual_nanos)
+            ),
+            (ActChange::Paused, _) => done("paused", ""),
+            (ActChange::MarkedFailed, _) => done("marked", " as failed"),
+            (ActChange::MissedHeartbeat { restore: None }, _) => format!("{object} stopped sending heartbeats"),
+            (ActChange::MissedHeartbeat { restore: Some(index) }, _) => {
+                format!("{object}, which the snapshot restore at index {index} brought back, missed its heartbeat")
+            }
+            (ActChange::MarkedDown, _) => format!("{object} was marked as down"),
+            (ActChange::DrainStarted { message }, _) => {
+                let message = message.as_ref().map(|message| format!(" with the message \"{message}\""));
+                done_to("started", &format!("a drain of {object}"), &message.unwrap_or_default())
+            }
+            (ActChange::MadeIneligible { were_plans_rejected: false }, _) => done("marked", " as ineligible"),
+            (ActChange::MadeIneligible { .. }, _) => {
+                done("marked", " as ineligible, because the leader rejected too many plans for it")
+            }
+            (ActChange::Reregistered { changes }, _) => {
+                format!("{object} changed: {}", first_few(&node_changes(changes)))
+            }
+            (ActChange::Joined { versions }, _) => format!("{object} joined with {}", first_few(versions)),
+            (ActChange::SwitchedOn { setting, is_exact: true }, _) => {
+                done_to("turned on", setting, &format!(" in {object}"))
+            }
+            (ActChange::SwitchedOn { setting, .. }, _) => done("saved", &format!(" with {setting} on")),
+            (ActChange::Restored, _) => done("restored", ""),
+        }
+    }
+}
+
+impl CauseLink {
+    /// The words that follow the act, with their separator. A link that only says why the act is blamed has none.
+    pub fn words(&self) -> String {
+        match self {
+            CauseLink::NamedInError
+            | CauseLink::OldVersionWorks
+            | CauseLink::TemplateRestart
+            | CauseLink::NewOnNode => String::new(),
+            CauseLink::FailedSoonAfter { nanos } => {
+                format!("; that version worked at first, and failed after {}", time_span(*nanos))
+            }
+            CauseLink::WorkloadPolicy { job } => format!(", which was bound to {job}"),
+            CauseLink::ServiceDown { service, reader } => {
+                format!(", so the service {service}, which {reader} reads, was down")
+            }
+            CauseLink::LastFittingNode { of } => format!(" (the last of the {of} nodes that fitted)"),
+            CauseLink::VolumesOnNode { volumes } => {
+                let noun = if volumes.len() == 1 { "volume" } else { "volumes" };
+                format!(", and that node has the host {noun} {}", first_few(volumes))
+            }
+            CauseLink::NodesLostTogether { others } => format!(", together with {}", counted(others, "other node")),
+            CauseLink::CapacityLost { resource } => format!(", which left too {}", resource.too_little()),
+            CauseLink::CapacityUsed { resource } => format!(", which used up the free {}", resource.noun()),
+            CauseLink::PortHeld { port, node } => format!(", and its allocation took port {port} on node {node}"),
+            CauseLink::Preemption { by } => format!(", so {by} preempted other allocations"),
+        }
+    }
+}

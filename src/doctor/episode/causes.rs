@@ -1,0 +1,76 @@
+//! Which cause each stage of a problem has. A cause is found when its symptom appears, while the evidence is fresh.
+
+use std::sync::Arc;
+
+use super::Episode;
+use crate::acts::operations::Operation;
+use crate::doctor::ProblemCause;
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::diagnosis::CauseScope;
+use crate::doctor::results::Description;
+use crate::types::Index;
+
+impl Episode {
+    pub fn causes(&self) -> impl Iterator<Item = &ProblemCause> {
+        self.stages.iter().filter_map(|stage| stage.shown().problem.cause.as_ref())
+    }
+
+    fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
+        self.stages.iter_mut().flat_map(|stage| [&mut stage.latest.problem.cause, &mut stage.worst.problem.cause])
+    }
+
+    /// Whether the symptom is new, has come back, or has changed so much that its cause may no longer explain it.
+    pub fn needs_cause(&self, check: CheckId, scope: &CauseScope) -> bool {
+        match self.current().find(|stage| stage.check() == check) {
+            Some(stage) => {
+                scope.has_other_reason(&stage.latest.cause_scope) || scope.has_older_version(&stage.latest.cause_scope)
+            }
+            // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
+            None => check.info().role != CheckRole::LastResort,
+        }
+    }
+
+    /// Combines the cause in a new description with what is known of the same symptom.
+    pub(super) fn settle_cause(&mut self, description: &mut Description) {
+        let (check, scope) = (description.symptom.check(), &mut description.cause_scope);
+        let own = self.stages.iter().find(|stage| stage.check() == check).map(|stage| &stage.latest);
+        // A deployment fails with the error of its tasks, long after the evidence for their cause was fresh.
+        let of_tasks = || {
+            let mut earlier = self.stages.iter().map(|stage| &stage.latest).filter(|_| scope.reason.is_some());
+            earlier.rfind(|other| other.cause_scope.reason == scope.reason)
+        };
+        let earlier = own.or_else(|| of_tasks().filter(|_| check.info().role == CheckRole::Deployment));
+        let Some(earlier) = earlier.filter(|earlier| !scope.has_other_reason(&earlier.cause_scope)) else { return };
+        let (known, found) = (earlier.problem.cause.clone(), description.problem.cause.take());
+        let has_spread = scope.has_older_version(&earlier.cause_scope);
+        scope.reason = scope.reason.take().or_else(|| earlier.cause_scope.reason.clone());
+        scope.oldest_version = scope.oldest_version.into_iter().chain(earlier.cause_scope.oldest_version).min();
+        description.problem.cause = match (known, found) {
+            (Some(update), found) if has_spread && update.version.is_some() => {
+                let blamed =
+                    self.causes_mut().filter(|cause| cause.as_ref().is_some_and(|own| own.index == update.index));
+                blamed.for_each(|cause| cause.clone_from(&found));
+                found
+            }
+            (Some(known), Some(found)) if found.index == known.index && found.basis > known.basis => Some(found),
+            (known, found) => known.or(found),
+        };
+    }
+
+    /// Updates the causes whose acts are members of an operation that has grown. Returns whether there are any.
+    pub fn set_operation(&mut self, operation: &Arc<Operation>, is_member: impl Fn(Index) -> bool) -> bool {
+        let mut has_changed = false;
+        for cause in self.causes_mut().flatten() {
+            let alternative = cause.alternative.as_mut().filter(|other| is_member(other.index));
+            if let Some(alternative) = alternative {
+                Arc::make_mut(alternative).set_operation(operation.clone());
+                has_changed = true;
+            }
+            if is_member(cause.index) {
+                cause.set_operation(operation.clone());
+                has_changed = true;
+            }
+        }
+        has_changed
+    }
+}

@@ -1,0 +1,107 @@
+//! What a node offers, and what an allocation asks for.
+
+use serde::{Deserialize, Serialize};
+
+use crate::entry::wire::Wire;
+use crate::evidence::msgpack::{Reader, Result};
+use crate::rows::Row;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Resource {
+    Memory,
+    Cpu,
+    Cores,
+    Disk,
+}
+
+/// Memory and disk are in MB, and CPU is in MHz.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ResourceAmounts {
+    memory: i64,
+    cpu: i64,
+    cores: i64,
+    disk: i64,
+}
+
+impl Resource {
+    pub const ALL: [Resource; 4] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk];
+
+    /// Reads the name that the scheduler gives an exhausted resource.
+    pub fn named(name: &str) -> Option<Self> {
+        Some(match name {
+            "memory" => Resource::Memory,
+            "cpu" => Resource::Cpu,
+            "cores" => Resource::Cores,
+            "disk" => Resource::Disk,
+            _ => return None,
+        })
+    }
+
+    pub fn noun(self) -> &'static str {
+        match self {
+            Resource::Memory => "memory",
+            Resource::Cpu => "CPU",
+            Resource::Cores => "cores",
+            Resource::Disk => "disk space",
+        }
+    }
+
+    /// `little memory`, `few cores`.
+    pub fn too_little(self) -> String {
+        format!("{} {}", if self == Resource::Cores { "few" } else { "little" }, self.noun())
+    }
+}
+
+impl ResourceAmounts {
+    /// What one allocation of a group asks for. `group` is a part of the job's row.
+    pub fn of_group(group: &Row) -> Self {
+        let total =
+            |name| group.list("Tasks").iter().map(|task| task["Resources"].int(name)).fold(0, i64::saturating_add);
+        let disk = group["EphemeralDisk"].int("SizeMB");
+        ResourceAmounts { memory: total("MemoryMB"), cpu: total("CPU"), cores: total("Cores"), disk }
+    }
+
+    pub fn of(self, resource: Resource) -> i64 {
+        match resource {
+            Resource::Memory => self.memory,
+            Resource::Cpu => self.cpu,
+            Resource::Cores => self.cores,
+            Resource::Disk => self.disk,
+        }
+    }
+}
+
+/// The resources in a stored node. An amount that the node does not report is 0.
+#[derive(Default)]
+pub struct NodeCapacity(pub ResourceAmounts);
+
+impl<'a> Wire<'a> for NodeCapacity {
+    fn read(reader: &mut Reader<'a>) -> Result<Self> {
+        let mut amounts = ResourceAmounts::default();
+        reader.fields(|key, reader| {
+            if key != b"NodeResources" {
+                return reader.skip();
+            }
+            let parts = reader.fields(|part, reader| {
+                if ![&b"Memory"[..], b"Cpu", b"Disk"].contains(&part) {
+                    return reader.skip();
+                }
+                let fields = reader.fields(|field, reader| {
+                    let amount = match field {
+                        b"MemoryMB" => &mut amounts.memory,
+                        b"CpuShares" => &mut amounts.cpu,
+                        b"TotalCpuCores" => &mut amounts.cores,
+                        b"DiskMB" => &mut amounts.disk,
+                        _ => return reader.skip(),
+                    };
+                    *amount = reader.int()?;
+                    Ok(())
+                });
+                fields.map(drop)
+            });
+            parts.map(drop)
+        })?;
+        Ok(NodeCapacity(amounts))
+    }
+}
