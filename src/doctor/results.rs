@@ -72,7 +72,7 @@ pub(super) fn run_checks(
         _ => None,
     };
     let object = match target {
-        CheckTarget::Job(_) => job.as_ref().map(CheckedObject::Job),
+        CheckTarget::Job(key) => Some(job.as_ref().map_or(CheckedObject::RemovedJob(key), CheckedObject::Job)),
         CheckTarget::Node(id) => cluster.node(id).map(CheckedObject::Node),
         CheckTarget::Scheduler => Some(CheckedObject::Scheduler),
         CheckTarget::Row(table, key) => cluster.state.row(*table, key).map(|row| CheckedObject::Row(key, row)),

@@ -19,7 +19,7 @@ use crate::health::HealthRecord;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
 use crate::health::stored::StoredValues;
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 /// What changed the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +55,7 @@ pub(super) struct CheckedNode<'e> {
 #[derive(Clone, Copy)]
 pub(super) enum CheckedObject<'e> {
     Job(&'e CheckedJob<'e>),
+    RemovedJob(&'e JobKey),
     Node(CheckedNode<'e>),
     Scheduler,
     Row(&'e RowKey, &'e TableRow),

@@ -37,6 +37,7 @@ mod schedule_unreadable;
 mod scheduler_paused;
 mod stale_service;
 mod still_running;
+mod stopped_in_bulk;
 mod task_failed;
 mod template_waiting;
 mod token_expired;
@@ -63,6 +64,7 @@ use crate::acts::short;
 use crate::fsm::table::{RowKey, TableRow};
 use crate::health::runs::FailedTaskFacts;
 use crate::health::thresholds::*;
+use crate::types::JobKey;
 use crate::words::{Tense, counted, time_span, times};
 pub(super) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
 
@@ -83,6 +85,11 @@ trait Check {
     }
 
     fn job<'e>(_job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        None
+    }
+
+    /// The job was purged or collected.
+    fn removed_job<'e>(_key: &'e JobKey, _cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
 
@@ -111,6 +118,7 @@ trait Check {
 fn run<'e, C: Check>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
     match object {
         CheckedObject::Job(job) => C::job(job),
+        CheckedObject::RemovedJob(key) => C::removed_job(key, cluster),
         CheckedObject::Node(node) => C::node(node),
         CheckedObject::Scheduler => C::scheduler(cluster),
         CheckedObject::Row(key, row) => C::row(key, row, cluster),
@@ -221,6 +229,7 @@ checks! {
     scheduler_paused::SchedulerPaused,
     stale_service::StaleService,
     still_running::StillRunning,
+    stopped_in_bulk::StoppedInBulk,
     token_expired::TokenExpired,
     volume_unreachable::VolumeUnreachable,
     voter_lost::VoterLost,

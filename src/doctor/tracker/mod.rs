@@ -5,6 +5,7 @@
 pub mod elections;
 mod policies;
 pub mod scheduler;
+pub mod stops;
 pub mod storage;
 pub mod tokens;
 pub mod voters;
@@ -33,6 +34,7 @@ use crate::types::Index;
 use elections::RecentElections;
 use policies::TrackedPolicies;
 use scheduler::TrackedScheduler;
+use stops::TrackedStops;
 use storage::TrackedStorage;
 use tokens::TrackedTokens;
 use voters::TrackedVoters;
@@ -42,6 +44,7 @@ pub(super) struct Tracker {
     pub health: HealthRecord,
     pub operations: OperationFinder,
     pub policies: TrackedPolicies,
+    pub stops: TrackedStops,
     pub storage: TrackedStorage,
     pub tokens: TrackedTokens,
     pub voters: TrackedVoters,
@@ -94,6 +97,7 @@ impl Tracker {
                 _ => {}
             }
             self.operations.note(&act);
+            self.note_stop(&act);
             self.health.note_launch(&act);
             let accessor = act.sender.accessor().to_owned();
             let target = self.health.acts.note(act, now);
@@ -132,6 +136,7 @@ impl Tracker {
     }
 
     pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>, senders: &Senders<'_>) {
+        self.compare_jobs(entry, now);
         self.health.entry(entry, now, stored);
         if self.voters.read(entry.record, now) {
             self.touched.push(CheckTarget::Servers);
@@ -167,6 +172,7 @@ impl Tracker {
         self.health.forget_withdrawn_services();
         self.health.forget_removed_nodes();
         self.forget_expired_tokens();
+        self.forget_old_stops();
     }
 
     /// Makes the tracker fit the state of a snapshot.
@@ -174,6 +180,7 @@ impl Tracker {
         self.start_over_unless_at(now.index);
         self.health.load(state, stored, now);
         self.scheduler.load(state, stored);
+        self.load_stops(state);
         self.load_storage(state);
         self.load_tokens(state, stored);
         self.touched.clear();

@@ -14,6 +14,7 @@ const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
+const MASS_STOP: &str = "mass-stop/raft.tar.zst";
 const STALLED: &str = "night-2/stalled/server.tar.gz";
 
 /// An object right after an entry.
@@ -91,6 +92,7 @@ checks! {
     run_unfinished in KILLED: "reindex" at 45 until 29, not "export" at 45,
     node_id_shared in CLONED: "f35b44ea" at 87 until 62, not "f35b44ea" at 61,
     still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
+    stopped_in_bulk in MASS_STOP: "archive" at 750 until 747, not "legacy-reports" at 795,
     schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
 }
 

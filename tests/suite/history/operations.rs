@@ -86,7 +86,7 @@ fn a_reports_timeline_has_one_line_for_an_operation() {
     let log = fixture("client-upgrade/raft.tar.zst");
     for format in ["markdown", "html"] {
         let page = run(&["report", "--format", format, &log]).stdout;
-        assert!(page.contains("24 nodes came back with nomad.version 1.11.3: app-001, "), "{format}");
+        assert!(page.contains(" 1.11.3: app-001, app-002, app-003, app-004, app-005 and 19 more"), "{format}");
     }
     let page = run(&["report", "--format", "markdown", &fixture("mass-stop/raft.tar.zst")]).stdout;
     let timeline = page.split("## Timeline").nth(1).unwrap().split("\n## ").next().unwrap();

@@ -1,0 +1,53 @@
+//! Somebody stopped several working services at once. The log cannot show whether that was meant.
+
+use super::*;
+use crate::acts::operations::StopMethod;
+use crate::doctor::cause::{ActChange, ChangedObject};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct StoppedInBulk {
+    method: StopMethod,
+}
+
+impl Check for StoppedInBulk {
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "were taken down while working", past: "were taken down while working" }),
+        ..CheckInfo::new(
+            "stopped_in_bulk",
+            "three or more working services or system jobs that were stopped, purged or scaled to 0 in \
+             [one burst](history.md#operations). It ends for a job when the job is started again, or after four hours",
+            SeverityRule::Warning,
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        diagnose(&job.row.key, job.cluster)
+    }
+
+    fn removed_job<'e>(key: &'e JobKey, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+        diagnose(key, cluster)
+    }
+
+    fn words(&self, _: Tense) -> String {
+        let done = match self.method {
+            StopMethod::Stopped => "stopped",
+            StopMethod::Purged => "purged",
+            StopMethod::ScaledToZero => "scaled to 0",
+        };
+        format!("was {done} while it was working, together with other services")
+    }
+}
+
+fn diagnose<'e>(key: &'e JobKey, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
+    let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
+    found(move || {
+        Diagnosis::warning(stop.at, StoppedInBulk { method: stop.method }).because(move || {
+            let change = match stop.method {
+                StopMethod::Stopped => ActChange::Stopped,
+                StopMethod::Purged => ActChange::Deleted,
+                StopMethod::ScaledToZero => ActChange::Scaled { changes: stop.changes.clone() },
+            };
+            Some(cluster.act(stop.at, stop.by.as_ref(), ChangedObject::Job(key.clone()), change))
+        })
+    })
+}
