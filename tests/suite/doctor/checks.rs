@@ -5,6 +5,7 @@ use super::{
 };
 use crate::support::commands::{fixture, run_to};
 
+const BULK_STOPS: &str = "bulk-stops/raft.tar.zst";
 const CLAIM: &str = "night-2/claim/server.tar.gz";
 const CLONED: &str = "reports/cloned-node/raft.tar.gz";
 const DUPLICATE: &str = "night-2/duplicate-name/server.tar.gz";
@@ -14,7 +15,6 @@ const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
-const MASS_STOP: &str = "mass-stop/raft.tar.zst";
 const STALLED: &str = "night-2/stalled/server.tar.gz";
 
 /// An object right after an entry.
@@ -92,7 +92,7 @@ checks! {
     run_unfinished in KILLED: "reindex" at 45 until 29, not "export" at 45,
     node_id_shared in CLONED: "f35b44ea" at 87 until 62, not "f35b44ea" at 61,
     still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
-    stopped_in_bulk in MASS_STOP: "archive" at 750 until 747, not "legacy-reports" at 795,
+    stopped_in_bulk in BULK_STOPS: "restarted" at 160 until 183, not "pair-a" at 177,
     schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
 }
 

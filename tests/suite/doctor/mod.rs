@@ -8,6 +8,7 @@ mod incidents;
 mod long_night;
 mod nights;
 mod outages;
+mod stops;
 mod subjects;
 mod verdicts;
 

@@ -1,0 +1,47 @@
+//! Tests the warning for a burst of stops.
+
+use serde_json::{Value, json};
+
+use super::problems;
+use crate::support::commands::{fixture, run};
+
+const BULK_STOPS: &str = "bulk-stops/raft.tar.zst";
+
+/// The job, the sender and the last entry of each warning, sorted by job.
+fn warnings(problems: &[Value]) -> Value {
+    let mut stops = Vec::from_iter(problems.iter().filter(|problem| problem["check"] == "stopped_in_bulk"));
+    assert!(stops.iter().all(|stop| stop["severity"] == "warning" && stop["cause"]["basis"] == "proven"), "{stops:?}");
+    stops.sort_by_key(|stop| stop["object"].as_str());
+    stops.into_iter().map(|stop| json!([stop["object"], stop["cause"]["by"], stop["until"]["index"]])).collect()
+}
+
+/// The first burst is older than the snapshot. The third stops only two working jobs, and garbage collection follows.
+#[test]
+fn only_working_services_count_and_only_a_start_ends_the_warning() {
+    let expected = json!([
+        ["early-a", "early-script", null],
+        ["early-b", "early-script", null],
+        ["early-c", "early-script", null],
+        ["purged", "late-script", null],
+        ["restarted", "late-script", 183],
+        ["scaled", "late-script", null],
+        ["stopped", "late-script", null],
+    ]);
+    assert_eq!(warnings(&problems(BULK_STOPS, &["--all"])), expected);
+
+    let folder = tempfile::tempdir().unwrap();
+    let ledger = folder.path().join("ledger.db").display().to_string();
+    run(&["audit", "--db", &ledger, &fixture(BULK_STOPS)]);
+    let recorded = run(&["doctor", "--all", "--format", "json", &ledger]).json();
+    assert_eq!(warnings(recorded["problems"].as_array().unwrap()), expected);
+    assert!(run(&["history", &ledger]).stdout.contains("late-script stopped, purged or scaled down 5 jobs"));
+}
+
+#[test]
+fn a_burst_is_one_incident_and_routine_stops_are_none() {
+    let all = problems("mass-stop/raft.tar.zst", &["--all"]);
+    let jobs = ["archive", "comments", "exports", "gateway", "maps", "orders", "uploads", "webhooks"];
+    assert_eq!(warnings(&all), json!(jobs.map(|job| json!([job, "cleanup-script", null]))));
+    let stops = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "stopped_in_bulk"));
+    assert!(stops.iter().all(|stop| stop["incident"] == stops[0]["incident"]));
+}
