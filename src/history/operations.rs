@@ -72,7 +72,9 @@ impl OperationList {
             ..Event::default()
         };
         match (&operation.kind, &operation.sender) {
-            (OperationKind::NodeReplacement { .. }, _) => event.by = Sender::Client.to_string(),
+            (OperationKind::NodeReplacement { .. }, _) | (OperationKind::NodeUpgrade { .. }, None) => {
+                event.by = Sender::Client.to_string()
+            }
             (_, Some(sender)) => {
                 event.by.clone_from(&sender.name);
                 event.accessor = sender.accessor.clone().unwrap_or_default();

@@ -65,7 +65,7 @@ impl Operation {
     }
 
     /// The clause with this name for the sender, or in the passive voice without one.
-    pub(crate) fn words_by(&self, sender: Option<&str>) -> String {
+    fn words_by(&self, sender: Option<&str>) -> String {
         let [jobs, nodes, runs] = ["job", "node", "run"].map(|noun| counted(self.objects, noun));
         let Clause { verb, object, is_plural, rest } = match &self.kind {
             OperationKind::JobChange { change, task } => job_change(change, task.as_deref(), &jobs),
@@ -85,7 +85,7 @@ impl Operation {
                 return format!("{nodes} {verb}{}", with_first(values));
             }
             OperationKind::NodeReplacement { pool, values } => {
-                let drains = sender.map(|sender| format!(" while {sender} drained nodes there")).unwrap_or_default();
+                let drains = sender.map(|sender| format!(", where {sender} drained nodes")).unwrap_or_default();
                 return format!(
                     "{}{} joined pool {pool}{drains}",
                     counted(self.objects, "new node"),

@@ -12,7 +12,6 @@ use super::{Operation, OperationKind, OperationSender};
 use crate::acts::node_facts::NodeArrival;
 use crate::acts::senders::Sender;
 use crate::acts::{Act, ActStanding, Action, ClusterAction, Effect, JobAction};
-use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::types::{Index, JobKey};
 
@@ -47,8 +46,6 @@ pub(crate) struct OperationFinder {
     operations: BTreeMap<Index, Operation>,
     /// The ID of the operation of each entry that is part of one.
     members: HashMap<Index, Index>,
-    /// The ID of each node's latest upgrade or replacement.
-    node_versions: HashMap<Id, Index>,
     /// The names of the first jobs or nodes of each operation.
     names: HashMap<Index, Vec<String>>,
     series: HashMap<SeriesKey, ActSeries>,
@@ -104,14 +101,9 @@ impl OperationFinder {
         self.operations.get(&id)
     }
 
-    /// The operation that the request in this entry is part of.
+    /// The operation that the request in this entry is part of. For a new node, that entry is its creation index.
     pub fn of(&self, index: Index) -> Option<&Operation> {
         self.operations.get(self.members.get(&index)?)
-    }
-
-    /// The latest upgrade or replacement that gave this node its versions.
-    pub fn of_node(&self, node: &Id) -> Option<&Operation> {
-        self.operations.get(self.node_versions.get(node)?)
     }
 
     /// The operations that the entry at `index` made or changed, if that is the latest entry.
@@ -237,11 +229,6 @@ impl OperationFinder {
             }
             operation.kind.include(&act.kind);
             self.members.insert(act.at.index, id);
-            if let StepObject::Node(node) = act.object
-                && !matches!(key.pattern, StepPattern::Drain { .. })
-            {
-                self.node_versions.insert(node, id);
-            }
         }
         Some(id)
     }
@@ -294,7 +281,6 @@ impl OperationFinder {
         if self.operations.len() < count {
             self.members.retain(|_, id| self.operations.contains_key(id));
             self.names.retain(|id, _| self.operations.contains_key(id));
-            self.node_versions.retain(|_, id| self.operations.contains_key(id));
         }
     }
 }

@@ -172,7 +172,7 @@ fn a_replacement_names_only_the_sender_whose_drains_match_it() {
     story.drain(1.0, "erin", 20, "data");
     assert_eq!(story.words(), ["4 new nodes with kernel.version 6.14 joined pool data"]);
     (10..12).for_each(|node| story.drain(70.0, "terraform", node, "data"));
-    let named = "4 new nodes with kernel.version 6.14 joined pool data while terraform drained nodes there";
+    let named = "4 new nodes with kernel.version 6.14 joined pool data, where terraform drained nodes";
     assert_eq!(story.words(), [named]);
     assert_eq!(story.finder.grown_at(Index(story.index)).count(), 1);
 }
