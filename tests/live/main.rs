@@ -15,6 +15,7 @@ mod checks;
 #[path = "../suite/support/dice.rs"]
 mod dice;
 mod doctor;
+mod fleet;
 mod http;
 mod identities;
 mod process;
@@ -22,6 +23,7 @@ mod recorder;
 mod schedules;
 mod script;
 mod secrets;
+mod seeds;
 #[path = "../suite/support/served_ui.rs"]
 mod served_ui;
 mod system_jobs;

@@ -1,6 +1,5 @@
 //! What `raftscope doctor --format json` says, as far as the judge reads it.
 
-use std::env;
 use std::path::Path;
 use std::process::Command;
 
@@ -9,6 +8,7 @@ use serde::Deserialize;
 
 use super::record::JobKey;
 use super::timeline::Window;
+use crate::seeds::judged_program;
 
 #[derive(Deserialize)]
 pub struct Answer {
@@ -99,8 +99,7 @@ pub struct Incident {
 impl Answer {
     /// Asks about one job, or about the whole cluster.
     pub fn ask(raft: &Path, index: u64, job: Option<&JobKey>) -> Result<Self, String> {
-        let program = env::var_os("RAFTSCOPE_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_raftscope").into());
-        let mut command = Command::new(program);
+        let mut command = Command::new(judged_program());
         command.args(["doctor", "--all", "--format", "json", "--until", &index.to_string()]);
         let output = command.args(job.map(JobKey::to_string)).arg(raft).output().unwrap();
         if !matches!(output.status.code(), Some(0 | 1)) {

@@ -1,0 +1,44 @@
+//! The causes and incidents of `doctor`, judged by a generated fleet.
+//!
+//! A real server schedules jobs on simulated clients. A seed picks faults and surrounds them with innocent acts, so the
+//! recording knows who is to blame. "Real servers" in CONTRIBUTING.md has the commands.
+
+mod answer;
+mod clients;
+mod judge;
+mod plan;
+mod run;
+mod score;
+mod server;
+mod truth;
+
+use std::path::{Path, PathBuf};
+
+use rayon::prelude::*;
+
+use crate::seeds::{SeededTest, recording};
+use score::{Score, Verdict};
+
+const USUAL_SEED: u64 = 1;
+const SIDE_BY_SIDE: usize = 5;
+
+/// Prints every verdict, and returns the recordings that failed.
+fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
+    let verdicts: Vec<Verdict> = seeds.par_iter().map(|seed| judge::judge_recording(&recording(root, *seed))).collect();
+    let mut failed = Vec::new();
+    for (seed, verdict) in seeds.iter().zip(&verdicts) {
+        println!("seed {seed}:\n{verdict}");
+        failed.extend((!verdict.is_pass()).then(|| recording(root, *seed)));
+    }
+    println!("{} of {} seeds failed:\n{}", failed.len(), seeds.len(), Score(&verdicts));
+    failed
+}
+
+#[test]
+#[ignore = "needs Nomad 1.11.3"]
+fn blames_no_innocent_act() {
+    let test =
+        SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
+    let failed = test.run();
+    assert!(failed.is_empty(), "doctor blames an innocent act or merges faults; the recordings are in {failed:#?}");
+}

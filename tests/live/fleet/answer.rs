@@ -1,0 +1,80 @@
+//! What `raftscope doctor --all --json` says, as far as the judge reads it.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde::Deserialize;
+
+use crate::seeds::judged_program;
+
+#[derive(Deserialize)]
+pub struct Answer {
+    pub at: Mark,
+    pub problems: Vec<Problem>,
+    pub incidents: Vec<Incident>,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+pub struct Mark {
+    pub index: u64,
+}
+
+#[derive(Deserialize)]
+pub struct Problem {
+    pub id: String,
+    pub incident: String,
+    pub object: String,
+    pub object_kind: String,
+    /// The symptom that leads now, with the end of the whole problem.
+    #[serde(flatten)]
+    pub leading: Stage,
+    #[serde(default)]
+    pub stages: Vec<Stage>,
+}
+
+#[derive(Deserialize)]
+pub struct Stage {
+    pub check: String,
+    pub until: Option<Mark>,
+    pub text: String,
+    pub cause: Option<Cause>,
+}
+
+#[derive(Deserialize)]
+pub struct Incident {
+    pub id: String,
+    pub text: String,
+    pub cause: Option<Cause>,
+}
+
+#[derive(Deserialize)]
+pub struct Cause {
+    pub index: u64,
+    pub by: Option<String>,
+    pub text: String,
+    #[serde(default)]
+    pub basis: Basis,
+}
+
+/// Release 0.3.0 prints no basis.
+#[derive(Clone, Copy, Default, PartialEq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Basis {
+    Proven,
+    #[default]
+    Suspected,
+}
+
+impl Answer {
+    pub fn ask(raft: &Path, index: u64) -> Self {
+        let mut command = Command::new(judged_program());
+        command.args(["doctor", "--all", "--json", "--last-index", &index.to_string()]).arg(raft);
+        let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+        assert!(
+            matches!(output.status.code(), Some(0 | 1)),
+            "{command:?}\n{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}"))
+    }
+}

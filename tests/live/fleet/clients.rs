@@ -1,0 +1,11 @@
+//! Simulated clients. They run nothing, and report what a client with the Docker driver would report.
+
+mod allocation;
+mod events;
+mod link;
+mod node;
+mod rpc;
+mod task;
+
+pub use allocation::Allocation;
+pub use node::Client;

@@ -1,0 +1,174 @@
+//! A simulated allocation: its tasks, its status and its health.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde_json::Value;
+
+use super::events::{self, WireTime};
+use super::task::{Phase, Task, TaskReport};
+use crate::agent::text;
+use crate::fleet::plan::{Failure, JobPlan, MIN_HEALTHY_TIME};
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Health {
+    healthy: bool,
+    timestamp: WireTime,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct AllocationReport {
+    #[serde(rename = "ID")]
+    pub id: String,
+    #[serde(rename = "NodeID")]
+    node: String,
+    client_status: &'static str,
+    client_description: &'static str,
+    task_states: BTreeMap<String, TaskReport>,
+    deployment_status: Option<Health>,
+}
+
+pub struct Allocation {
+    pub id: String,
+    /// A dispatched run has the name of its parent.
+    pub job: String,
+    pub job_version: u64,
+    node: String,
+    deployment: String,
+    is_service: bool,
+    tasks: Vec<Task>,
+    /// For how many seconds all tasks have been running.
+    steady_seconds: u32,
+    health: Option<Health>,
+    has_new_health: bool,
+    is_ending: bool,
+}
+
+impl Allocation {
+    /// `row` is the allocation as the API returns it, with its job.
+    pub fn new(row: &Value, job: &JobPlan) -> Self {
+        let specs = row["Job"]["TaskGroups"][0]["Tasks"].as_array().unwrap();
+        let mut allocation = Allocation {
+            id: text(row, "ID").to_owned(),
+            job: job.name.clone(),
+            job_version: 0,
+            node: text(row, "NodeID").to_owned(),
+            deployment: String::new(),
+            is_service: job.is_service(),
+            tasks: specs.iter().map(|spec| Task::new(spec.clone(), job.run_seconds)).collect(),
+            steady_seconds: 0,
+            health: None,
+            has_new_health: false,
+            is_ending: false,
+        };
+        allocation.update_in_place(row);
+        allocation
+    }
+
+    pub fn update_in_place(&mut self, row: &Value) {
+        self.job_version = row["Job"]["Version"].as_u64().unwrap();
+        if self.deployment != text(row, "DeploymentID") {
+            self.deployment = text(row, "DeploymentID").to_owned();
+            self.health = None;
+            self.steady_seconds = 0;
+        }
+    }
+
+    pub fn is_ending(&self) -> bool {
+        self.is_ending
+    }
+
+    pub fn is_over(&self) -> bool {
+        self.tasks.iter().all(|task| task.report.state == Phase::Dead)
+    }
+
+    /// Lets a second pass. `failure_of` says what a task's spec is exposed to. Returns true if that did harm.
+    pub fn advance<'f>(&mut self, failure_of: impl Fn(&Value) -> Option<&'f Failure>) -> bool {
+        let mut was_hit = false;
+        for task in &mut self.tasks {
+            was_hit |= task.advance(failure_of(&task.spec));
+        }
+        if self.is_ending {
+            return was_hit;
+        }
+        let is_steady = self.tasks.iter().all(|task| task.report.state == Phase::Running);
+        self.steady_seconds = if is_steady { self.steady_seconds + 1 } else { 0 };
+        if let Some(failed) = self.tasks.iter().find(|task| task.report.failed).map(|task| task.name.clone()) {
+            self.fail(&failed);
+        } else if self.steady_seconds > MIN_HEALTHY_TIME {
+            self.decide_health(true);
+        }
+        self.is_ending |= self.is_over();
+        was_hit
+    }
+
+    pub fn crash_in(&mut self, seconds: u32) {
+        self.tasks.iter_mut().for_each(|task| task.crash_in(seconds));
+    }
+
+    pub fn restart_for_template(&mut self) {
+        if !self.is_ending {
+            self.tasks.iter_mut().for_each(Task::restart_for_template);
+        }
+    }
+
+    pub fn stop(&mut self) {
+        if !self.is_ending {
+            self.is_ending = true;
+            self.tasks.iter_mut().for_each(Task::kill);
+        }
+    }
+
+    /// Returns a report if anything changed since the last one.
+    pub fn take_report(&mut self) -> Option<AllocationReport> {
+        let mut has_changed = std::mem::take(&mut self.has_new_health);
+        for task in &mut self.tasks {
+            has_changed |= std::mem::take(&mut task.has_changed);
+        }
+        if !has_changed {
+            return None;
+        }
+        let has_task_in = |phase| self.tasks.iter().any(|task| task.report.state == phase);
+        let (client_status, client_description) =
+            if self.tasks.iter().any(|task| task.report.failed && task.report.state == Phase::Dead) {
+                ("failed", "Failed tasks")
+            } else if has_task_in(Phase::Running) {
+                ("running", "Tasks are running")
+            } else if has_task_in(Phase::Pending) {
+                ("pending", "No tasks have started")
+            } else {
+                ("complete", "All tasks have completed")
+            };
+        Some(AllocationReport {
+            id: self.id.clone(),
+            node: self.node.clone(),
+            client_status,
+            client_description,
+            task_states: self.tasks.iter().map(|task| (task.name.clone(), task.report.clone())).collect(),
+            deployment_status: self.health,
+        })
+    }
+
+    fn fail(&mut self, failed_task: &str) {
+        let fails_deployment = self.health.is_none() && !self.deployment.is_empty();
+        for task in &mut self.tasks {
+            if !task.report.failed {
+                task.emit(events::sibling_failed(failed_task));
+            } else if fails_deployment {
+                task.emit(events::unhealthy());
+            }
+        }
+        self.decide_health(false);
+        self.stop();
+    }
+
+    /// A client decides once for each deployment. Outside deployments, only a drain of a service waits for health.
+    fn decide_health(&mut self, healthy: bool) {
+        if self.health.is_none() && (self.is_service || !self.deployment.is_empty()) {
+            self.health = Some(Health { healthy, timestamp: WireTime::now() });
+            self.has_new_health = true;
+        }
+    }
+}

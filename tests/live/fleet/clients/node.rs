@@ -1,0 +1,101 @@
+//! One simulated node and its allocations.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::allocation::Allocation;
+use super::link::Link;
+use crate::fleet::plan::NodePlan;
+use crate::process::Ports;
+
+pub struct Client {
+    pub id: String,
+    pub plan: NodePlan,
+    /// Every allocation that the node has received, by ID.
+    pub allocations: BTreeMap<String, Allocation>,
+    is_connected: bool,
+    description: Value,
+    link: Link,
+}
+
+fn describe(plan: &NodePlan, id: &str, secret: &str, ports: Ports) -> Value {
+    // Nothing connects to this address. It only lets the scheduler assign ports.
+    let address = format!("127.1.0.{}", plan.number + 1);
+    let mut attributes = json!({
+        "unique.hostname": plan.name, "kernel.name": "linux", "cpu.arch": "amd64", "os.name": "debian",
+        "driver.docker": "1", "driver.docker.version": "27.5.1", "nomad.service_discovery": "true",
+    });
+    for (name, value) in &plan.attributes {
+        attributes[name] = json!(value);
+    }
+    let addresses = json!([{"Family": "ipv4", "Alias": "default", "Address": address}]);
+    json!({
+        "ID": id, "SecretID": secret, "Name": plan.name, "Datacenter": plan.datacenter, "NodePool": plan.pool,
+        "HTTPAddr": format!("127.0.0.1:{}", ports.unused), "Status": "initializing",
+        "Attributes": attributes, "Meta": {"rack": format!("r{}", plan.number % 4)},
+        "Drivers": {"docker": {"Detected": true, "Healthy": true, "HealthDescription": "Healthy"}},
+        "ReservedResources": {},
+        "NodeResources": {
+            "Cpu": {"CpuShares": 48000, "TotalCpuCores": 16},
+            "Memory": {"MemoryMB": plan.memory},
+            "Disk": {"DiskMB": 400_000},
+            "MinDynamicPort": 20000, "MaxDynamicPort": 32000,
+            "Networks": [{"Mode": "host", "Device": "lo", "IP": address, "CIDR": format!("{address}/32"), "MBits": 1000}],
+            "NodeNetworks": [{"Mode": "host", "Device": "lo", "Speed": 1000, "Addresses": addresses}],
+        },
+    })
+}
+
+fn random_uuid() -> String {
+    let mut bytes = [0; 16];
+    getrandom::fill(&mut bytes).unwrap();
+    let hex = format!("{:032x}", u128::from_be_bytes(bytes));
+    [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-")
+}
+
+impl Client {
+    /// Returns the client, and the index of its registration.
+    pub fn join(plan: NodePlan, ports: Ports) -> (Self, u64) {
+        let (id, secret) = (random_uuid(), random_uuid());
+        let description = describe(&plan, &id, &secret, ports);
+        let link = Link::open(ports.rpc, &id, &secret);
+        let index = link.register(description.clone());
+        (Client { id, plan, allocations: BTreeMap::new(), is_connected: true, description, link }, index)
+    }
+
+    /// Restarts with a faulty version of Nomad, and returns the index of the registration. Its tasks keep running.
+    pub fn upgrade(&mut self, version: &str) -> u64 {
+        self.plan.is_faulty = true;
+        self.description["Attributes"]["nomad.version"] = json!(version);
+        self.description["Status"] = json!("initializing");
+        self.link.register(self.description.clone())
+    }
+
+    /// Returns the index of the registration.
+    pub fn set_meta(&mut self, key: &str, value: &str) -> u64 {
+        self.description["Meta"][key] = json!(value);
+        self.description["Status"] = json!("ready");
+        self.link.register(self.description.clone())
+    }
+
+    pub fn is_connected(&self) -> bool {
+        self.is_connected
+    }
+
+    pub fn set_connected(&mut self, is_connected: bool) {
+        self.is_connected = is_connected;
+        self.link.set_connected(is_connected);
+    }
+
+    pub fn live_allocations(&self) -> impl Iterator<Item = &Allocation> {
+        self.allocations.values().filter(|allocation| !allocation.is_ending())
+    }
+
+    pub fn report_changes(&mut self) {
+        let reports: Vec<_> = self.allocations.values_mut().filter_map(Allocation::take_report).collect();
+        if !reports.is_empty() {
+            self.link.report(reports);
+        }
+    }
+}

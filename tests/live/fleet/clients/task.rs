@@ -1,0 +1,195 @@
+//! The life of one simulated task, a second at a time.
+
+use serde::Serialize;
+use serde_json::Value;
+
+use super::events::{self, WireTime};
+use crate::fleet::plan::{Failure, RESTART_ATTEMPTS, RESTART_DELAY};
+
+/// A client keeps only a task's latest events.
+const MAX_EVENTS: usize = 10;
+
+#[derive(Clone, Copy, Default, PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    #[default]
+    Pending,
+    Running,
+    Dead,
+}
+
+#[derive(Clone, Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct TaskReport {
+    pub state: Phase,
+    pub failed: bool,
+    restarts: u32,
+    events: Vec<Value>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    started_at: Option<WireTime>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    finished_at: Option<WireTime>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_restart: Option<WireTime>,
+}
+
+#[derive(Clone, Copy)]
+enum Transition {
+    Prepare,
+    Start,
+    /// The task fails if a fault still affects it.
+    Crash,
+    Succeed,
+    Die,
+}
+
+#[derive(Clone, Copy)]
+struct Timer {
+    seconds_left: u32,
+    transition: Transition,
+}
+
+pub struct Task {
+    pub name: String,
+    /// The task as the allocation's version of the job describes it.
+    pub spec: Value,
+    pub report: TaskReport,
+    pub has_changed: bool,
+    /// A service has no end.
+    run_seconds: Option<u32>,
+    failures: u32,
+    timer: Option<Timer>,
+}
+
+impl Task {
+    pub fn new(spec: Value, run_seconds: Option<u32>) -> Self {
+        let name = spec["Name"].as_str().unwrap().to_owned();
+        let report = TaskReport { events: vec![events::received()], ..TaskReport::default() };
+        let timer = Some(Timer { seconds_left: 1, transition: Transition::Prepare });
+        Task { name, spec, report, has_changed: true, run_seconds, failures: 0, timer }
+    }
+
+    pub fn emit(&mut self, event: Value) {
+        self.report.failed |= event["FailsTask"] == true;
+        if self.report.events.len() == MAX_EVENTS {
+            self.report.events.remove(0);
+        }
+        self.report.events.push(event);
+        self.has_changed = true;
+    }
+
+    /// Lets a second pass. `failure` is what the task is exposed to now. Returns true if it did harm.
+    pub fn advance(&mut self, failure: Option<&Failure>) -> bool {
+        let Some(timer) = &mut self.timer else { return false };
+        timer.seconds_left = timer.seconds_left.saturating_sub(1);
+        let Some(Timer { transition, .. }) = self.timer.take_if(|timer| timer.seconds_left == 0) else { return false };
+        match (transition, failure) {
+            (Transition::Prepare, Some(failure @ (Failure::Setup(_) | Failure::Template(_))))
+            | (Transition::Start, Some(failure @ (Failure::Pull(_) | Failure::Driver(_))))
+            | (Transition::Crash, Some(failure)) => {
+                self.suffer(failure);
+                return true;
+            }
+            (Transition::Prepare, _) => {
+                self.emit(events::task_setup());
+                self.emit(events::downloading(self.image()));
+                self.schedule(1, Transition::Start);
+            }
+            (Transition::Start, _) => self.start(failure),
+            (Transition::Crash, None) => {}
+            (Transition::Succeed, _) => self.end(events::terminated(0, false)),
+            (Transition::Die, _) => {
+                if self.report.state == Phase::Running {
+                    self.emit(events::terminated(0, false));
+                }
+                self.end(events::killed());
+            }
+        }
+        false
+    }
+
+    /// Makes a running task feel a fault that began after its start.
+    pub fn crash_in(&mut self, seconds: u32) {
+        if self.report.state == Phase::Running && self.timer.is_none() {
+            self.schedule(seconds, Transition::Crash);
+        }
+    }
+
+    pub fn restart_for_template(&mut self) {
+        if self.report.state == Phase::Running && !self.report.failed {
+            self.emit(events::template_changed());
+            self.emit(events::terminated(0, false));
+            self.restart(0, "");
+        }
+    }
+
+    pub fn kill(&mut self) {
+        if self.report.state != Phase::Dead && !self.report.failed {
+            self.emit(events::killing());
+            self.schedule(1, Transition::Die);
+        }
+    }
+
+    fn image(&self) -> &str {
+        self.spec["Config"]["image"].as_str().unwrap()
+    }
+
+    fn schedule(&mut self, seconds_left: u32, transition: Transition) {
+        self.timer = Some(Timer { seconds_left, transition });
+    }
+
+    fn start(&mut self, failure: Option<&Failure>) {
+        self.emit(events::started());
+        self.report.state = Phase::Running;
+        self.report.started_at = Some(WireTime::now());
+        if let Some(Failure::Exit { after, .. } | Failure::OutOfMemory { after }) = failure {
+            self.schedule(*after, Transition::Crash);
+        } else if let Some(seconds) = self.run_seconds {
+            self.schedule(seconds, Transition::Succeed);
+        }
+    }
+
+    fn suffer(&mut self, failure: &Failure) {
+        match failure {
+            Failure::Exit { code, .. } => self.retry(events::terminated(*code, false)),
+            Failure::OutOfMemory { .. } => self.retry(events::terminated(137, true)),
+            Failure::Driver(error) => self.retry(events::driver_failure(error)),
+            Failure::Pull(error) => {
+                self.retry(events::driver_failure(&format!("Failed to pull `{}`: {error}", self.image())));
+            }
+            Failure::Setup(error) => self.end(events::setup_failure(error)),
+            Failure::Template(error) if self.report.state == Phase::Running => {
+                self.emit(events::template_failure(error));
+                self.schedule(1, Transition::Die);
+            }
+            Failure::Template(error) => {
+                self.emit(events::task_setup());
+                self.end(events::template_failure(error));
+            }
+        }
+    }
+
+    fn retry(&mut self, failure: Value) {
+        self.emit(failure);
+        self.failures += 1;
+        if self.failures > RESTART_ATTEMPTS {
+            self.end(events::not_restarting(RESTART_ATTEMPTS));
+        } else {
+            self.restart(RESTART_DELAY, "Restart within policy");
+        }
+    }
+
+    fn restart(&mut self, seconds: u32, reason: &str) {
+        self.emit(events::restarting(seconds, reason));
+        self.report.state = Phase::Pending;
+        self.report.restarts += 1;
+        self.report.last_restart = Some(WireTime::now());
+        self.schedule(seconds, Transition::Start);
+    }
+
+    fn end(&mut self, event: Value) {
+        self.emit(event);
+        self.report.state = Phase::Dead;
+        self.report.finished_at = Some(WireTime::now());
+    }
+}

@@ -1,0 +1,158 @@
+//! Compares the causes and incidents of `doctor` with the truth.
+//!
+//! A symptom belongs to the fault that had hit its job or node before the symptom ended. A cause is recognised by its
+//! index, or else by its sender: no token is both guilty and innocent, and no two faults share one.
+
+mod tests;
+
+use std::collections::BTreeSet;
+use std::iter;
+use std::path::Path;
+
+use super::answer::{Answer, Basis, Cause, Incident, Problem, Stage};
+use super::score::{Blame, FaultResult, Verdict};
+use super::truth::{Act, ActKind, FaultNumber, Truth};
+
+pub fn judge_recording(dir: &Path) -> Verdict {
+    let truth = Truth::read(dir);
+    let answers: Vec<Answer> = truth.moments.iter().map(|index| Answer::ask(&dir.join("raft"), *index)).collect();
+    let verdict = judge(&truth, &answers);
+    assert!(verdict.faults.iter().any(|fault| fault.incidents > 0), "doctor finds no fault in {}", dir.display());
+    verdict
+}
+
+/// The answers are in order, and the last one is about the end of the run.
+fn judge(truth: &Truth, answers: &[Answer]) -> Verdict {
+    let mut verdict = Verdict::default();
+    for answer in answers {
+        let moment = Moment { truth, answer };
+        answer.problems.iter().for_each(|problem| moment.judge_problem(problem, &mut verdict));
+        answer.incidents.iter().for_each(|incident| moment.judge_incident(incident, &mut verdict));
+    }
+    let end = Moment { truth, answer: answers.last().unwrap() };
+    verdict.faults = (0..truth.faults.len()).map(|fault| end.result_of(fault)).collect();
+    verdict.other_incidents = end.answer.incidents.iter().filter(|incident| end.faults_in(incident).is_empty()).count();
+    verdict
+}
+
+struct Moment<'a> {
+    truth: &'a Truth,
+    answer: &'a Answer,
+}
+
+impl Moment<'_> {
+    /// The act at the cause's index. For another entry of a request, it is the sender's latest act before that entry.
+    fn act_of(&self, cause: &Cause) -> Option<&Act> {
+        let acts = &self.truth.acts;
+        let is_by_sender = |act: &&Act| cause.by.is_some() && act.sender == cause.by && act.index < cause.index;
+        acts.iter().find(|act| act.index == cause.index).or_else(|| acts.iter().rfind(is_by_sender))
+    }
+
+    fn fault_of(&self, problem: &Problem, stage: &Stage) -> Option<FaultNumber> {
+        let end = stage.until.map_or(self.answer.at.index + 1, |until| until.index);
+        let by_object = self.truth.fault_of(&problem.object, end);
+        if problem.object_kind == "job" {
+            return by_object;
+        }
+        // A problem may be about an operation as a whole, or about a node that harms only its jobs.
+        by_object.or_else(|| self.act_of(stage.cause.as_ref()?)?.fault)
+    }
+
+    fn problems_in(&self, incident: &Incident) -> impl Iterator<Item = &Problem> {
+        self.answer.problems.iter().filter(|problem| problem.incident == incident.id)
+    }
+
+    fn faults_in(&self, incident: &Incident) -> BTreeSet<FaultNumber> {
+        self.problems_in(incident).filter_map(|problem| self.fault_of(problem, &problem.leading)).collect()
+    }
+
+    fn blame(&self, fault: FaultNumber, cause: Option<&Cause>) -> Blame {
+        let has_cause = self.truth.faults[fault].kind.has_cause_in_log();
+        match cause.map(|cause| self.act_of(cause)) {
+            None if has_cause => Blame::Unknown,
+            None => Blame::Right,
+            Some(Some(act)) if act.fault != Some(fault) => Blame::Innocent,
+            Some(Some(_)) if has_cause => Blame::Right,
+            Some(_) => Blame::Other,
+        }
+    }
+
+    /// A drain or a stop really does take its node or its jobs out of service, but it makes nothing fail.
+    fn is_direct_effect(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {
+        let Some(act) = self.act_of(cause) else { return false };
+        let is_touched = act.object == problem.object || act.displaced.contains(&problem.object);
+        matches!(act.kind, ActKind::Drain | ActKind::Stop)
+            && is_touched
+            && (stage.check == "too_few_running" || self.fault_of(problem, stage).is_none())
+    }
+
+    fn blames_innocent(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {
+        let is_innocent = match self.fault_of(problem, stage) {
+            Some(fault) => self.blame(fault, Some(cause)) == Blame::Innocent,
+            None => self.act_of(cause).is_some_and(|act| act.fault.is_none()),
+        };
+        is_innocent && !self.is_direct_effect(cause, problem, stage)
+    }
+
+    fn remark(&self, symptom: &str, cause: &Cause, fault: Option<FaultNumber>) -> String {
+        let truth = fault.map_or("no fault had hit it", |fault| &self.truth.faults[fault].story);
+        let named = format!("{} (entry {})", cause.text, cause.index);
+        format!(
+            "at entry {}:\n      symptom: {symptom}\n      named:   {named}\n      truth:   {truth}",
+            self.answer.at.index
+        )
+    }
+
+    fn judge_problem(&self, problem: &Problem, verdict: &mut Verdict) {
+        verdict.problems.insert(problem.id.clone());
+        for stage in iter::once(&problem.leading).chain(&problem.stages) {
+            let Some(cause) = stage.cause.as_ref().filter(|cause| self.blames_innocent(cause, problem, stage)) else {
+                continue;
+            };
+            let remarks = match cause.basis {
+                Basis::Proven => &mut verdict.proven_innocents,
+                Basis::Suspected => &mut verdict.suspected_innocents,
+            };
+            let symptom = format!("[{}] {}", stage.check, stage.text);
+            remarks.entry(problem.id.clone()).or_insert(self.remark(&symptom, cause, self.fault_of(problem, stage)));
+        }
+    }
+
+    fn judge_incident(&self, incident: &Incident, verdict: &mut Verdict) {
+        let faults = self.faults_in(incident);
+        let key = format!("incident {}", incident.id);
+        if faults.len() > 1 {
+            let kinds: Vec<_> = faults.iter().map(|fault| self.truth.faults[*fault].kind).collect();
+            let remark = format!("at entry {}: {kinds:?} are in \"{}\"", self.answer.at.index, incident.text);
+            verdict.merged_faults.entry(key.clone()).or_insert(remark);
+        }
+        let Some(cause) = incident.cause.as_ref().filter(|cause| cause.basis == Basis::Proven) else { return };
+        let mut wronged = self.problems_in(incident).filter(|problem| {
+            self.fault_of(problem, &problem.leading).is_some() && self.blames_innocent(cause, problem, &problem.leading)
+        });
+        // An incident that only repeats the mistake of its problem is not counted again.
+        if let Some(problem) = wronged.find(|problem| !verdict.proven_innocents.contains_key(&problem.id)) {
+            let remark = self.remark(&incident.text, cause, self.fault_of(problem, &problem.leading));
+            verdict.proven_innocents.entry(key).or_insert(remark);
+        }
+    }
+
+    fn result_of(&self, number: FaultNumber) -> FaultResult {
+        let fault = &self.truth.faults[number];
+        let is_own = |problem: &&Problem| self.fault_of(problem, &problem.leading) == Some(number);
+        let mut problems: Vec<&Problem> = self.answer.problems.iter().filter(is_own).collect();
+        let incidents = problems.iter().map(|problem| &problem.incident).collect::<BTreeSet<_>>().len();
+        // The cause of a drained or dead node is obvious, and would hide whether its jobs get theirs.
+        if problems.iter().any(|problem| problem.object_kind == "job") {
+            problems.retain(|problem| problem.object_kind == "job");
+        }
+        let blames = problems.iter().map(|problem| self.blame(number, problem.leading.cause.as_ref())).collect();
+        FaultResult {
+            kind: fault.kind,
+            story: fault.story.clone(),
+            did_harm: !fault.hits.is_empty(),
+            incidents,
+            blames,
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! What a seed decides: the nodes, the jobs, the faults, and a script of acts for each fault.
+//!
+//! Each fault has jobs of its own, so that every symptom has one true explanation. Faults of nodes and of room also have
+//! a pool or a datacenter of their own. All other jobs share the default pool, which never runs out of room.
+
+mod job_faults;
+mod jobs;
+mod names;
+mod node_faults;
+mod planner;
+mod room_faults;
+mod scene;
+
+use std::collections::BTreeMap;
+
+use super::truth::{Fault, FaultKind, FaultNumber};
+use crate::dice::Dice;
+pub use jobs::{Change, JobPlan, MIN_HEALTHY_TIME, RESTART_ATTEMPTS, RESTART_DELAY};
+use planner::Planner;
+use scene::Scene;
+
+/// Nomad counts time in nanoseconds.
+pub const SECOND: u64 = 1_000_000_000;
+
+const FAULTS_PER_SEED: usize = 5;
+
+#[derive(Default)]
+pub struct Plan {
+    pub namespaces: Vec<String>,
+    pub senders: Vec<String>,
+    /// The innocent token that registers `jobs`.
+    pub founder: String,
+    /// The nodes that exist from the start.
+    pub nodes: Vec<NodePlan>,
+    pub jobs: Vec<JobPlan>,
+    pub faults: Vec<Fault>,
+    /// The scripts run side by side.
+    pub scripts: Vec<Vec<Step>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct NodePlan {
+    pub number: usize,
+    pub name: String,
+    pub pool: String,
+    pub datacenter: String,
+    pub memory: u32,
+    pub attributes: BTreeMap<&'static str, String>,
+    pub is_faulty: bool,
+    /// True if a planned drain of the node takes no room that a job needs, and disturbs no script.
+    pub is_spare: bool,
+}
+
+/// How a task fails. The texts are the errors that a client reports.
+#[derive(Clone, Debug)]
+pub enum Failure {
+    Exit { code: u8, after: u32 },
+    OutOfMemory { after: u32 },
+    Pull(String),
+    Driver(String),
+    Setup(String),
+    Template(String),
+}
+
+/// Which of a job's tasks fail.
+#[derive(Clone, Debug)]
+pub enum Exposure {
+    Always,
+    /// The tasks fail between [`Action::Begin`] and [`Action::End`].
+    WhileActive,
+    /// The tasks fail if their version of the job has this change.
+    WithChange(Change),
+    OnFaultyNode,
+}
+
+#[derive(Clone, Debug)]
+pub struct Harm {
+    pub fault: FaultNumber,
+    pub exposure: Exposure,
+    pub failure: Failure,
+}
+
+#[derive(Debug)]
+pub struct Step {
+    /// The seconds between the previous step of the script and this one.
+    pub pause: u32,
+    /// Clients send their own registrations, so they ignore the sender.
+    pub sender: String,
+    /// An innocent step is part of no fault.
+    pub fault: Option<FaultNumber>,
+    pub action: Action,
+}
+
+/// Jobs and nodes are given by name.
+#[derive(Debug)]
+pub enum Action {
+    Register {
+        job: String,
+    },
+    Deploy {
+        job: String,
+        change: Change,
+    },
+    Scale {
+        job: String,
+        by: i64,
+    },
+    Stop {
+        job: String,
+    },
+    Dispatch {
+        job: String,
+    },
+    /// Writes the job's variable. If `restarts` is set, it is the one that a template restarts the job for.
+    WriteVariable {
+        job: String,
+        restarts: bool,
+    },
+    Join(NodePlan),
+    Upgrade {
+        node: String,
+        version: String,
+    },
+    Drain {
+        node: String,
+    },
+    MakeEligible {
+        node: String,
+    },
+    Purge {
+        node: String,
+    },
+    SetConnected {
+        nodes: Vec<String>,
+        is_connected: bool,
+    },
+    /// Drains a spare node of the job, and makes it eligible afterwards.
+    MaintainNodeOf {
+        job: String,
+    },
+    ChangeMetaOnNodeOf {
+        job: String,
+    },
+    /// The fault becomes active, and reaches the running tasks of these jobs within a few seconds.
+    Begin {
+        crashes: Vec<String>,
+    },
+    End,
+    /// The fault's next act harms these jobs or nodes by itself, without a failing task.
+    Affect(Vec<String>),
+    Await(Condition),
+}
+
+#[derive(Debug)]
+pub enum Condition {
+    /// The deployment of the job's latest version has ended.
+    Deployed {
+        job: String,
+    },
+    Hit {
+        job: String,
+    },
+    Drained {
+        node: String,
+    },
+    Down {
+        nodes: Vec<String>,
+    },
+}
+
+/// Spreads the bits of a small seed, since the first throws would otherwise be alike.
+fn dice_for(seed: u64) -> Dice {
+    let mut dice = Dice(seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    dice.below(1);
+    dice
+}
+
+/// Seeds 1 to 3 deal from one shuffled deck, and so do 4 to 6 and so on. Each such group has every kind of fault.
+fn kinds_of(seed: u64) -> Vec<FaultKind> {
+    let hands = FaultKind::ALL.len().div_ceil(FAULTS_PER_SEED) as u64;
+    let deck = names::shuffled(&FaultKind::ALL, &mut dice_for(!seed.div_ceil(hands)));
+    let dealt = (seed % hands) as usize * FAULTS_PER_SEED;
+    deck.into_iter().cycle().skip(dealt).take(FAULTS_PER_SEED).collect()
+}
+
+impl Plan {
+    pub fn new(seed: u64) -> Self {
+        let mut planner = Planner::new(dice_for(seed));
+        Scene::routine(&mut planner);
+        for kind in kinds_of(seed) {
+            let write = match kind {
+                FaultKind::BadDeploy => job_faults::bad_deploy,
+                FaultKind::BulkChange => job_faults::bulk_change,
+                FaultKind::LateCrash => job_faults::late_crash,
+                FaultKind::StopBurst => job_faults::stop_burst,
+                FaultKind::BadVariable => job_faults::bad_variable,
+                FaultKind::ExternalOutage => job_faults::external_outage,
+                FaultKind::Leak => job_faults::leak,
+                FaultKind::NeverWorked => job_faults::never_worked,
+                FaultKind::ClientUpgrade => node_faults::client_upgrade,
+                FaultKind::BadNodeImage => node_faults::bad_node_image,
+                FaultKind::Flapping => node_faults::flapping,
+                FaultKind::ScaleIn => room_faults::scale_in,
+                FaultKind::DispatchBurst => room_faults::dispatch_burst,
+                FaultKind::PortTaken => room_faults::port_taken,
+            };
+            Scene::add_fault(&mut planner, kind, write);
+        }
+        planner.plan
+    }
+}
+
+#[test]
+fn three_seeds_have_every_kind_of_fault() {
+    for first in [1, 4, 100] {
+        let kinds: Vec<FaultKind> = (first..first + 3).flat_map(kinds_of).collect();
+        assert!(FaultKind::ALL.iter().all(|kind| kinds.contains(kind)), "{first}: {kinds:?}");
+    }
+}
+
+#[test]
+fn no_token_is_both_guilty_and_innocent() {
+    for seed in 0..200 {
+        let plan = Plan::new(seed);
+        let mut faults = BTreeMap::from([(&plan.founder, None)]);
+        for step in plan.scripts.iter().flatten() {
+            assert_eq!(*faults.entry(&step.sender).or_insert(step.fault), step.fault, "seed {seed}: {step:?}");
+        }
+    }
+}

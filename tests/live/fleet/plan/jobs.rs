@@ -1,0 +1,148 @@
+//! The specifications of jobs, and the changes that a deploy makes.
+
+use serde_json::{Value, json};
+
+use super::{Harm, SECOND};
+
+pub const MAIN_TASK: &str = "app";
+pub const RESTART_ATTEMPTS: u32 = 2;
+
+// These times are in seconds. They are shorter than Nomad's defaults, so that a run takes only a few minutes.
+pub const RESTART_DELAY: u32 = 4;
+pub const MIN_HEALTHY_TIME: u32 = 4;
+const HEALTHY_DEADLINE: u64 = 50;
+const PROGRESS_DEADLINE: u64 = 60;
+const RESCHEDULE_DELAY: u64 = 6;
+
+#[derive(Clone, Debug)]
+pub enum Change {
+    Image { task: &'static str, image: String },
+    Env { key: &'static str, value: String },
+    Memory(u32),
+    StaticPort(u32),
+}
+
+impl Change {
+    pub fn apply(&self, spec: &mut Value) {
+        let group = &mut spec["TaskGroups"][0];
+        match self {
+            Change::Image { task, image } => {
+                let tasks = group["Tasks"].as_array_mut().unwrap();
+                tasks.iter_mut().find(|spec| spec["Name"] == *task).unwrap()["Config"]["image"] = json!(image);
+            }
+            Change::Env { key, value } => group["Tasks"][0]["Env"][key] = json!(value),
+            Change::Memory(megabytes) => group["Tasks"][0]["Resources"]["MemoryMB"] = json!(megabytes),
+            Change::StaticPort(port) => {
+                group["Networks"][0]["ReservedPorts"] = json!([{"Label": "rpc", "Value": port}])
+            }
+        }
+    }
+
+    pub fn is_in(&self, task: &Value) -> bool {
+        match self {
+            Change::Image { image, .. } => task["Config"]["image"] == *image,
+            Change::Env { key, value } => task["Env"][key] == *value,
+            Change::Memory(megabytes) => task["Resources"]["MemoryMB"] == *megabytes,
+            Change::StaticPort(_) => false,
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct JobPlan {
+    pub name: String,
+    pub namespace: String,
+    /// The image of the main task, without its tag.
+    pub repository: String,
+    pub spec: Value,
+    /// How long a run of a batch job takes.
+    pub run_seconds: Option<u32>,
+    pub harm: Option<Harm>,
+    /// True if a script registers the job, so that it does not exist from the start.
+    pub is_late: bool,
+}
+
+fn task(name: &str, image: &str, memory: u32) -> Value {
+    json!({
+        "Name": name, "Driver": "docker", "Config": {"image": image},
+        "Env": {"LOG_LEVEL": "info"}, "Resources": {"CPU": 100, "MemoryMB": memory},
+    })
+}
+
+impl JobPlan {
+    pub fn service(name: String, namespace: String, registry: &str, count: u32) -> Self {
+        let repository = format!("{registry}/{name}");
+        let min_healthy_time = u64::from(MIN_HEALTHY_TIME) * SECOND;
+        let group = json!({
+            "Name": "main", "Count": count,
+            "Tasks": [task(MAIN_TASK, &format!("{repository}:1.0"), 256)],
+            "Networks": [{"DynamicPorts": [{"Label": "http"}]}],
+            "RestartPolicy": {
+                "Attempts": RESTART_ATTEMPTS, "Delay": u64::from(RESTART_DELAY) * SECOND,
+                "Interval": 1800 * SECOND, "Mode": "fail",
+            },
+            "ReschedulePolicy": {
+                "Delay": RESCHEDULE_DELAY * SECOND, "DelayFunction": "exponential", "MaxDelay": 60 * SECOND,
+                "Attempts": 0, "Unlimited": true,
+            },
+            "Update": {
+                "MaxParallel": count.div_ceil(2), "HealthCheck": "task_states", "MinHealthyTime": min_healthy_time,
+                "HealthyDeadline": HEALTHY_DEADLINE * SECOND, "ProgressDeadline": PROGRESS_DEADLINE * SECOND,
+            },
+            "Migrate": {"MaxParallel": 1, "HealthCheck": "task_states", "MinHealthyTime": min_healthy_time},
+        });
+        let spec = json!({"ID": name, "Name": name, "Namespace": namespace, "Type": "service", "TaskGroups": [group]});
+        let mut job = JobPlan { name, namespace, repository, spec, run_seconds: None, harm: None, is_late: false };
+        job.add_template("nomadVar", &job.variable(true));
+        job
+    }
+
+    pub fn is_service(&self) -> bool {
+        self.spec["Type"] == "service"
+    }
+
+    /// The path of the variable that a template reads, or that of a variable beside it which nothing reads.
+    pub fn variable(&self, is_read: bool) -> String {
+        if is_read { format!("nomad/jobs/{}", self.name) } else { format!("notes/{}", self.name) }
+    }
+
+    pub fn group(&mut self) -> &mut Value {
+        &mut self.spec["TaskGroups"][0]
+    }
+
+    pub fn apply(&mut self, change: &Change) {
+        change.apply(&mut self.spec);
+    }
+
+    /// The template reads `path` with a function such as `nomadVar` or `secret`, and restarts the task on a change.
+    pub fn add_template(&mut self, function: &str, path: &str) {
+        let template = ["{{ with ", function, " \"", path, "\" }}{{ .value }}{{ end }}"].concat();
+        let task = &mut self.group()["Tasks"][0];
+        let mut templates = task["Templates"].as_array().cloned().unwrap_or_default();
+        let destination = format!("secrets/settings-{}", templates.len());
+        templates.push(json!({"EmbeddedTmpl": template, "DestPath": destination, "ChangeMode": "restart"}));
+        task["Templates"] = json!(templates);
+    }
+
+    pub fn add_sidecar(&mut self, name: &str, image: &str) {
+        let mut sidecar = task(name, image, 64);
+        sidecar["Lifecycle"] = json!({"Hook": "poststart", "Sidecar": true});
+        self.group()["Tasks"].as_array_mut().unwrap().push(sidecar);
+    }
+
+    pub fn make_parameterized(&mut self, run_seconds: u32) {
+        self.run_seconds = Some(run_seconds);
+        self.spec["ParameterizedJob"] = json!({"Payload": "optional"});
+        self.group()["Tasks"][0]["Templates"] = Value::Null;
+        self.set_type("batch");
+    }
+
+    /// Removes the settings that only a service has.
+    pub fn set_type(&mut self, job_type: &str) {
+        self.spec["Type"] = json!(job_type);
+        self.group()["Count"] = json!(1);
+        for setting in ["Update", "Migrate", "ReschedulePolicy"] {
+            self.group()[setting] = Value::Null;
+        }
+    }
+}

@@ -1,0 +1,232 @@
+//! Carries out a plan on a real server, a second at a time, and writes down the truth.
+//!
+//! Scripts and tasks count the same simulated seconds. On a loaded machine those seconds grow longer, but the order of
+//! acts and failures stays.
+
+mod acts;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::clients::{Allocation, Client};
+use super::plan::{Action, Condition, Exposure, JobPlan, Plan, Step};
+use super::server::Server;
+use super::truth::{ActKind, FaultKind, FaultNumber, Hit, Truth};
+use crate::agent::text;
+
+// All these times are in seconds.
+const WARM_UP_LIMIT: u32 = 120;
+/// A script goes on after this long even if its condition is not met. A fault may never reach a job, for example.
+const AWAIT_LIMIT: u32 = 45;
+/// The run goes on after the last step, so that the last act has its effects.
+const AFTERMATH: u32 = 25;
+const BETWEEN_MOMENTS: u32 = 15;
+/// A fleet in which nodes must miss their heartbeats cannot wait as long for one as the others do.
+const FLAPPING_GRACE: u32 = 20;
+const USUAL_GRACE: u32 = 600;
+
+struct Script {
+    steps: VecDeque<Step>,
+    /// The seconds since the previous step.
+    waited: u32,
+}
+
+/// A planned drain that is under way.
+struct Maintenance {
+    node: String,
+    sender: String,
+}
+
+struct Run {
+    /// The clients come before the server, so that they end first.
+    clients: BTreeMap<String, Client>,
+    server: Server,
+    /// Each job has the specification that was last submitted.
+    jobs: BTreeMap<String, JobPlan>,
+    active_faults: BTreeSet<FaultNumber>,
+    maintenance: Vec<Maintenance>,
+    /// The nodes as the API listed them in this second, by name.
+    nodes: BTreeMap<String, Value>,
+    /// The latest entry that is known to exist.
+    index: u64,
+    truth: Truth,
+    second_began: Instant,
+}
+
+/// Leaves the truth and a copy of the raft directory in `dir`.
+pub fn record(seed: u64, dir: &Path) {
+    let mut plan = Plan::new(seed);
+    let new_script = |steps: Vec<Step>| Script { steps: steps.into(), waited: 0 };
+    let mut scripts: Vec<Script> = plan.scripts.drain(..).map(new_script).collect();
+    let mut run = Run::start(plan);
+    let (mut second, mut seconds_left) = (0, AFTERMATH);
+    while seconds_left > 0 {
+        scripts.iter_mut().for_each(|script| run.advance_script(script));
+        run.pass_second();
+        second += 1;
+        if scripts.iter().all(|script| script.steps.is_empty()) {
+            seconds_left -= 1;
+        }
+        let has_harm = run.truth.faults.iter().any(|fault| !fault.hits.is_empty());
+        if (has_harm && second % BETWEEN_MOMENTS == 0) || seconds_left == 0 {
+            run.truth.moments.push(run.index);
+        }
+    }
+    let Run { clients, server, truth, .. } = run;
+    drop(clients);
+    server.save_log(dir);
+    truth.write(dir);
+}
+
+impl Run {
+    /// Returns when all jobs that exist from the start work.
+    fn start(plan: Plan) -> Self {
+        let flaps = plan.faults.iter().any(|fault| fault.kind == FaultKind::Flapping);
+        let mut server = Server::start(if flaps { FLAPPING_GRACE } else { USUAL_GRACE });
+        plan.senders.iter().for_each(|name| server.add_token(name));
+        for name in &plan.namespaces {
+            server.configure("namespace", &json!({"Name": name}));
+        }
+        let mut run = Run {
+            clients: BTreeMap::new(),
+            server,
+            jobs: plan.jobs.iter().map(|job| (job.name.clone(), job.clone())).collect(),
+            active_faults: BTreeSet::new(),
+            maintenance: Vec::new(),
+            nodes: BTreeMap::new(),
+            index: 0,
+            truth: Truth { faults: plan.faults, ..Truth::default() },
+            second_began: Instant::now(),
+        };
+        let jobs: Vec<&JobPlan> = plan.jobs.iter().filter(|job| !job.is_late).collect();
+        let mut actions: Vec<Action> = plan.nodes.into_iter().map(Action::Join).collect();
+        for job in &jobs {
+            actions.push(Action::WriteVariable { job: job.name.clone(), restarts: true });
+            actions.push(Action::Register { job: job.name.clone() });
+        }
+        for action in actions {
+            run.perform(&Step { pause: 0, sender: plan.founder.clone(), fault: None, action });
+        }
+        let is_warm = (0..WARM_UP_LIMIT).any(|_| {
+            run.pass_second();
+            jobs.iter().all(|job| !job.is_service() || run.is_deployed(&job.name))
+        });
+        assert!(is_warm, "the jobs do not start");
+        run
+    }
+
+    fn advance_script(&mut self, script: &mut Script) {
+        script.waited += 1;
+        while let Some(step) = script.steps.front().filter(|step| script.waited >= step.pause) {
+            if let Action::Await(condition) = &step.action
+                && script.waited < step.pause + AWAIT_LIMIT
+                && !self.is_met(condition)
+            {
+                return;
+            }
+            self.perform(step);
+            script.steps.pop_front();
+            script.waited = 0;
+        }
+    }
+
+    fn is_met(&self, condition: &Condition) -> bool {
+        match condition {
+            Condition::Deployed { job } => self.is_deployed(job),
+            Condition::Hit { job } => self.truth.fault_of(job, u64::MAX).is_some(),
+            Condition::Drained { node } => self.is_drained(node),
+            Condition::Down { nodes } => nodes.iter().all(|node| self.nodes[node]["Status"] == "down"),
+        }
+    }
+
+    fn latest_act(&self, object: &str, kinds: &[ActKind]) -> u64 {
+        let act = self.truth.acts.iter().rfind(|act| act.object == object && kinds.contains(&act.kind));
+        act.map_or(0, |act| act.index)
+    }
+
+    fn is_deployed(&self, job: &str) -> bool {
+        let deployment = self.server.get(&format!("job/{job}/deployment?namespace={}", self.jobs[job].namespace)).body;
+        let submitted = self.latest_act(job, &[ActKind::Register, ActKind::Deploy, ActKind::Scale]);
+        deployment["CreateIndex"].as_u64().is_some_and(|created| created > submitted)
+            && matches!(text(&deployment, "Status"), "successful" | "failed")
+    }
+
+    fn is_drained(&self, node: &str) -> bool {
+        let row = &self.nodes[node];
+        row["ModifyIndex"].as_u64().unwrap() > self.latest_act(node, &[ActKind::Drain])
+            && row["Drain"] == false
+            && self.clients[node].allocations.values().all(Allocation::is_over)
+    }
+
+    fn pass_second(&mut self) {
+        thread::sleep(Duration::from_secs(1).saturating_sub(self.second_began.elapsed()));
+        self.second_began = Instant::now();
+        self.watch_nodes();
+        self.advance_allocations();
+        self.watch_allocations();
+        self.clients.values_mut().for_each(Client::report_changes);
+        self.finish_maintenance();
+    }
+
+    fn watch_nodes(&mut self) {
+        let Value::Array(rows) = self.server.get("nodes").body else { panic!("the API lists no nodes") };
+        for row in rows {
+            let name = text(&row, "Name").to_owned();
+            if row["Status"] == "down" && self.nodes.get(&name).is_some_and(|known| known["Status"] != "down") {
+                let is_planned = !self.clients[&name].is_connected();
+                assert!(is_planned, "{name} missed its heartbeats; the machine is too busy for this seed");
+                self.note_missed_heartbeat(&name, row["ModifyIndex"].as_u64().unwrap());
+            }
+            self.nodes.insert(name, row);
+        }
+    }
+
+    fn advance_allocations(&mut self) {
+        for client in self.clients.values_mut() {
+            for allocation in client.allocations.values_mut() {
+                let harm = self.jobs[&allocation.job].harm.as_ref();
+                let was_hit = allocation.advance(|task| {
+                    let harm = harm?;
+                    let is_exposed = match &harm.exposure {
+                        Exposure::Always => true,
+                        Exposure::WhileActive => self.active_faults.contains(&harm.fault),
+                        Exposure::WithChange(change) => change.is_in(task),
+                        Exposure::OnFaultyNode => client.plan.is_faulty,
+                    };
+                    is_exposed.then_some(&harm.failure)
+                });
+                if let Some(harm) = harm.filter(|_| was_hit) {
+                    let (object, allocation) = (allocation.job.clone(), Some(allocation.id.clone()));
+                    self.truth.note_hit(harm.fault, Hit { object, allocation, after: self.index });
+                }
+            }
+        }
+    }
+
+    /// Starts, updates and stops allocations as the server wants.
+    fn watch_allocations(&mut self) {
+        let response = self.server.get("allocations?namespace=*&task_states=false");
+        self.index = self.index.max(response.index.unwrap());
+        for row in response.body.as_array().unwrap() {
+            let Some(client) = self.clients.get_mut(text(row, "NodeName")).filter(|client| client.is_connected())
+            else {
+                continue;
+            };
+            let id = text(row, "ID");
+            let fetch = || self.server.get(&format!("allocation/{id}?namespace={}", text(row, "Namespace"))).body;
+            let allocation = client.allocations.entry(id.to_owned()).or_insert_with(|| {
+                let parent = text(row, "JobID").split('/').next().unwrap();
+                Allocation::new(&fetch(), &self.jobs[parent])
+            });
+            if row["DesiredStatus"] != "run" {
+                allocation.stop();
+            } else if row["JobVersion"] != allocation.job_version {
+                allocation.update_in_place(&fetch());
+            }
+        }
+    }
+}

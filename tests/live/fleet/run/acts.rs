@@ -1,0 +1,194 @@
+//! Performs the steps of the scripts, and notes the index and the sender of each act.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{Maintenance, Run};
+use crate::fleet::clients::{Allocation, Client};
+use crate::fleet::plan::{Action, SECOND, Step};
+use crate::fleet::truth::{Act, ActKind, FaultNumber, Hit};
+
+const DRAIN_DEADLINE: u64 = 12 * SECOND;
+
+/// More planned drains at once could leave a pool without a working node.
+const MAX_MAINTENANCE: usize = 2;
+
+/// Who performs an act, and for which fault.
+#[derive(Clone, Copy)]
+struct Actor<'a> {
+    sender: &'a str,
+    fault: Option<FaultNumber>,
+}
+
+impl Run {
+    pub(super) fn perform(&mut self, step: &Step) {
+        let actor = Actor { sender: &step.sender, fault: step.fault };
+        match &step.action {
+            Action::Register { job } => self.submit(actor, ActKind::Register, job),
+            Action::Deploy { job, change } => {
+                self.jobs.get_mut(job).unwrap().apply(change);
+                self.submit(actor, ActKind::Deploy, job);
+            }
+            Action::Scale { job, by } => self.scale(actor, job, *by),
+            Action::Stop { job } => {
+                let answer = self.send_about_job(actor, "DELETE", job, "", &Value::Null).unwrap();
+                self.note_request(actor, ActKind::Stop, job, &answer["JobModifyIndex"]);
+            }
+            Action::Dispatch { job } => {
+                let answer = self.send_about_job(actor, "POST", job, "/dispatch", &json!({})).unwrap();
+                self.note_request(actor, ActKind::Dispatch, job, &answer["JobCreateIndex"]);
+            }
+            Action::WriteVariable { job, restarts } => self.write_variable(actor, job, *restarts),
+            Action::Join(node) => {
+                let (client, index) = Client::join(node.clone(), self.server.ports);
+                self.clients.insert(node.name.clone(), client);
+                self.note(step.fault, ActKind::Join, &node.name, index);
+            }
+            Action::Upgrade { node, version } => {
+                let index = self.client(node).upgrade(version);
+                self.note(step.fault, ActKind::Upgrade, node, index);
+            }
+            Action::Drain { node } => self.drain(actor, node),
+            Action::MakeEligible { node } => self.make_eligible(actor, node),
+            Action::Purge { node } => {
+                let id = self.clients.remove(node).unwrap().id;
+                let answer = self.server.send(actor.sender, "POST", &format!("node/{id}/purge"), &Value::Null).unwrap();
+                self.note_request(actor, ActKind::Purge, node, &answer["NodeModifyIndex"]);
+            }
+            Action::SetConnected { nodes, is_connected } => {
+                nodes.iter().for_each(|node| self.client(node).set_connected(*is_connected));
+            }
+            Action::MaintainNodeOf { job } => self.begin_maintenance(actor, job),
+            Action::ChangeMetaOnNodeOf { job } => {
+                if let Some(node) = self.node_of(job, Client::is_connected) {
+                    let ticket = self.index.to_string();
+                    let index = self.client(&node).set_meta("inspection", &ticket);
+                    self.note(step.fault, ActKind::ChangeMeta, &node, index);
+                }
+            }
+            Action::Begin { crashes } => {
+                self.active_faults.extend(step.fault);
+                for job in crashes {
+                    for (allocation, seconds) in self.allocations_of(job).zip((1..).step_by(3)) {
+                        allocation.crash_in(seconds);
+                    }
+                }
+            }
+            Action::End => self.active_faults.retain(|fault| Some(*fault) != step.fault),
+            Action::Affect(objects) => {
+                for object in objects {
+                    let hit = Hit { object: object.clone(), allocation: None, after: self.index };
+                    self.truth.note_hit(step.fault.unwrap(), hit);
+                }
+            }
+            Action::Await(_) => {}
+        }
+    }
+
+    pub(super) fn note_missed_heartbeat(&mut self, node: &str, index: u64) {
+        self.note(self.truth.fault_of(node, index), ActKind::MissHeartbeat, node, index);
+    }
+
+    pub(super) fn finish_maintenance(&mut self) {
+        for Maintenance { node, sender } in std::mem::take(&mut self.maintenance) {
+            if self.is_drained(&node) {
+                self.make_eligible(Actor { sender: &sender, fault: None }, &node);
+            } else {
+                self.maintenance.push(Maintenance { node, sender });
+            }
+        }
+    }
+
+    fn begin_maintenance(&mut self, actor: Actor<'_>, job: &str) {
+        let is_free = |client: &Client| self.maintenance.iter().all(|other| other.node != client.plan.name);
+        let node = self.node_of(job, |client| client.plan.is_spare && is_free(client));
+        if let Some(node) = node.filter(|_| self.maintenance.len() < MAX_MAINTENANCE) {
+            self.drain(actor, &node);
+            self.maintenance.push(Maintenance { node, sender: actor.sender.to_owned() });
+        }
+    }
+
+    fn client(&mut self, node: &str) -> &mut Client {
+        self.clients.get_mut(node).unwrap()
+    }
+
+    fn node_of(&self, job: &str, is_suitable: impl Fn(&Client) -> bool) -> Option<String> {
+        let runs_job = |client: &Client| client.live_allocations().any(|allocation| allocation.job == job);
+        self.clients
+            .values()
+            .find(|client| is_suitable(client) && runs_job(client))
+            .map(|client| client.plan.name.clone())
+    }
+
+    fn allocations_of(&mut self, job: &str) -> impl Iterator<Item = &mut Allocation> {
+        let all = self.clients.values_mut().flat_map(|client| client.allocations.values_mut());
+        all.filter(move |allocation| allocation.job == job && !allocation.is_ending())
+    }
+
+    fn send_about_job(
+        &self,
+        actor: Actor<'_>,
+        method: &str,
+        job: &str,
+        verb: &str,
+        body: &Value,
+    ) -> Result<Value, String> {
+        self.server.send(actor.sender, method, &format!("job/{job}{verb}?namespace={}", self.jobs[job].namespace), body)
+    }
+
+    fn submit(&mut self, actor: Actor<'_>, kind: ActKind, job: &str) {
+        let answer = self.send_about_job(actor, "POST", job, "", &json!({"Job": self.jobs[job].spec})).unwrap();
+        self.note_request(actor, kind, job, &answer["JobModifyIndex"]);
+    }
+
+    fn scale(&mut self, actor: Actor<'_>, job: &str, by: i64) {
+        let count = self.jobs[job].spec["TaskGroups"][0]["Count"].as_i64().unwrap() + by;
+        let request = json!({"Count": count.max(1), "Target": {"Group": "main"}, "Message": "the load changed"});
+        match self.send_about_job(actor, "POST", job, "/scale", &request) {
+            Ok(answer) => {
+                self.jobs.get_mut(job).unwrap().group()["Count"] = request["Count"].clone();
+                self.note_request(actor, ActKind::Scale, job, &answer["JobModifyIndex"]);
+            }
+            Err(refusal) => assert!(refusal.contains("active deployment"), "{refusal}"),
+        }
+    }
+
+    fn write_variable(&mut self, actor: Actor<'_>, job: &str, restarts: bool) {
+        let (variable, namespace) = (self.jobs[job].variable(restarts), &self.jobs[job].namespace);
+        let body = json!({"Items": {"value": self.truth.acts.len().to_string()}});
+        let answer = self.server.send(actor.sender, "PUT", &format!("var/{variable}?namespace={namespace}"), &body);
+        self.note_request(actor, ActKind::WriteVariable, &variable, &answer.unwrap()["ModifyIndex"]);
+        if restarts {
+            self.allocations_of(job).for_each(Allocation::restart_for_template);
+        }
+    }
+
+    fn drain(&mut self, actor: Actor<'_>, node: &str) {
+        let client = &self.clients[node];
+        let displaced = client.live_allocations().map(|allocation| allocation.job.clone()).collect();
+        let request = json!({"DrainSpec": {"Deadline": DRAIN_DEADLINE}});
+        let answer = self.server.send(actor.sender, "POST", &format!("node/{}/drain", client.id), &request).unwrap();
+        self.note_request(actor, ActKind::Drain, node, &answer["NodeModifyIndex"]).displaced = displaced;
+    }
+
+    fn make_eligible(&mut self, actor: Actor<'_>, node: &str) {
+        let path = format!("node/{}/eligibility", self.clients[node].id);
+        let answer = self.server.send(actor.sender, "POST", &path, &json!({"Eligibility": "eligible"})).unwrap();
+        self.note_request(actor, ActKind::MakeEligible, node, &answer["Index"]);
+    }
+
+    fn note_request(&mut self, actor: Actor<'_>, kind: ActKind, object: &str, index: &Value) -> &mut Act {
+        let act = self.note(actor.fault, kind, object, index.as_u64().unwrap_or_default());
+        act.sender = Some(actor.sender.to_owned());
+        act
+    }
+
+    fn note(&mut self, fault: Option<FaultNumber>, kind: ActKind, object: &str, index: u64) -> &mut Act {
+        assert_ne!(index, 0, "{kind:?} of {object} has no index");
+        self.index = self.index.max(index);
+        let (object, displaced) = (object.to_owned(), BTreeSet::new());
+        self.truth.acts.push(Act { index, kind, sender: None, object, displaced, fault });
+        self.truth.acts.last_mut().unwrap()
+    }
+}

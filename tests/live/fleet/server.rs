@@ -1,0 +1,95 @@
+//! A real server without a client of its own, and the tokens that act on it.
+
+use std::collections::HashMap;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::agent::{eventually, has_active_key, stdout_of, text};
+use crate::http::{self, Response};
+use crate::process::{AgentProcess, Ports, Role, Settings};
+
+pub const VERSION: &str = "1.11.3";
+
+const POLICY: &str = r#"
+namespace "*" {
+  policy = "write"
+  variables {
+    path "*" { capabilities = ["write", "read", "list"] }
+  }
+}
+node { policy = "write" }
+"#;
+
+/// The log stays whole, so that every moment can be judged. All clients share one address.
+fn settings(heartbeat_grace: u32) -> String {
+    format!(
+        r#"log_level = "warn"
+limits {{
+  rpc_max_conns_per_client = 0
+}}
+server {{
+  num_schedulers          = 1
+  raft_snapshot_threshold = 100000
+  raft_trailing_logs      = 100000
+  min_heartbeat_ttl       = "2s"
+  heartbeat_grace         = "{heartbeat_grace}s"
+}}"#
+    )
+}
+
+pub struct Server {
+    pub ports: Ports,
+    root: String,
+    /// The secrets of the tokens, by name.
+    tokens: HashMap<String, String>,
+    process: AgentProcess,
+    dir: TempDir,
+}
+
+impl Server {
+    /// A node is down after it has been silent for a little more than `heartbeat_grace` seconds.
+    pub fn start(heartbeat_grace: u32) -> Self {
+        let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
+        let more = &settings(heartbeat_grace);
+        let settings = Settings { version: VERSION, name: "fleet", role: Role::Server, ports, more };
+        let process = AgentProcess::spawn(&settings, &dir.path().join("data"));
+        let root = eventually(|| http::request(ports.http, "", "POST", "acl/bootstrap", &Value::Null).ok());
+        let root = text(&root.expect("no leader").body, "SecretID").to_owned();
+        let server = Server { ports, root, tokens: HashMap::new(), process, dir };
+        eventually(|| has_active_key(&server.get("operator/keyring/keys").body).then_some(())).expect("no keyring");
+        server.configure("acl/policy/operate", &json!({"Name": "operate", "Rules": POLICY}));
+        let preemption = json!({"SystemSchedulerEnabled": true, "ServiceSchedulerEnabled": true});
+        let scheduler = json!({"SchedulerAlgorithm": "spread", "PreemptionConfig": preemption});
+        server.configure("operator/scheduler/configuration", &scheduler);
+        server
+    }
+
+    pub fn add_token(&mut self, name: &str) {
+        let token = self.configure("acl/token", &json!({"Name": name, "Type": "client", "Policies": ["operate"]}));
+        self.tokens.insert(name.to_owned(), text(&token, "SecretID").to_owned());
+    }
+
+    /// Posts with the bootstrap token.
+    pub fn configure(&self, path: &str, body: &Value) -> Value {
+        let response = http::request(self.ports.http, &self.root, "POST", path, body);
+        response.unwrap_or_else(|error| panic!("POST {path}: {error}")).body
+    }
+
+    pub fn get(&self, path: &str) -> Response {
+        let request = || http::request(self.ports.http, &self.root, "GET", path, &Value::Null).ok();
+        eventually(request).unwrap_or_else(|| panic!("GET {path} fails"))
+    }
+
+    pub fn send(&self, sender: &str, method: &str, path: &str, body: &Value) -> Result<Value, String> {
+        http::request(self.ports.http, &self.tokens[sender], method, path, body).map(|response| response.body)
+    }
+
+    /// Ends the server, and copies its raft directory into `dir`.
+    pub fn save_log(self, dir: &Path) {
+        drop(self.process);
+        stdout_of(Command::new("cp").arg("-r").arg(self.dir.path().join("data/server/raft")).arg(dir));
+    }
+}

@@ -1,0 +1,134 @@
+//! What really happened in a run. The simulation writes it before raftscope sees the log.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+const FILE: &str = "truth.json";
+
+/// A position in [`Truth::faults`].
+pub type FaultNumber = usize;
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct Truth {
+    pub faults: Vec<Fault>,
+    pub acts: Vec<Act>,
+    /// The indexes at which `doctor` is asked. The last one is the end of the run.
+    pub moments: Vec<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum FaultKind {
+    BadDeploy,
+    BulkChange,
+    LateCrash,
+    ScaleIn,
+    ClientUpgrade,
+    BadNodeImage,
+    DispatchBurst,
+    PortTaken,
+    StopBurst,
+    Flapping,
+    BadVariable,
+    ExternalOutage,
+    Leak,
+    NeverWorked,
+}
+
+impl FaultKind {
+    pub const ALL: [FaultKind; 14] = [
+        FaultKind::BadDeploy,
+        FaultKind::BulkChange,
+        FaultKind::LateCrash,
+        FaultKind::ScaleIn,
+        FaultKind::ClientUpgrade,
+        FaultKind::BadNodeImage,
+        FaultKind::DispatchBurst,
+        FaultKind::PortTaken,
+        FaultKind::StopBurst,
+        FaultKind::Flapping,
+        FaultKind::BadVariable,
+        FaultKind::ExternalOutage,
+        FaultKind::Leak,
+        FaultKind::NeverWorked,
+    ];
+
+    /// False if the right answer is to name no act. A job's first registration does not count as a cause.
+    pub fn has_cause_in_log(self) -> bool {
+        !matches!(self, FaultKind::ExternalOutage | FaultKind::Leak | FaultKind::NeverWorked)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Fault {
+    pub kind: FaultKind,
+    /// A description for people.
+    pub story: String,
+    pub hits: Vec<Hit>,
+}
+
+/// The first harm that a fault did to an allocation, or to a job or node as a whole.
+#[derive(Serialize, Deserialize)]
+pub struct Hit {
+    /// The name of the job or node. No two objects of a fleet have the same name.
+    pub object: String,
+    pub allocation: Option<String>,
+    /// The log shows the harm only after this entry.
+    pub after: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub enum ActKind {
+    Register,
+    Deploy,
+    Scale,
+    Stop,
+    Dispatch,
+    WriteVariable,
+    Join,
+    Upgrade,
+    ChangeMeta,
+    Drain,
+    MakeEligible,
+    Purge,
+    MissHeartbeat,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Act {
+    pub index: u64,
+    pub kind: ActKind,
+    /// The name of the token. What a client or the server did has none.
+    pub sender: Option<String>,
+    pub object: String,
+    /// The jobs that had allocations on a drained node.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub displaced: BTreeSet<String>,
+    /// An innocent act is part of no fault.
+    pub fault: Option<FaultNumber>,
+}
+
+impl Truth {
+    pub fn read(dir: &Path) -> Self {
+        let path = dir.join(FILE);
+        serde_json::from_slice(&fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))).unwrap()
+    }
+
+    pub fn write(&self, dir: &Path) {
+        fs::write(dir.join(FILE), serde_json::to_vec_pretty(self).unwrap()).unwrap();
+    }
+
+    pub fn note_hit(&mut self, fault: FaultNumber, hit: Hit) {
+        let hits = &mut self.faults[fault].hits;
+        if !hits.iter().any(|known| known.object == hit.object && known.allocation == hit.allocation) {
+            hits.push(hit);
+        }
+    }
+
+    /// The fault that had hit a job or node before an entry. A plan exposes each object to at most one fault.
+    pub fn fault_of(&self, object: &str, before: u64) -> Option<FaultNumber> {
+        self.faults.iter().position(|fault| fault.hits.iter().any(|hit| hit.object == object && hit.after < before))
+    }
+}
