@@ -19,7 +19,9 @@ use rayon::prelude::*;
 use crate::seeds::{SeededTest, recording};
 use score::{Score, Verdict};
 
-const USUAL_SEED: u64 = 1;
+/// This seed has no flapping, so its clients may miss heartbeats for minutes on a busy machine.
+const USUAL_SEED: u64 = 4;
+
 const SIDE_BY_SIDE: usize = 5;
 
 /// Prints every verdict, and returns the recordings that failed.
@@ -41,4 +43,9 @@ fn blames_no_innocent_act() {
         SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
     let failed = test.run();
     assert!(failed.is_empty(), "doctor blames an innocent act or merges faults; the recordings are in {failed:#?}");
+}
+
+#[test]
+fn the_usual_seed_needs_no_punctual_heartbeats() {
+    assert!(!plan::Plan::new(USUAL_SEED).needs_missed_heartbeats());
 }

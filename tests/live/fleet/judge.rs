@@ -58,12 +58,21 @@ impl Moment<'_> {
         by_object.or_else(|| self.act_of(stage.cause.as_ref()?)?.fault)
     }
 
+    /// A problem that a planned drain explains belongs to no fault, even if a fault has hit its job before.
+    fn owner_of(&self, problem: &Problem) -> Option<FaultNumber> {
+        let stage = &problem.leading;
+        let is_planned = stage.cause.as_ref().is_some_and(|cause| {
+            self.is_direct_effect(cause, problem, stage) && self.act_of(cause).is_some_and(|act| act.fault.is_none())
+        });
+        self.fault_of(problem, stage).filter(|_| !is_planned)
+    }
+
     fn problems_in(&self, incident: &Incident) -> impl Iterator<Item = &Problem> {
         self.answer.problems.iter().filter(|problem| problem.incident == incident.id)
     }
 
     fn faults_in(&self, incident: &Incident) -> BTreeSet<FaultNumber> {
-        self.problems_in(incident).filter_map(|problem| self.fault_of(problem, &problem.leading)).collect()
+        self.problems_in(incident).filter_map(|problem| self.owner_of(problem)).collect()
     }
 
     fn blame(&self, fault: FaultNumber, cause: Option<&Cause>) -> Blame {
@@ -139,7 +148,7 @@ impl Moment<'_> {
 
     fn result_of(&self, number: FaultNumber) -> FaultResult {
         let fault = &self.truth.faults[number];
-        let is_own = |problem: &&Problem| self.fault_of(problem, &problem.leading) == Some(number);
+        let is_own = |problem: &&Problem| self.owner_of(problem) == Some(number);
         let mut problems: Vec<&Problem> = self.answer.problems.iter().filter(is_own).collect();
         let incidents = problems.iter().map(|problem| &problem.incident).collect::<BTreeSet<_>>().len();
         // The cause of a drained or dead node is obvious, and would hide whether its jobs get theirs.

@@ -208,6 +208,10 @@ impl Plan {
         }
         planner.plan
     }
+
+    pub fn needs_missed_heartbeats(&self) -> bool {
+        self.faults.iter().any(|fault| fault.kind == FaultKind::Flapping)
+    }
 }
 
 #[test]

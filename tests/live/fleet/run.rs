@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::clients::{Allocation, Client};
 use super::plan::{Action, Condition, Exposure, JobPlan, Plan, Step};
 use super::server::Server;
-use super::truth::{ActKind, FaultKind, FaultNumber, Hit, Truth};
+use super::truth::{ActKind, FaultNumber, Hit, Truth};
 use crate::agent::text;
 
 // All these times are in seconds.
@@ -85,8 +85,7 @@ pub fn record(seed: u64, dir: &Path) {
 impl Run {
     /// Returns when all jobs that exist from the start work.
     fn start(plan: Plan) -> Self {
-        let flaps = plan.faults.iter().any(|fault| fault.kind == FaultKind::Flapping);
-        let mut server = Server::start(if flaps { FLAPPING_GRACE } else { USUAL_GRACE });
+        let mut server = Server::start(if plan.needs_missed_heartbeats() { FLAPPING_GRACE } else { USUAL_GRACE });
         plan.senders.iter().for_each(|name| server.add_token(name));
         for name in &plan.namespaces {
             server.configure("namespace", &json!({"Name": name}));

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::planner::DEFAULT_POOL;
 use super::scene::Decoy::*;
 use super::scene::Scene;
-use super::{Action, Condition, Exposure, Failure};
+use super::{Action, Condition, Exposure, Failure, NodePlan};
 use crate::fleet::server::VERSION;
 
 const SETUP_ERRORS: [&str; 2] = [
@@ -38,7 +38,7 @@ fn bring_new_allocations(scene: &mut Scene<'_>, jobs: &[String]) {
 pub fn client_upgrade(scene: &mut Scene<'_>) -> String {
     let pool = scene.names.pools.draw();
     let old_version = scene.pick(&["1.9.7", "1.10.5", "1.11.1"]);
-    let set_version = |node: &mut super::NodePlan| drop(node.attributes.insert("nomad.version", old_version.into()));
+    let set_version = |node: &mut NodePlan| node.attributes.extend([("nomad.version", old_version.to_owned())]);
     let upgraded = scene.add_nodes(&pool, 6, set_version);
     scene.add_nodes(&pool, 3, |node| {
         set_version(node);
