@@ -84,8 +84,11 @@ fn a_ledger_has_the_operations_of_its_log() {
 #[test]
 fn a_reports_timeline_has_one_line_for_an_operation() {
     let log = fixture("client-upgrade/raft.tar.zst");
+    let folder = tempfile::tempdir().unwrap();
     for format in ["markdown", "html"] {
-        let page = run(&["report", "--format", format, &log]).stdout;
+        let file = folder.path().join(format).display().to_string();
+        run(&["report", "--format", format, "--output", &file, &log]);
+        let page = std::fs::read_to_string(&file).unwrap();
         assert!(page.contains(" 1.11.3: app-001, app-002, app-003, app-004, app-005 and 19 more"), "{format}");
     }
     let page = run(&["report", "--format", "markdown", &fixture("mass-stop/raft.tar.zst")]).stdout;
