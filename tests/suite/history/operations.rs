@@ -93,5 +93,6 @@ fn a_reports_timeline_has_one_line_for_an_operation() {
     }
     let page = run(&["report", "--format", "markdown", &fixture("mass-stop/raft.tar.zst")]).stdout;
     let timeline = page.split("## Timeline").nth(1).unwrap().split("\n## ").next().unwrap();
-    assert_eq!(timeline.matches("cleanup-script").count(), 1, "{timeline}");
+    assert_eq!(timeline.matches("cleanup-script stopped").count(), 1, "{timeline}");
+    assert!(!timeline.contains("cleanup-script: "), "{timeline}");
 }
