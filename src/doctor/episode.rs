@@ -131,6 +131,12 @@ impl Episode {
         self.stages.iter().filter(|stage| stage.until.is_none())
     }
 
+    /// Whether the problem says how many nodes have a trait.
+    pub fn counts_nodes(&self) -> bool {
+        let mut places = self.current().filter_map(|stage| stage.latest.problem.links.place.as_ref());
+        places.any(|place| !place.traits.is_empty())
+    }
+
     /// The checks that find their symptoms now.
     pub fn checks(&self) -> impl Iterator<Item = CheckId> {
         self.current().map(Stage::check)
@@ -219,6 +225,7 @@ impl Episode {
             (problem.check, problem.links.error) = (known.check.clone(), known.links.error.clone());
             (problem.cause, problem.links.external) = (known.cause.clone(), known.links.external);
             problem.outside_log = known.links.external.filter(|_| known.cause.is_none());
+            problem.links.place.clone_from(&known.links.place);
         }
         if self.outages.is_some() && self.was_error() {
             problem.severity = ProblemSeverity::Error;

@@ -339,7 +339,8 @@ impl Episodes {
             let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
             let is_affected = |(_, episode): &(&EpisodeKey, &Episode)| {
                 episode.checks().any(|check| check.info().quotes_nodes)
-                    || (have_traits_changed && matches!(episode.example, Some(CheckTarget::Node(_))))
+                    || (have_traits_changed
+                        && (matches!(episode.example, Some(CheckTarget::Node(_))) || episode.counts_nodes()))
             };
             quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
         }

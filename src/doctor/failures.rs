@@ -221,15 +221,15 @@ impl<'e> CheckedJob<'e> {
 
     pub fn error_of(&self, FailingTask { alloc, task, run }: FailingTask<'e>) -> SharedError {
         match run.message() {
-            Some(message) => self.telling_error(message, alloc, &task.name),
+            Some(message) => self.reported_error(message, alloc, &task.name),
             None => SharedError::common(&format!("a task {}", run.trouble.words())),
         }
     }
 
     /// An error that a client reported of this task.
-    pub fn telling_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
+    pub fn reported_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
         let (key, host) = (&self.row.key, self.cluster.host_of(alloc.row));
-        SharedError::telling(text, &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host])
+        SharedError::reported(text, &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host])
     }
 
     /// When the first of these tasks will be tried again, if none will be within a minute of its failure.

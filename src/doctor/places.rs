@@ -11,12 +11,20 @@ use crate::health::nodes::TrackedNode;
 
 impl ClusterView<'_> {
     pub(super) fn place_of_node(&self, node: &TrackedNode) -> Place {
+        let mut place = self.place_with_all_traits(node);
+        place.traits.retain(|shared| shared.nodes > 1);
+        place
+    }
+
+    /// Keeps even the traits that no other node has yet, because the node may be the first of many to be upgraded.
+    fn place_with_all_traits(&self, node: &TrackedNode) -> Place {
         let counted = node
             .traits
             .iter()
             .filter_map(|text| Some(NodeTrait { text: text.to_string(), nodes: *self.health.traits.get(text)? }));
         Place {
-            traits: counted.filter(|shared| shared.nodes > 1).collect(),
+            traits: counted.collect(),
+            pool: Some(node.pool.to_string()),
             cluster_size: self.health.nodes.len(),
             ..Place::default()
         }
@@ -37,12 +45,15 @@ impl CheckedJob<'_> {
     /// `nodes` are those of the allocations that do not work.
     pub(super) fn place(&self, nodes: &BTreeSet<&Id>) -> Option<Place> {
         let known = &self.cluster.health.nodes;
-        let (first, others) = (*nodes.first()?, nodes.iter().skip(1));
-        let mut place = self.cluster.place_of_node(known.get(first)?);
+        let first = *nodes.first()?;
+        let mut place = self.cluster.place_with_all_traits(known.get(first)?);
         let has = |node: &Id, shared: &NodeTrait| {
             known.get(node).is_some_and(|node| node.traits.iter().any(|own| **own == shared.text))
         };
-        others.for_each(|node| place.traits.retain(|shared| has(node, shared)));
+        for node in nodes.iter().skip(1) {
+            place.traits.retain(|shared| has(node, shared));
+            place.pool.take_if(|pool| known.get(*node).is_some_and(|node| *node.pool != **pool));
+        }
         let unsteady = self.unsteady_on_nodes();
         // That an older version works says nothing about this one.
         let steady = self.tracked.allocs.groups.iter().map(|group| group.count.working).sum::<i64>()
@@ -66,6 +77,12 @@ impl CheckedJob<'_> {
             place.node = known.get(first).map(|node| node.name.clone());
             place.is_node_failing = self.cluster.is_failing(first);
         }
-        (place.node.is_some() || !place.traits.is_empty()).then_some(place)
+        if !place.traits.is_empty() {
+            place.nodes = nodes.iter().map(ToString::to_string).collect();
+        } else if place.node.is_none() {
+            // The size would only make a ledger store the problem again whenever a node joins.
+            place.cluster_size = 0;
+        }
+        Some(place)
     }
 }

@@ -27,7 +27,8 @@ pub struct DoctorReport {
     pub complete: bool,
     /// The moment that was diagnosed.
     pub at: Mark,
-    /// Open ones first: outages, other errors, warnings.
+    /// Open ones first: outages, other errors, errors of jobs that have never worked, and warnings. Within each of these
+    /// classes, the problems are in the order of their incidents.
     pub problems: Vec<Problem>,
     /// What is true of the job or node that was asked about, if it has no open problem.
     #[doc(hidden)]
@@ -77,10 +78,6 @@ impl DoctorReport {
             problem.measure(at);
             problem.suggest_commands(&path);
         }
-        problems.sort_by_cached_key(|p| {
-            let urgency = p.open.then_some((p.severity, !p.outage));
-            (!p.open, urgency, p.since.index, p.object_name(), p.check.clone())
-        });
         let incidents = incidents::find(&mut problems);
         let (summary, condition, healthy_since) = (None, None, None);
         DoctorReport { complete, at, problems, summary, condition, healthy_since, is_examined: true, incidents }
@@ -98,7 +95,7 @@ impl DoctorReport {
         self
     }
 
-    /// The open problems, or the resolved ones, by incident. Open incidents are ranked by what is down.
+    /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
         let mut members = self.by_incident(|problem| problem.open == open);
         let mut incidents =

@@ -118,7 +118,7 @@ impl AllocWait {
     pub fn error<'e>(&self, job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> SharedError {
         match self {
             AllocWait::Step { task, message } => {
-                job.telling_error(&format!("their last task event is {message}"), alloc, task)
+                job.reported_error(&format!("their last task event is {message}"), alloc, task)
             }
             AllocWait::Unreported { .. } => SharedError::common("the client has not reported"),
             _ => SharedError::common("a task has not started"),

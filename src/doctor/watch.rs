@@ -12,16 +12,17 @@ use std::time::Instant;
 
 use super::checks::wrong_count;
 use super::quiet::{QuietClock, QuietTime};
-use super::{Doctor, DoctorReport, Problem};
+use super::{Doctor, DoctorReport, Problem, incidents};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
+use crate::health::thresholds::DECISION_MEMORY;
 use crate::replay::Replay;
 use crate::types::Index;
 
 pub struct IncidentWatch {
     /// For suggested commands.
     path: PathBuf,
-    /// The ended problems of open incidents.
+    /// The ended problems of the incidents that are open, or that a later problem can still continue.
     earlier: BTreeMap<String, Problem>,
     /// The open problems of the last report.
     open: Vec<Problem>,
@@ -99,8 +100,12 @@ impl IncidentWatch {
         self.open.iter().for_each(|problem| _ = self.earlier.remove(&problem.id));
         let all = self.open.iter().chain(self.earlier.values()).cloned().collect();
         let report = DoctorReport::new(all, &[], now, replay.reached.is_sure() && doctor.is_complete(), &self.path);
-        let open: HashSet<_> = report.problems.iter().filter(|one| one.open).map(|one| &one.incident).collect();
-        let needed = report.problems.iter().filter(|problem| open.contains(&problem.incident));
+        let may_go_on = |problem: &&Problem| match problem.until {
+            None => problem.open,
+            Some(until) => incidents::can_be_continued(problem) && now.is_within(DECISION_MEMORY, until),
+        };
+        let unfinished: HashSet<_> = report.problems.iter().filter(may_go_on).map(|one| &one.incident).collect();
+        let needed = report.problems.iter().filter(|problem| unfinished.contains(&problem.incident));
         let needed: HashSet<_> = needed.map(|problem| &problem.id).collect();
         self.earlier.retain(|id, _| needed.contains(id));
         report.suggesting_backups(&replay.evidence)

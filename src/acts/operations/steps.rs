@@ -118,6 +118,12 @@ fn shared_change(change: &JobChange) -> Option<(SharedChange, Option<String>)> {
     })
 }
 
+impl SharedChange {
+    pub(crate) fn is_made_by(&self, change: &JobChange) -> bool {
+        shared_change(change).is_some_and(|(own, _)| own == *self)
+    }
+}
+
 /// The steps that an act on a node could be, the most significant first, unless the node is new.
 pub(super) fn of_node(action: &NodeAction, pool: Option<&str>) -> Vec<OperationStep> {
     let drain = |is_counted| {

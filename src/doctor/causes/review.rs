@@ -26,10 +26,10 @@ struct Correction {
 }
 
 pub fn review(problems: &mut [Problem]) {
-    let mut by_error = HashMap::<&str, Vec<(usize, &Problem)>>::default();
+    let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
         if let Some(error) = &problem.links.error {
-            by_error.entry(&error.pattern).or_default().push((position, problem));
+            by_error.entry(error.signature()).or_default().push((position, problem));
         }
     }
     let mut corrections = Vec::new();
@@ -106,7 +106,7 @@ fn corrected(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> O
                 .is_none_or(|cause| !cause.is_proven() && (cause.version.is_none() || has_worked(cause)))
             && other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node))
     };
-    let is_distinctive = problem.links.error.as_ref().is_some_and(|error| error.is_telling);
+    let is_distinctive = problem.links.error.as_ref().is_some_and(|error| error.is_distinctive);
     let is_witness =
         |other: &&&Problem| is_distinctive || (!other.never_worked && (shares_suspect(other) || is_beside(other)));
     let witnesses = HashSet::from_iter(others.iter().filter(is_witness).map(|other| (&other.namespace, &other.object)));

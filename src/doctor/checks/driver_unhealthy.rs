@@ -62,7 +62,7 @@ impl Check for DriverUnhealthy {
                 is_detected: driver.is_detected,
                 description: driver.description.clone(),
             }));
-            let error = SharedError::telling(&states.to_string(), &[&node.tracked.name]);
+            let error = SharedError::reported(&states.to_string(), &[&node.tracked.name]);
             Diagnosis::error(since, DriverUnhealthy { drivers: states, has_none })
                 .warning_if(!has_none && !drivers.iter().any(|driver| is_in_use(node, &driver.name)))
                 .with_error(error)

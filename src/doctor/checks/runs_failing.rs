@@ -26,7 +26,7 @@ impl Check for RunsFailing {
             let message = failure.and_then(|failure| failure.trouble.message());
             let symptom = RunsFailing { count: runs.count, outcome: last.end.outcome.clone() };
             let mut diagnosis = Diagnosis::error(runs.since, symptom)
-                .with_error(message.map(|text| SharedError::telling(text, &[&key.id, &last.group, task])))
+                .with_error(message.map(|text| SharedError::reported(text, &[&key.id, &last.group, task])))
                 .with_message(message)
                 .extent(runs.count)
                 .warning_if(runs.count == 1)

@@ -68,11 +68,13 @@ impl Check for TemplateWaiting {
                 }
                 None => MissingValue::Other(value.to_owned()),
             }));
-            let error = job.telling_error(&format!("a template is missing {missing}"), alloc, &task.name);
+            let error = job.reported_error(&format!("a template is missing {missing}"), alloc, &task.name);
+            let error = error.about(missing.to_string());
             Diagnosis::error(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
                 .because(move || of_template(job, alloc, task))
                 .with_message(message.as_deref())
                 .with_error(error)
+                .at(job.place(&waits.iter().map(|(alloc, ..)| &alloc.row.node_id).collect()))
                 .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
                 .next_why(&alloc.row.id)
         })

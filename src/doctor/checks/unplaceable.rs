@@ -62,7 +62,7 @@ impl Check for Unplaceable {
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
             let mut diagnosis = Diagnosis::error(unplaced.since, Unplaceable { obstacles })
                 .warning_if(is_queued)
-                .with_error(error.filter(|_| !is_queued))
+                .with_error(error.map(|error| SharedError { is_distinctive: !is_queued, ..error }))
                 .because(move || causes::placement::of(job, &first?, unplaced.since))
                 .in_eval(&eval.id);
             (diagnosis.needs, diagnosis.cause_scope.reason) = (needed, reason);

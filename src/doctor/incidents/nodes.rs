@@ -1,119 +1,189 @@
-//! Whether problems are confined to one node, or to nodes with a trait that healthy nodes lack.
+//! Decides whether problems are confined to one node, or to nodes with a trait that healthy nodes lack.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::objects;
-use crate::doctor::links::{NodeTrait, Place};
-use crate::doctor::{Problem, ProblemObject};
+use super::count_objects;
+use super::members::Member;
+use crate::doctor::checks::CheckId;
+use crate::doctor::links::Place;
+use crate::health::thresholds::JOINT_LOSS;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.
-const WITNESSES: usize = 3;
+const FEWEST_NODES: usize = 3;
 /// How likely it may be that failures on random nodes all have the trait.
-const CHANCE: f64 = 0.002;
+const MAX_CHANCE: f64 = 0.002;
 
 #[derive(Clone, Debug)]
 pub(super) enum SharedPlace {
     Node(String),
     Trait {
-        /// The first, and any other that exactly the same nodes have.
+        /// The first trait, and any other that the same number of nodes have.
         texts: Vec<String>,
-        /// How many nodes have it.
-        nodes: usize,
+        spread: TraitSpread,
     },
 }
 
-fn nodes_of<'p>(problems: &[&'p Problem]) -> BTreeSet<&'p String> {
-    problems.iter().flat_map(|problem| &problem.evidence.nodes).collect()
+/// How far some problems have spread among the nodes with one trait.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TraitSpread {
+    /// The nodes that have had one of the problems, as far as the problems show.
+    pub affected: usize,
+    /// The nodes with the trait. Their number grows during an upgrade, so this is the most that any problem has seen.
+    pub nodes: usize,
+    cluster_size: usize,
 }
 
-fn places<'p>(problems: &[&'p Problem]) -> Option<Vec<&'p Place>> {
-    problems.iter().map(|problem| problem.links.place.as_ref()).collect()
+impl TraitSpread {
+    fn of(members: &[&Member<'_>], text: &str) -> Self {
+        let affected = BTreeSet::from_iter(members.iter().flat_map(|member| member.nodes())).len();
+        let traits = places(members).flat_map(|place| &place.traits).filter(|own| own.text == text);
+        let nodes = traits.map(|own| own.nodes).fold(affected, usize::max);
+        let cluster_size = places(members).map(|place| place.cluster_size).max().unwrap_or_default();
+        TraitSpread { affected, nodes, cluster_size }
+    }
+
+    pub fn is_all(self) -> bool {
+        self.affected == self.nodes
+    }
+
+    fn is_nearly_all(self) -> bool {
+        self.is_all() || (self.affected >= FEWEST_NODES && 4 * self.affected >= 3 * self.nodes)
+    }
+
+    fn is_beyond_chance(self) -> bool {
+        let share = self.nodes as f64 / self.cluster_size.max(1) as f64;
+        self.affected >= FEWEST_NODES && share.powi(self.affected.try_into().unwrap_or(i32::MAX)) < MAX_CHANCE
+    }
 }
 
-/// Those that all have, the most telling first.
-fn common_traits<'p>(problems: &[&'p Problem]) -> Vec<&'p NodeTrait> {
-    let Some((first, others)) = places(problems).and_then(|places| Some((*places.first()?, places))) else {
-        return Vec::new();
+fn places<'p>(members: &[&Member<'p>]) -> impl Iterator<Item = &'p Place> {
+    members.iter().filter_map(|member| member.place())
+}
+
+/// Returns the traits that all members have, in the order of the first.
+fn common_traits<'p>(members: &[&Member<'p>]) -> Vec<&'p str> {
+    let texts = |member: &Member<'p>| member.place().into_iter().flat_map(|place| &place.traits).map(|own| &*own.text);
+    let Some((first, others)) = members.split_first() else { return Vec::new() };
+    texts(first).filter(|text| others.iter().all(|other| texts(other).any(|own| own == *text))).collect()
+}
+
+fn common_node<'p>(members: &[&Member<'p>]) -> Option<&'p str> {
+    let node = |member: &Member<'p>| member.place()?.node.as_deref();
+    node(members.first()?).filter(|first| members.iter().all(|member| node(member) == Some(first)))
+}
+
+/// Counts the jobs that work on other nodes.
+fn count_working_elsewhere(members: &[&Member<'_>]) -> usize {
+    let working = members.iter().filter(|member| member.place().is_some_and(|place| place.works_elsewhere));
+    count_objects(&Vec::from_iter(working.copied()))
+}
+
+/// In a small cluster, unrelated jobs often fail on one node, so that alone does not blame the node.
+fn is_node_at_fault(members: &[&Member<'_>]) -> bool {
+    count_working_elsewhere(members) >= 2
+        || (count_objects(members) > 2 && places(members).any(|place| place.is_node_failing && place.cluster_size > 1))
+}
+
+fn is_trait_at_fault(members: &[&Member<'_>], spread: TraitSpread) -> bool {
+    if spread.affected < 2 {
+        return false;
+    }
+    if members.iter().all(|member| member.is_node()) {
+        // Nodes of some classes vanish one by one in the normal course of things, but they do not flap.
+        let flapping = members.iter().filter(|member| member.check == Some(CheckId::NodeFlapping)).count();
+        return spread.is_nearly_all() || (flapping > 1 && spread.is_beyond_chance());
+    }
+    let has_contrast = match count_working_elsewhere(members) {
+        0 => false,
+        1 => spread.affected >= FEWEST_NODES,
+        _ => true,
     };
-    first
-        .traits
-        .iter()
-        .filter(|shared| others.iter().all(|place| place.traits.iter().any(|own| own.text == shared.text)))
-        .collect()
+    has_contrast && spread.nodes < spread.cluster_size && (spread.is_nearly_all() || spread.is_beyond_chance())
 }
 
-fn common_node<'p>(problems: &[&'p Problem]) -> Option<&'p String> {
-    let places = places(problems)?;
-    places.first()?.node.as_ref().filter(|node| places.iter().all(|place| place.node.as_ref() == Some(node)))
-}
-
-/// How many of the jobs work on other nodes.
-fn witnesses(problems: &[&Problem]) -> usize {
-    objects(problems.iter().filter(|problem| problem.links.place.as_ref().is_some_and(|place| place.works_elsewhere)))
-        .len()
-}
-
-/// In a small cluster, unrelated jobs often fail on one node.
-fn is_node_at_fault(problems: &[&Problem]) -> bool {
-    let is_failing = |place: &&Place| place.is_node_failing && place.cluster_size > 1;
-    witnesses(problems) >= 2
-        || (objects(problems).len() > 2 && places(problems).is_some_and(|places| places.iter().any(is_failing)))
-}
-
-fn is_trait_at_fault(problems: &[&Problem], shared: &NodeTrait) -> bool {
-    let (affected, size) =
-        (nodes_of(problems).len(), places(problems).and_then(|places| Some(places.first()?.cluster_size)).unwrap_or(0));
-    let is_nearly_all = affected >= shared.nodes || (affected >= WITNESSES && 4 * affected >= 3 * shared.nodes);
-    if problems.iter().all(|problem| problem.object_kind == ProblemObject::Node) {
-        return affected > 1 && is_nearly_all;
+/// Returns the place that all these problems share, if the evidence blames it.
+pub(super) fn shared(members: &[&Member<'_>]) -> Option<SharedPlace> {
+    if let Some(node) = common_node(members).filter(|_| places(members).any(|place| place.cluster_size > 1)) {
+        return Some(SharedPlace::Node(node.to_owned()));
     }
-    let chance = (shared.nodes as f64 / size.max(1) as f64).powi(affected.try_into().unwrap_or(i32::MAX));
-    affected > 1
-        && shared.nodes < size
-        && (witnesses(problems) >= 2 || (witnesses(problems) == 1 && affected >= WITNESSES))
-        && (is_nearly_all || (affected >= WITNESSES && chance < CHANCE))
+    let mut traits =
+        Vec::from_iter(common_traits(members).into_iter().map(|text| (text, TraitSpread::of(members, text))));
+    traits.retain(|(_, spread)| is_trait_at_fault(members, *spread));
+    let spread = traits.iter().map(|(_, spread)| *spread).min_by_key(|spread| spread.nodes)?;
+    let texts = traits.iter().filter(|(_, own)| own.nodes == spread.nodes).map(|(text, _)| (*text).to_owned());
+    Some(SharedPlace::Trait { texts: texts.collect(), spread })
 }
 
-/// What all these problems share, if the evidence blames it.
-pub(super) fn shared(problems: &[&Problem]) -> Option<SharedPlace> {
-    if let Some(node) = common_node(problems)
-        .filter(|_| places(problems).is_some_and(|places| places.iter().any(|place| place.cluster_size > 1)))
-    {
-        return Some(SharedPlace::Node(node.clone()));
-    }
-    let mut traits = common_traits(problems);
-    traits.retain(|shared| is_trait_at_fault(problems, shared));
-    let nodes = traits.iter().map(|shared| shared.nodes).min()?;
-    let texts = traits.iter().filter(|shared| shared.nodes == nodes).map(|shared| shared.text.clone());
-    Some(SharedPlace::Trait { texts: texts.collect(), nodes })
+/// A place at which several groups have their problems.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Candidate<'p> {
+    Trait(&'p str),
+    Node(&'p str),
 }
 
-/// The place that explains most of these units, each a list of problems, and which of them it explains.
-pub(super) fn best(units: &[Vec<&Problem>]) -> Option<(SharedPlace, Vec<bool>)> {
-    let (mut by_node, mut by_trait) =
-        (BTreeMap::<_, Vec<usize>>::new(), BTreeMap::<_, (&NodeTrait, Vec<usize>)>::new());
-    for (at, unit) in units.iter().enumerate() {
-        common_node(unit).into_iter().for_each(|node| by_node.entry(node).or_default().push(at));
-        common_traits(unit)
-            .into_iter()
-            .for_each(|shared| by_trait.entry(&shared.text).or_insert((shared, Vec::new())).1.push(at));
+/// Returns the places that explain several of these groups, each with the positions of its groups. A group is a list of
+/// problems, and goes to the best place that all of them share.
+pub(super) fn explain(groups: &[&[&Member<'_>]]) -> Vec<(SharedPlace, Vec<usize>)> {
+    let mut candidates = BTreeMap::<Candidate<'_>, Vec<usize>>::new();
+    for (position, group) in groups.iter().enumerate() {
+        let traits = common_traits(group).into_iter().map(Candidate::Trait);
+        for candidate in traits.chain(common_node(group).map(Candidate::Node)) {
+            candidates.entry(candidate).or_default().push(position);
+        }
     }
-    let problems =
-        |members: &[usize]| Vec::from_iter(members.iter().filter_map(|at| units.get(*at)).flatten().copied());
-    let is_several = |members: &[usize]| members.len() > 1 && objects(&problems(members)).len() > 1;
-    let traits = by_trait
-        .into_values()
-        .filter(|(shared, members)| is_several(members) && is_trait_at_fault(&problems(members), shared));
-    // A trait that no healthy node has comes before one that a few have.
-    let by_trait = traits
-        .max_by_key(|(shared, members)| (nodes_of(&problems(members)).len() >= shared.nodes, members.len()))
-        .map(|(_, members)| members);
-    let by_node = || {
-        by_node
-            .into_values()
-            .filter(|members| is_several(members) && is_node_at_fault(&problems(members)))
-            .max_by_key(Vec::len)
+    let mut candidates = Vec::from_iter(candidates);
+    candidates.retain(|(candidate, positions)| candidate.explains(groups, positions));
+    candidates.sort_by_cached_key(|(candidate, positions)| Reverse(candidate.merit(&members_at(groups, positions))));
+    let mut taken = BTreeSet::new();
+    let mut found = Vec::new();
+    for (candidate, mut positions) in candidates {
+        positions.retain(|position| !taken.contains(position));
+        let recent = without_old_losses(groups, &positions);
+        let chosen = [recent, positions].into_iter().find(|positions| candidate.explains(groups, positions));
+        if let Some(positions) = chosen
+            && let Some(place) = shared(&members_at(groups, &positions))
+        {
+            taken.extend(positions.iter().copied());
+            found.push((place, positions));
+        }
+    }
+    found
+}
+
+fn members_at<'m>(groups: &[&[&'m Member<'m>]], positions: &[usize]) -> Vec<&'m Member<'m>> {
+    positions.iter().filter_map(|position| groups.get(*position)).flat_map(|group| group.iter().copied()).collect()
+}
+
+/// Leaves out the nodes that were already dead when most of the others went silent. `positions` are in order of time.
+fn without_old_losses(groups: &[&[&Member<'_>]], positions: &[usize]) -> Vec<usize> {
+    let silence = |position: &usize| {
+        groups.get(*position)?.first().filter(|lead| lead.is_silence()).map(|lead| lead.problem.since)
     };
-    let members = by_trait.or_else(by_node)?;
-    Some((shared(&problems(&members))?, (0..units.len()).map(|at| members.binary_search(&at).is_ok()).collect()))
+    let is_one_wave = |a: &usize, b: &usize| silence(a).zip(silence(b)).is_none_or(|(a, b)| b.is_within(JOINT_LOSS, a));
+    let waves = positions.chunk_by(is_one_wave).skip_while(|wave| 2 * wave.len() <= positions.len());
+    waves.flatten().copied().collect()
+}
+
+impl Candidate<'_> {
+    fn explains(self, groups: &[&[&Member<'_>]], positions: &[usize]) -> bool {
+        let members = members_at(groups, positions);
+        positions.len() > 1
+            && count_objects(&members) > 1
+            && match self {
+                Candidate::Trait(text) => is_trait_at_fault(&members, TraitSpread::of(&members, text)),
+                Candidate::Node(_) => is_node_at_fault(&members),
+            }
+    }
+
+    /// The better place has the greater merit. A trait is better than a single node.
+    fn merit(self, members: &[&Member<'_>]) -> impl Ord + use<> {
+        let Candidate::Trait(text) = self else { return (false, false, members.len(), Reverse(0)) };
+        let spread = TraitSpread::of(members, text);
+        // Jobs fail for many reasons, so for them a trait that no healthy node has is best. But a datacenter that lost
+        // nearly all its nodes must not be taken apart into the racks that lost all of theirs.
+        let is_clear =
+            if members.iter().all(|member| member.is_node()) { spread.is_nearly_all() } else { spread.is_all() };
+        (true, is_clear, members.len(), Reverse(spread.nodes))
+    }
 }

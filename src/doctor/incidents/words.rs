@@ -1,217 +1,280 @@
-//! The sentence of an incident: what its problems share, and how much is down.
+//! The headline of an incident: what its problems share, and how much harm it does.
+//!
+//! Counts cover the whole incident. A problem can end without a recovery, as when a dead node is purged, so a headline
+//! says how many objects are still affected, and never that the others have recovered.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::SignedDuration;
+use foldhash::HashMap;
 
-use super::grouping::Bond;
+use super::group::{Commonality, Group};
+use super::harm::{self, JobHarm, shared_error};
+use super::members::Member;
 use super::nodes::{self, SharedPlace};
-use super::objects;
+use super::{count_objects, object_of};
+use crate::acts::job_name;
+use crate::acts::operations::OperationKind;
+use crate::doctor::cause::ChangedObject;
 use crate::doctor::checks::CheckId;
-use crate::doctor::{Problem, ProblemCause, ProblemObject};
+use crate::doctor::{Mark, ProblemCause, ProblemObject};
 use crate::health::thresholds::SUDDEN_LOSS;
 use crate::words::{Tense, counted, first_of, time_span};
 
-pub(super) struct Parts<'a> {
-    pub all: &'a [&'a Problem],
-    /// The open ones, or all if none is open. The most telling is first.
-    pub current: &'a [&'a Problem],
-    /// Those of them that have the bond.
-    pub leads: &'a [&'a Problem],
-    pub bond: &'a Bond,
+/// All that the headline of one incident is made from.
+pub(super) struct Story<'a> {
+    pub group: &'a Group<'a>,
+    /// The open problems, or all if none is open. The most prominent is first.
+    pub current: &'a [&'a Member<'a>],
+    /// The leading problems among `current`.
+    pub current_leads: &'a [&'a Member<'a>],
     pub cause: Option<&'a ProblemCause>,
-    /// No other open problem has the check of the leading ones.
-    pub is_alone: bool,
+    /// How many problems of each check are open in the whole cluster.
+    pub open_checks: &'a HashMap<&'a str, usize>,
 }
 
-pub(super) struct Wording {
+pub(super) struct Headline {
     pub text: String,
+    /// The objects that the text counts first.
     pub names: Vec<String>,
     pub names_cause: bool,
 }
 
-pub(super) fn of(parts: &Parts<'_>) -> Option<Wording> {
-    let first = *parts.leads.first().or(parts.current.first())?;
-    let tense = if first.open { Tense::Present } else { Tense::Past };
-    let names = |problems: &[&Problem]| Vec::from_iter(objects(problems).into_iter().map(|(_, name)| name));
-    if objects(parts.current).len() == 1 {
-        let first = *parts.current.first()?;
-        let shared = nodes::shared(&[first]).filter(|place| matches!(place, SharedPlace::Trait { .. }));
-        let place = shared.map(|place| format!("; {}", self::place(&place, &Parts { leads: &[first], ..*parts })));
-        return Some(Wording {
-            text: first.text.clone() + &place.unwrap_or_default(),
-            names: Vec::new(),
-            names_cause: false,
-        });
+impl<'a> Story<'a> {
+    pub fn headline(&self) -> Option<Headline> {
+        let first = *self.current.first()?;
+        if count_objects(self.current) == 1 {
+            return Some(self.of_one_object(first));
+        }
+        let lead = self.current_leads.first().copied().unwrap_or(first);
+        if !self.group.is_plain() && count_objects(&self.group.leads) > 1 {
+            return Some(self.of_many_objects(&self.group.leads));
+        }
+        if let Some(cause) = self.cause.filter(|cause| can_lead(cause, lead)) {
+            return Some(self.of_cause(cause));
+        }
+        let jobs = Vec::from_iter(self.group.leads.iter().copied().filter(|lead| lead.is_job()));
+        let has_operation = self.cause.is_some_and(|cause| cause.operation.is_some());
+        if count_objects(&jobs) > 1 && (lead.is_job() || has_operation) {
+            return Some(self.of_many_objects(&jobs));
+        }
+        let others = JobHarm::of(self.current.iter().filter(|job| object_of(job.problem) != object_of(lead.problem)));
+        let noun = if lead.is_job() { "other job" } else { "job" };
+        let text = lead.problem.text.clone() + &others.words(|count| counted(count, noun), self.tense());
+        Some(Headline { text, names: harm::names(self.current), names_cause: false })
     }
-    let count = objects(parts.leads).len();
-    let shared = match parts.bond {
-        Bond::Error(place) if count > 1 => {
-            error(parts, tense)
-                + &place.as_ref().map(|place| format!("; {}", self::place(place, parts))).unwrap_or_default()
+
+    fn tense(&self) -> Tense {
+        if self.current.iter().any(|member| member.problem.open) { Tense::Present } else { Tense::Past }
+    }
+
+    /// Counts the objects of one kind that led the incident, and whose problems have all ended while it goes on.
+    fn count_past(&self, kind: ProblemObject) -> usize {
+        let current = BTreeSet::from_iter(self.current.iter().map(|member| object_of(member.problem)));
+        let leads = self.group.leads.iter().map(|lead| object_of(lead.problem));
+        BTreeSet::from_iter(leads.filter(|object| object.0 == kind && !current.contains(object))).len()
+    }
+
+    /// `; 10 other jobs were affected earlier`.
+    fn earlier(&self, kind: ProblemObject) -> String {
+        match self.count_past(kind) {
+            0 => String::new(),
+            count => {
+                let others = counted(count, &format!("other {}", noun(kind)));
+                format!("; {others} {} affected earlier", harm::are(count, Tense::Past))
+            }
         }
-        Bond::Place(place) if count > 1 => {
-            let error =
-                first.links.error.as_ref().map(|error| format!("; for {}, {}", first.object_name(), error.text));
-            format!(
-                "{}{}: {}{}",
-                several(parts.leads, tense),
-                within(parts.leads),
-                self::place(place, parts),
-                error.unwrap_or_default()
-            )
+    }
+
+    fn of_one_object(&self, first: &Member<'_>) -> Headline {
+        let mut text = first.problem.text.clone();
+        if let Some(place @ SharedPlace::Trait { .. }) = nodes::shared(&[first]) {
+            text += &format!("; {}", self.place(&place, first));
         }
-        _ => {
-            let cause = parts.cause.filter(|cause| cause.through.is_none() && cause.version.is_none());
-            // What is wrong with a volume does not follow from its cause as plainly.
-            let cause = cause.filter(|_| ![ProblemObject::Volume, ProblemObject::Plugin].contains(&first.object_kind));
-            let text = format!(
-                "{}{}",
-                cause.map_or(&first.text, |cause| &cause.text),
-                impact(parts.current, cause.is_none().then_some(first), tense)
-            );
-            return Some(Wording { text, names: names(parts.current), names_cause: cause.is_some() });
+        text += &self.earlier(first.problem.object_kind);
+        Headline { text, names: Vec::new(), names_cause: false }
+    }
+
+    /// `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing running`.
+    fn of_cause(&self, cause: &ProblemCause) -> Headline {
+        let (jobs, others): (Vec<&Member<'_>>, Vec<_>) = self.current.iter().partition(|member| member.is_job());
+        let mut text = cause.text.clone();
+        if jobs.is_empty() {
+            // That the nodes of a wave of drains were draining goes without saying.
+            if self.tense() == Tense::Present {
+                text += &format!("; {}", several(&others, Tense::Present));
+            }
+            return Headline { text, names: harm::names(&others), names_cause: true };
         }
+        let were_all_changed = jobs.iter().all(|job| was_changed(job));
+        let subject = |count| if were_all_changed { format!("{count} of them") } else { counted(count, "job") };
+        text += &JobHarm::of(jobs.iter()).words(subject, self.tense());
+        text += &self.earlier(ProblemObject::Job);
+        let listed = if cause.operation.is_some() { &jobs } else { self.current };
+        Headline { text, names: harm::names(listed), names_cause: true }
+    }
+
+    /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
+    fn of_many_objects(&self, leads: &[&'a Member<'a>]) -> Headline {
+        let objects = BTreeSet::from_iter(leads.iter().map(|lead| object_of(lead.problem)));
+        // A drain gives way to ineligibility, so an object can remain with another problem than the one that led.
+        let mut remaining = BTreeMap::new();
+        for member in self.current_leads.iter().chain(self.current) {
+            remaining.entry(object_of(member.problem)).or_insert(*member);
+        }
+        let remaining =
+            Vec::from_iter(remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, one)| one));
+        let is_whole = remaining.len() == objects.len();
+        let (subjects, tense) = if is_whole { (&*remaining, self.tense()) } else { (leads, Tense::Past) };
+        let now = if is_whole { self.down_now(&remaining) } else { still_affected(&remaining) };
+        let mut text = self.commonality(subjects, tense, &now);
+        let jobs = JobHarm::of(self.current.iter());
+        if self.group.lead.is_job() || leads.iter().all(|lead| lead.is_job()) {
+            text += &jobs.words_after(remaining.len(), self.tense());
+        } else if !jobs.is_empty() {
+            text += &jobs.words(|count| counted(count, "job"), self.tense());
+        } else if self.were_allocations_replaced() {
+            text += "; their allocations were replaced";
+        }
+        let names = harm::names(if remaining.is_empty() { leads } else { &remaining });
+        Headline { text, names, names_cause: false }
+    }
+
+    /// ` (5 are down now)`, for nodes that are flapping.
+    fn down_now(&self, nodes: &[&Member<'_>]) -> String {
+        let down = self.current.iter().filter(|one| one.problem.open && one.check == Some(CheckId::NodeDown)).count();
+        match down > 0 && nodes.iter().any(|node| node.check == Some(CheckId::NodeFlapping)) {
+            true => format!(" ({down} {} down now)", harm::are(down, Tense::Present)),
+            false => String::new(),
+        }
+    }
+
+    fn were_allocations_replaced(&self) -> bool {
+        self.current.iter().all(|member| member.problem.open && member.check == Some(CheckId::NodeDown))
+            && self.group.members.iter().any(|member| member.is_job())
+    }
+
+    /// Counts the `subjects`, and says what they have in common. `now` follows the count, and says how they stand now.
+    fn commonality(&self, subjects: &[&Member<'_>], tense: Tense, now: &str) -> String {
+        let count = several(subjects, tense) + &sudden_loss(subjects) + now;
+        let example = self.current_leads.first().copied().unwrap_or(self.group.lead);
+        let error = || shared_error(&self.group.leads).map(|error| format!(": {error}")).unwrap_or_default();
+        match &self.group.commonality {
+            Commonality::Cause => count + &shared_error(subjects).map(|error| format!(": {error}")).unwrap_or_default(),
+            Commonality::Error(None) => count + &error(),
+            Commonality::Error(Some(place)) => format!("{count}{}; {}", error(), self.place(place, example)),
+            Commonality::Place(place) => {
+                let name = example.problem.object_name();
+                let error = example.error().map(|error| format!("; for {name}, {}", error.text)).unwrap_or_default();
+                format!("{count}: {}{error}", self.place(place, example))
+            }
+            Commonality::Onset if example.is_node() => count,
+            Commonality::Onset => {
+                let pool = example.place().and_then(|place| place.pool.as_deref());
+                let pool = pool.filter(|pool| !["", "default"].contains(pool)).map(|pool| format!(" in pool {pool}"));
+                let onsets = self.group.leads.iter().map(|lead| lead.first_failure().unwrap_or(lead.problem.since));
+                let jobs = counted(count_objects(subjects), "job");
+                format!("{jobs}{} began to fail{}{now}{}", pool.unwrap_or_default(), within(onsets), error())
+            }
+        }
+    }
+
+    fn place(&self, place: &SharedPlace, example: &Member<'_>) -> String {
+        let (traits, spread) = match place {
+            SharedPlace::Node(name) => return format!("only on node {name}"),
+            SharedPlace::Trait { texts, spread } => (first_of(texts, 3), *spread),
+        };
+        let (affected, nodes) = (spread.affected, spread.nodes);
+        match (example.is_job(), spread.is_all()) {
+            (true, true) => format!("only on the {nodes} nodes with {traits}"),
+            // A problem forgets the nodes of an attempt that Nomad has moved on from.
+            (true, false) => format!("only on the {nodes} nodes with {traits}, on at least {affected} of them"),
+            (false, true) if self.has_every_such_problem(example) => format!("every node with {traits}, and no other"),
+            (false, true) => format!("every node with {traits}"),
+            (false, false) => format!("{affected} of the {nodes} nodes with {traits}"),
+        }
+    }
+
+    /// Whether all leading nodes have an open problem like `example`, and no other node has.
+    fn has_every_such_problem(&self, example: &Member<'_>) -> bool {
+        let check = &*example.problem.check;
+        let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == check).count();
+        alike == count_objects(&self.group.leads) && self.open_checks.get(check) == Some(&alike)
+    }
+}
+
+/// Whether a headline may begin with this cause, which makes it the cause in every reader's mind.
+fn can_lead(cause: &ProblemCause, lead: &Member<'_>) -> bool {
+    // The symptom of one updated job, or of a volume, says more than the act does.
+    let is_plain_act = cause.through.is_none()
+        && cause.version.is_none()
+        && ![ProblemObject::Volume, ProblemObject::Plugin].contains(&lead.problem.object_kind);
+    cause.is_proven() && (cause.operation.is_some() || is_plain_act)
+}
+
+/// Whether the job is one of those that an operation updated or stopped.
+fn was_changed(job: &Member<'_>) -> bool {
+    let Some((operation, act)) = job.operation.zip(job.problem.cause.as_ref().and_then(|cause| cause.act.as_ref()))
+    else {
+        return false;
     };
-    let rest = if first.object_kind == ProblemObject::Job {
-        outages(parts.current, count, tense)
-    } else {
-        impact(parts.current, None, tense)
-    };
-    let has_recovered = rest.is_empty()
-        && first.check == CheckId::NodeDown.name()
-        && parts.all.iter().any(|problem| problem.object_kind == ProblemObject::Job);
-    let rest = if has_recovered && first.open { "; their allocations were replaced".to_owned() } else { rest };
-    Some(Wording { text: shared + &rest, names: names(parts.leads), names_cause: false })
+    matches!(operation.kind, OperationKind::JobChange { .. } | OperationKind::Stops { .. })
+        && matches!(&act.object, ChangedObject::Job(key) if job_name(key) == job.problem.object_name())
+}
+
+fn noun(kind: ProblemObject) -> &'static str {
+    match kind {
+        ProblemObject::Job => "job",
+        ProblemObject::Node => "node",
+        ProblemObject::Service => "service",
+        ProblemObject::Variable => "variable",
+        ProblemObject::Volume => "volume",
+        _ => "object",
+    }
 }
 
 /// `20 jobs cannot start`.
-fn several(leads: &[&Problem], tense: Tense) -> String {
-    let checks = BTreeSet::from_iter(leads.iter().map(|problem| &*problem.check));
-    let check = checks.first().filter(|_| checks.len() == 1).and_then(|name| CheckId::named(name));
-    let noun = match leads.first().map(|lead| lead.object_kind) {
-        Some(ProblemObject::Job) => "job",
-        Some(ProblemObject::Node) => "node",
-        Some(ProblemObject::Variable) => "variable",
-        _ => "object",
-    };
-    format!(
-        "{} {}",
-        counted(objects(leads).len(), noun),
-        check.and_then(|check| check.info().plural_words(tense)).unwrap_or(tense.pick("fail", "failed"))
-    )
-}
-
-fn error(parts: &Parts<'_>, tense: Tense) -> String {
-    let errors = Vec::from_iter(parts.leads.iter().filter_map(|lead| lead.links.error.as_ref()));
-    let text = errors
-        .first()
-        .map(|first| if errors.iter().all(|error| error.text == first.text) { &first.text } else { &first.pattern });
-    format!("{}: {}", several(parts.leads, tense), text.map_or("", String::as_str))
-}
-
-/// How soon after each other nodes failed, if that is soon.
-fn within(leads: &[&Problem]) -> String {
-    let starts = || leads.iter().map(|lead| lead.since).filter(|since| since.time.is_some());
-    let span = starts()
-        .max_by_key(|at| at.time)
-        .zip(starts().min_by_key(|at| at.time))
-        .and_then(|(last, first)| last.since(first));
-    let is_event = leads.iter().all(|lead| lead.check == CheckId::NodeDown.name());
-    span.filter(|span| is_event && SignedDuration::from_nanos(*span) < SUDDEN_LOSS)
-        .map(|span| format!(" within {}", if span <= 1_000_000_000 { "a second".to_owned() } else { time_span(span) }))
-        .unwrap_or_default()
-}
-
-fn place(place: &SharedPlace, parts: &Parts<'_>) -> String {
-    let (texts, nodes) = match place {
-        SharedPlace::Node(name) => return format!("only on node {name}"),
-        SharedPlace::Trait { texts, nodes } => (first_of(texts, 3), *nodes),
-    };
-    let affected = BTreeSet::from_iter(parts.leads.iter().flat_map(|lead| &lead.evidence.nodes)).len();
-    let on = if parts.leads.iter().any(|lead| lead.object_kind == ProblemObject::Job) { "only on " } else { "" };
-    match affected < nodes {
-        true => format!("{on}{affected} of the {nodes} nodes with {texts}"),
-        false if on.is_empty() => {
-            format!("every node with {texts}{}", if parts.is_alone { ", and no other" } else { "" })
+fn several(members: &[&Member<'_>], tense: Tense) -> String {
+    let count = count_objects(members);
+    let kinds = BTreeSet::from_iter(members.iter().map(|member| noun(member.problem.object_kind)));
+    let objects = counted(count, kinds.first().filter(|_| kinds.len() == 1).unwrap_or(&"object"));
+    let flapping = Vec::from_iter(members.iter().copied().filter(|one| one.check == Some(CheckId::NodeFlapping)));
+    match count_objects(&flapping) {
+        flapping if (1..count).contains(&flapping) && members.iter().all(|member| member.is_silence()) => {
+            format!("{objects} went down, {flapping} of them again and again")
         }
-        false => format!("only on the {nodes} nodes with {texts}"),
+        _ => format!("{objects} {}", harm::state(members, tense)),
     }
 }
 
-/// The names of the jobs that have these problems.
-struct AffectedJobs {
-    all: Vec<String>,
-    /// Those with an outage.
-    down: Vec<String>,
-}
-
-impl AffectedJobs {
-    fn of(problems: &[&Problem], except: Option<&Problem>) -> Self {
-        let is_other = |problem: &Problem| {
-            except
-                .is_none_or(|own| (own.object_kind, own.object_name()) != (problem.object_kind, problem.object_name()))
-        };
-        let jobs = || problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job && is_other(problem));
-        let [all, down] = [objects(jobs()), objects(jobs().filter(|problem| problem.outage))]
-            .map(|jobs| jobs.into_iter().map(|(_, name)| name).collect());
-        AffectedJobs { all, down }
-    }
-}
-
-/// `; 14 of them have nothing running`. The sentence has mentioned so many jobs.
-fn outages(problems: &[&Problem], mentioned: usize, tense: Tense) -> String {
-    let AffectedJobs { all, down } = AffectedJobs::of(problems, None);
-    let more = match all.len().saturating_sub(mentioned) {
-        0 => String::new(),
-        more => format!("; {more} more {} affected", are(more, tense)),
+/// ` (9 are still down)`.
+fn still_affected(remaining: &[&Member<'_>]) -> String {
+    let all_have = |check| remaining.iter().all(|member| member.check == Some(check));
+    let state = match remaining.len() {
+        0 => return " (none is still affected)".to_owned(),
+        _ if all_have(CheckId::NodeDown) => "down",
+        _ if all_have(CheckId::NodeFlapping) => "flapping",
+        _ => "affected",
     };
-    match down.len() {
-        0 => more,
-        down if down == all.len() => format!("{more}; none of them {} anything running", tense.has()),
-        down => format!("{more}; {down} of them {} nothing running", tense.have(down)),
+    format!(" ({} {} still {state})", remaining.len(), harm::are(remaining.len(), Tense::Present))
+}
+
+/// Says how quickly nodes went down, if that is what happened to them all.
+fn sudden_loss(members: &[&Member<'_>]) -> String {
+    match members.iter().all(|member| member.check == Some(CheckId::NodeDown)) {
+        true => within(members.iter().map(|member| member.problem.since)),
+        false => String::new(),
     }
 }
 
-/// `; 7 jobs are affected, and 1 has nothing running`. A few jobs are named.
-fn impact(problems: &[&Problem], mentioned: Option<&Problem>, tense: Tense) -> String {
-    const NAMED: usize = 3;
-    let AffectedJobs { mut all, down } = AffectedJobs::of(problems, mentioned);
-    let (jobs, nothing) = (all.len(), format!("{} nothing running", tense.have(down.len())));
-    if jobs <= NAMED {
-        all.retain(|job| !down.contains(job));
-        let affected = format!("{} affected", are(all.len(), tense));
-        let clauses = [(down, nothing), (all, affected)].into_iter().filter(|(names, _)| !names.is_empty());
-        return clauses.map(|(names, state)| format!("; {} {state}", joined(&names))).collect();
+/// ` within 10 s`, or nothing if these moments are far apart or have no times.
+fn within(moments: impl Iterator<Item = Mark>) -> String {
+    const SECOND: i64 = 1_000_000_000;
+    let Some(moments) = moments.map(|at| at.time.map(|_| at)).collect::<Option<Vec<_>>>() else { return String::new() };
+    let ends = moments.iter().min_by_key(|at| at.time).zip(moments.iter().max_by_key(|at| at.time));
+    match ends.filter(|(first, last)| last.is_within(SUDDEN_LOSS, **first)).and_then(|(first, last)| last.since(*first))
+    {
+        None => String::new(),
+        Some(..=SECOND) => " within a second".to_owned(),
+        Some(nanos) => format!(" within {}", time_span(nanos)),
     }
-    let noun =
-        if mentioned.is_some_and(|problem| problem.object_kind == ProblemObject::Job) { "other job" } else { "job" };
-    let first = problems
-        .iter()
-        .filter(|problem| problem.object_kind == ProblemObject::Job)
-        .min_by_key(|problem| problem.since.index);
-    let is_of_all =
-        |first: &&&Problem| objects(problems.iter().filter(|problem| problem.check == first.check)).len() == jobs;
-    let check = first.filter(is_of_all).and_then(|first| CheckId::named(&first.check));
-    let state = check
-        .and_then(|check| check.info().plural_words(tense))
-        .map_or_else(|| format!("{} affected", are(jobs, tense)), str::to_owned);
-    let affected = format!("; {} {state}", counted(jobs, noun));
-    match down.len() {
-        0 => affected,
-        down if down == jobs => format!("{affected}, and {nothing}"),
-        down => format!("{affected}, and {down} {nothing}"),
-    }
-}
-
-/// `a, b and c`.
-fn joined(names: &[String]) -> String {
-    match names.split_last() {
-        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
-        _ => names.concat(),
-    }
-}
-
-fn are(number: usize, tense: Tense) -> &'static str {
-    if number == 1 { tense.is() } else { tense.pick("are", "were") }
 }

@@ -181,10 +181,8 @@ impl Obstacles {
             .filter(|pool| !["", "default"].contains(&pool.as_str()) && !matches!(detail, Detail::EmptyPool(_)));
         let pool = pool.map(|pool| format!(" in node pool {pool}")).unwrap_or_default();
         let old = if self.later_acts.is_empty() { "" } else { ", but that reason is old" };
-        Some(SharedError::exact(&format!(
-            "{}{pool}{old}",
-            detail.added_to(obstacle.without_counts(Tense::Past), Tense::Past)
-        )))
+        let text = format!("{}{pool}{old}", detail.added_to(obstacle.without_counts(Tense::Past), Tense::Past));
+        Some(SharedError { is_shortage: matches!(obstacle, Obstacle::Exhausted { .. }), ..SharedError::exact(&text) })
     }
 }
 

@@ -8,15 +8,15 @@ use super::{DEPENDENCIES, NIGHT_1, report, says};
 use crate::support::cases::{self, read_text};
 use crate::support::commands::{fixture, run_to};
 
-fn list(value: &Value) -> &[Value] {
+pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()
 }
 
-fn texts(values: &Value) -> BTreeSet<&str> {
+pub(super) fn texts(values: &Value) -> BTreeSet<&str> {
     list(values).iter().map(|name| name.as_str().unwrap()).collect()
 }
 
-fn truth(folder: &str) -> Value {
+pub(super) fn truth(folder: &str) -> Value {
     serde_json::from_str(&read_text(&cases::fixture(folder).join("truth.json"))).unwrap()
 }
 
@@ -53,7 +53,7 @@ fn sixty_nodes_have_six() {
         "only on node worker-0023",
         "connection refused",
         "shared/postgres",
-        "pool = gpu",
+        "maintenance drained 4 nodes of pool gpu",
         "nomad.version = 1.10.5",
     ];
     assert_eq!(list(&report["incidents"]).len(), shared.len());

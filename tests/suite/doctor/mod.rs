@@ -4,6 +4,7 @@ mod causes;
 mod checks;
 mod command;
 mod coverage;
+mod fleets;
 mod incidents;
 mod long_night;
 mod nights;

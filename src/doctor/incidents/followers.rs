@@ -1,0 +1,125 @@
+//! Finds the problem that another one follows from, as a failed deployment follows from a crash loop, and a lost
+//! allocation from a dead node.
+
+use foldhash::HashMap;
+
+use super::members::{CauseKey, Member};
+use super::prominence;
+use crate::doctor::ProblemObject;
+use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
+use crate::health::thresholds::REPORT_DELAY;
+
+/// The search considers only this many of an object's latest problems.
+const MAX_CANDIDATES: usize = 64;
+/// Ends the search for the start of a chain, in case problems follow from each other in a circle.
+const MAX_CHAIN: usize = 64;
+
+/// Returns for each member the one at the start of its chain, which is the member itself if it follows from no other.
+pub(super) fn origins<'m>(members: &'m [Member<'m>]) -> Vec<&'m Member<'m>> {
+    let search = LeaderSearch::new(members);
+    let leaders = Vec::from_iter(members.iter().map(|member| search.leader(member)));
+    let origin = |member: &'m Member<'m>| {
+        let chain = std::iter::successors(Some(member), |member| *leaders.get(member.position)?);
+        chain.take(MAX_CHAIN).last().unwrap_or(member)
+    };
+    members.iter().map(origin).collect()
+}
+
+struct LeaderSearch<'m> {
+    /// The problems of each object, by start.
+    of_object: HashMap<(ProblemObject, String), Vec<&'m Member<'m>>>,
+    /// The problem of a dead node, by the missed heartbeat that is its cause.
+    dead_nodes: HashMap<CauseKey, &'m Member<'m>>,
+}
+
+impl<'m> LeaderSearch<'m> {
+    fn new(members: &'m [Member<'m>]) -> Self {
+        let mut search = LeaderSearch { of_object: HashMap::default(), dead_nodes: HashMap::default() };
+        for member in members {
+            let problem = member.problem;
+            search.of_object.entry((problem.object_kind, problem.object_name())).or_default().push(member);
+            if let (Some(CheckId::NodeDown), Some(cause), None) = (member.check, member.cause, member.operation) {
+                search.dead_nodes.insert(cause, member);
+            }
+        }
+        for list in search.of_object.values_mut() {
+            list.sort_by_key(|member| (member.problem.since.index, &member.problem.id));
+        }
+        search
+    }
+
+    fn leader(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+        self.provider(member)
+            .or_else(|| self.needed_object(member))
+            .or_else(|| self.own_fault(member))
+            .or_else(|| self.dead_node(member))
+    }
+
+    /// The problems of an object that overlap with `member` in time.
+    fn candidates(
+        &self,
+        member: &Member<'_>,
+        kind: ProblemObject,
+        name: String,
+    ) -> impl Iterator<Item = &'m Member<'m>> {
+        let list = self.of_object.get(&(kind, name)).map(Vec::as_slice).unwrap_or_default();
+        let begun = list.partition_point(|other| other.problem.since.index <= member.end());
+        list.iter().take(begun).rev().take(MAX_CANDIDATES).copied().filter(|other| member.overlaps(other))
+    }
+
+    /// The outage of the job that passed the effect on, such as that of a database.
+    fn provider(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+        let job = member.problem.cause.as_ref()?.through.clone()?;
+        self.candidates(member, ProblemObject::Job, job)
+            .filter(|other| member.problem.since.is_after(other.problem.since))
+            .filter(|other| other.cause.is_none() || other.cause == member.cause)
+            .min_by_key(|other| prominence(other.problem))
+    }
+
+    /// The problem of a node, a volume or the like that the object needs.
+    fn needed_object(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+        let problem = member.problem;
+        let needed = problem.links.needs.as_ref().filter(|_| member.explanation.is_none())?;
+        let blocks = |check: CheckId| check.info().blocks_others || check.info().role != CheckRole::Other;
+        self.candidates(member, needed.kind, needed.name.clone())
+            .filter(|other| other.check.is_some_and(blocks))
+            .filter(|other| !problem.never_worked || !other.problem.since.is_after(problem.since))
+            .min_by_key(|other| prominence(other.problem))
+    }
+
+    /// A problem of the same object that is closer to the fault.
+    fn own_fault(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+        let has_same_cause = |other: &Member<'_>| member.cause.is_some() && member.cause == other.cause;
+        self.candidates(member, member.problem.object_kind, member.problem.object_name())
+            .filter(|other| other.rank < member.rank && (has_same_cause(other) || results_from(member, other)))
+            .min_by_key(|other| {
+                (!has_same_cause(other), !has_same_error(member, other), !other.problem.open, prominence(other.problem))
+            })
+    }
+
+    /// The node whose silence is the cause. Through it, the jobs that a flapping node hurts reach that node's incident.
+    fn dead_node(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+        let node = *self.dead_nodes.get(&member.explanation?)?;
+        (!member.is_node() && member.overlaps(node)).then_some(node)
+    }
+}
+
+fn has_same_error(a: &Member<'_>, b: &Member<'_>) -> bool {
+    a.error().zip(b.error()).is_some_and(|(a, b)| a.signature() == b.signature())
+}
+
+/// Both are problems of one object, and `other` has the earlier rank.
+fn results_from(member: &Member<'_>, other: &Member<'_>) -> bool {
+    let (problem, fault) = (member.problem, other.problem);
+    let was_there = (fault.since.index..=other.end()).contains(&problem.since.index)
+        || fault.since.elapsed(problem.since).is_some_and(|delay| !delay.is_negative() && delay < REPORT_DELAY);
+    match member.rank {
+        // Each time that a node goes down has a cause of its own.
+        _ if member.is_node() => other.check == Some(CheckId::NodeFlapping),
+        _ if member.explanation.is_some() => false,
+        CheckRank::SideEffect => true,
+        _ if member.error().is_some() && other.error().is_some() => has_same_error(member, other),
+        CheckRank::Result => was_there && (fault.outage || fault.severity <= problem.severity),
+        CheckRank::Fault | CheckRank::Stage => false,
+    }
+}

@@ -1,0 +1,125 @@
+//! The part of a headline that says what has happened to the jobs of an incident.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::members::Member;
+use super::{count_objects, object_of};
+use crate::words::Tense;
+
+/// A headline names this many jobs, and counts them if there are more.
+const MAX_NAMED: usize = 3;
+
+pub(super) struct JobHarm<'m> {
+    /// The most prominent problem of each job.
+    jobs: Vec<&'m Member<'m>>,
+    /// The names of the jobs that have nothing running.
+    down: Vec<String>,
+    /// One of those jobs has allocations that run between two crashes.
+    is_some_unsteady: bool,
+}
+
+impl<'m> JobHarm<'m> {
+    /// The `members` are in order of prominence. Those that are not about jobs are ignored.
+    pub fn of<'a>(members: impl Iterator<Item = &'a &'m Member<'m>>) -> Self
+    where
+        'm: 'a,
+    {
+        let mut jobs = BTreeMap::new();
+        let mut down = Vec::new();
+        for member in members.copied().filter(|member| member.is_job()) {
+            jobs.entry(object_of(member.problem)).or_insert(member);
+            down.extend(member.problem.outage.then_some(member));
+        }
+        let is_some_unsteady = down.iter().any(|job| runs_between_crashes(job));
+        JobHarm { jobs: jobs.into_values().collect(), down: names(&down), is_some_unsteady }
+    }
+
+    fn running(&self) -> &'static str {
+        if self.is_some_unsteady { "running steadily" } else { "running" }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.jobs.is_empty()
+    }
+
+    /// `; 7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
+    pub fn words(&self, subject: impl Fn(usize) -> String, tense: Tense) -> String {
+        let nothing = format!("{} nothing {}", tense.have(self.down.len()), self.running());
+        if self.jobs.len() <= MAX_NAMED {
+            let mut others = names(&self.jobs);
+            others.retain(|job| !self.down.contains(job));
+            let affected = format!("{} affected", are(others.len(), tense));
+            let clauses = [(&self.down, nothing), (&others, affected)].into_iter().filter(|(jobs, _)| !jobs.is_empty());
+            return clauses.map(|(jobs, state)| format!("; {} {state}", joined(jobs))).collect();
+        }
+        let affected = format!("; {} {}", subject(self.jobs.len()), state(&self.jobs, tense));
+        match self.down.len() {
+            0 => affected,
+            down if down == self.jobs.len() => format!("{affected}, and {nothing}"),
+            down => format!("{affected}, and {down} {nothing}"),
+        }
+    }
+
+    /// `; 14 of them have nothing running`, for a sentence that has already counted `mentioned` of the jobs.
+    pub fn words_after(&self, mentioned: usize, tense: Tense) -> String {
+        let more = match self.jobs.len().saturating_sub(mentioned) {
+            0 => String::new(),
+            more => format!("; {more} more {} affected", are(more, tense)),
+        };
+        let running = self.running();
+        match self.down.len() {
+            0 => more,
+            down if more.is_empty() && down == self.jobs.len() && down > 1 => {
+                format!("; none of them {} anything {running}", tense.has())
+            }
+            down if more.is_empty() => format!("; {down} of them {} nothing {running}", tense.have(down)),
+            down => format!("{more}; {down} in all {} nothing {running}", tense.have(down)),
+        }
+    }
+}
+
+fn runs_between_crashes(job: &Member<'_>) -> bool {
+    let supply = job.problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
+    job.first_failure().is_some() && supply.is_none_or(|supply| supply.running > 0)
+}
+
+/// Returns the most precise phrase that is true of all these problems, such as `are crash-looping`.
+pub(super) fn state(members: &[&Member<'_>], tense: Tense) -> String {
+    let count = count_objects(members);
+    let check = members.first().and_then(|first| first.check);
+    let check = check.filter(|check| count > 1 && members.iter().all(|member| member.check == Some(*check)));
+    let fails = |member: &&Member<'_>| member.first_failure().is_some() && member.error().is_some();
+    match check.and_then(|check| check.info().plural_words(tense)) {
+        Some(phrase) => phrase.to_owned(),
+        None if count > 1 && members.iter().all(fails) => tense.pick("fail", "failed").to_owned(),
+        None => format!("{} affected", are(count, tense)),
+    }
+}
+
+/// Returns the error of all these problems, with `…` for the words in which they differ.
+pub(super) fn shared_error<'p>(members: &[&Member<'p>]) -> Option<&'p str> {
+    let errors = members.iter().map(|member| member.error()).collect::<Option<Vec<_>>>()?;
+    let first = errors.first()?;
+    if errors.iter().all(|error| error.text == first.text) {
+        return Some(&first.text);
+    }
+    errors.iter().all(|error| error.pattern == first.pattern).then_some(&first.pattern)
+}
+
+/// Returns the name of each object once, sorted by kind and name.
+pub(super) fn names(members: &[&Member<'_>]) -> Vec<String> {
+    let objects = members.iter().map(|member| (member.problem.object_kind, member.problem.object_name()));
+    BTreeSet::from_iter(objects).into_iter().map(|(_, name)| name).collect()
+}
+
+/// `a, b and c`.
+fn joined(names: &[String]) -> String {
+    match names.split_last() {
+        Some((last, others @ [_, ..])) => format!("{} and {last}", others.join(", ")),
+        _ => names.concat(),
+    }
+}
+
+pub(super) fn are(number: usize, tense: Tense) -> &'static str {
+    if number == 1 { tense.is() } else { tense.pick("are", "were") }
+}

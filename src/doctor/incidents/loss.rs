@@ -1,0 +1,67 @@
+//! Ranks problems and incidents by how much has been lost.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use crate::doctor::{Problem, ProblemObject, ProblemSeverity};
+
+/// The worst sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum LossLevel {
+    /// A job that worked has nothing running.
+    Down,
+    /// Any other error of something that worked.
+    Degraded,
+    NeverWorked,
+    Warning,
+}
+
+/// The greatest loss sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Loss {
+    level: LossLevel,
+    jobs_down: Reverse<usize>,
+    missing_allocations: Reverse<i64>,
+    objects: Reverse<usize>,
+}
+
+impl LossLevel {
+    pub fn of(problem: &Problem) -> Self {
+        match problem.severity {
+            ProblemSeverity::Warning => LossLevel::Warning,
+            ProblemSeverity::Error if problem.never_worked => LossLevel::NeverWorked,
+            ProblemSeverity::Error if problem.outage => LossLevel::Down,
+            ProblemSeverity::Error => LossLevel::Degraded,
+        }
+    }
+}
+
+impl Loss {
+    /// Returns `None` if no problem is open. A job with several problems counts once.
+    pub fn of<'p>(problems: impl Iterator<Item = &'p Problem>) -> Option<Self> {
+        let mut objects = BTreeMap::new();
+        for problem in problems.filter(|problem| problem.open) {
+            let own = (LossLevel::of(problem), Reverse(missing_allocations(problem)));
+            let worst = objects.entry((problem.object_kind, &problem.namespace, &problem.object)).or_insert(own);
+            *worst = own.min(*worst);
+        }
+        let level = objects.values().map(|(level, _)| *level).min()?;
+        // What never worked adds nothing to the loss of what did.
+        let lost = objects.values().filter(|(own, _)| *own == level || *own != LossLevel::NeverWorked);
+        Some(Loss {
+            level,
+            jobs_down: Reverse(objects.values().filter(|(own, _)| *own == LossLevel::Down).count()),
+            missing_allocations: Reverse(lost.map(|(_, missing)| missing.0).fold(0, i64::saturating_add)),
+            objects: Reverse(objects.len()),
+        })
+    }
+}
+
+/// A job that has no number to keep up, or whose allocations all run between two crashes, counts as lacking one.
+fn missing_allocations(problem: &Problem) -> i64 {
+    if problem.object_kind != ProblemObject::Job || problem.check == Problem::WRONG_COUNT {
+        return 0;
+    }
+    let supply = problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
+    supply.map_or(0, |supply| supply.wanted.saturating_sub(supply.running)).max(1)
+}

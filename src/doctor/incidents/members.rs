@@ -1,0 +1,168 @@
+//! Prepares problems for the grouping: which cause each has, and whether that cause explains it.
+
+use std::sync::Arc;
+
+use foldhash::HashMap;
+
+use super::operations::KnownOperations;
+use crate::acts::operations::Operation;
+use crate::doctor::cause::CauseIdentity;
+use crate::doctor::checks::{CheckId, CheckRank};
+use crate::doctor::links::{ErrorSignature, Place, SharedError};
+use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
+use crate::types::Index;
+
+/// Stands for one act or one operation among the problems of a report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(super) struct CauseKey(usize);
+
+/// A problem, with what the grouping asks about it again and again.
+pub(super) struct Member<'p> {
+    pub problem: &'p Problem,
+    /// The position in the list of all problems.
+    pub position: usize,
+    /// `None` for a wrong count, and for a check of a later release.
+    pub check: Option<CheckId>,
+    pub rank: CheckRank,
+    /// The problem's own cause.
+    pub cause: Option<CauseKey>,
+    /// The operation that the problem's own cause is part of, with the largest size that any problem has for it.
+    pub operation: Option<&'p Arc<Operation>>,
+    /// The cause that settles which incident the problem belongs to. See [`of`].
+    pub explanation: Option<CauseKey>,
+}
+
+/// A proven cause explains its own problem. It also explains a problem that lacks such proof, in two cases:
+///
+/// - That problem has the same cause as a suspect, and the same error. One of 30 updated jobs may have had no old
+///   allocation that kept working beside the new one, but it fails as the other 29 do.
+/// - That problem began to have the same error while an act outside the jobs had that effect, and it has no suspect or
+///   lacks the same resource. If a burst of runs has filled a pool, it has filled it for every job.
+pub(super) fn of(problems: &[Problem]) -> Vec<Member<'_>> {
+    let operations = KnownOperations::of(problems);
+    let mut keys = HashMap::default();
+    let mut members = Vec::with_capacity(problems.len());
+    for (position, problem) in problems.iter().enumerate() {
+        let operation = problem.cause.as_ref().and_then(|cause| operations.with_act(cause));
+        let identity = match operation {
+            Some(operation) => Some(CauseIdentity::Operation(operation.id())),
+            None => problem.cause.as_ref().map(ProblemCause::identity),
+        };
+        let next_key = CauseKey(keys.len());
+        let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
+        let explanation = cause.filter(|_| problem.cause.as_ref().is_some_and(is_conclusive));
+        let check = CheckId::named(&problem.check);
+        members.push(Member { problem, position, check, rank: rank(problem, check), cause, operation, explanation });
+    }
+    let effects = proven_effects(&members);
+    for member in members.iter_mut().filter(|member| member.explanation.is_none() && !member.problem.never_worked) {
+        let Some(error) = member.error() else { continue };
+        let Some(effects) = effects.get(&error.signature()) else { continue };
+        member.explanation = match member.cause {
+            Some(suspect) if effects.contains_key(&suspect) => Some(suspect),
+            Some(_) if !error.is_shortage => None,
+            _ => only_cause_of(member, effects),
+        };
+    }
+    members
+}
+
+/// An outage keeps the rank of its fault when a failed deployment becomes its leading symptom.
+fn rank(problem: &Problem, check: Option<CheckId>) -> CheckRank {
+    let stages = problem.links.facts.iter().flat_map(|facts| &facts.stages);
+    let own = check.map_or(CheckRank::Fault, |check| check.info().rank);
+    stages.map(|stage| stage.symptom.check().info().rank).fold(own, CheckRank::min)
+}
+
+/// An older ledger has no basis. Its causes were as good as proof, apart from the submission of a job.
+fn is_conclusive(cause: &ProblemCause) -> bool {
+    cause.is_proven() || (cause.act.is_none() && cause.version.is_none())
+}
+
+/// The time in which one proven cause made jobs have one error.
+struct ProvenEffect {
+    from: Index,
+    to: Index,
+    /// The act was outside these jobs, and the error says more than an exit code, so other jobs can have it for the same reason.
+    can_reach_others: bool,
+}
+
+fn proven_effects<'p>(members: &[Member<'p>]) -> HashMap<ErrorSignature<'p>, HashMap<CauseKey, ProvenEffect>> {
+    let mut effects: HashMap<_, HashMap<_, _>> = HashMap::default();
+    for member in members.iter().filter(|member| member.is_job()) {
+        let (Some(error), Some(key), Some(cause)) = (member.error(), member.cause, &member.problem.cause) else {
+            continue;
+        };
+        if !cause.is_proven() {
+            continue;
+        }
+        let from = member.operation.map_or(cause.index, |operation| operation.first.index);
+        let first = ProvenEffect { from, to: member.end(), can_reach_others: false };
+        let effect = effects.entry(error.signature()).or_default().entry(key).or_insert(first);
+        effect.from = effect.from.min(from);
+        effect.to = effect.to.max(member.end());
+        effect.can_reach_others |= (error.is_distinctive || error.is_shortage) && cause.version.is_none();
+    }
+    effects
+}
+
+fn only_cause_of(member: &Member<'_>, effects: &HashMap<CauseKey, ProvenEffect>) -> Option<CauseKey> {
+    let start = member.problem.since.index;
+    let mut possible =
+        effects.iter().filter(|(_, effect)| effect.can_reach_others && (effect.from..=effect.to).contains(&start));
+    let (key, _) = possible.next()?;
+    possible.next().is_none().then_some(*key)
+}
+
+impl<'p> Member<'p> {
+    pub fn is_job(&self) -> bool {
+        self.problem.object_kind == ProblemObject::Job
+    }
+
+    pub fn is_node(&self) -> bool {
+        self.problem.object_kind == ProblemObject::Node
+    }
+
+    /// Whether the problem is that a node sends no heartbeats, once or again and again.
+    pub fn is_silence(&self) -> bool {
+        matches!(self.check, Some(CheckId::NodeDown | CheckId::NodeFlapping))
+    }
+
+    pub fn error(&self) -> Option<&'p SharedError> {
+        self.problem.links.error.as_ref()
+    }
+
+    pub fn place(&self) -> Option<&'p Place> {
+        self.problem.links.place.as_ref()
+    }
+
+    /// The explanation, or else the suspect.
+    pub fn likely_cause(&self) -> Option<CauseKey> {
+        self.explanation.or(self.cause)
+    }
+
+    /// Whether the cause is a new version of a job.
+    pub fn has_submission(&self) -> bool {
+        self.problem.cause.as_ref().is_some_and(|cause| cause.version.is_some())
+    }
+
+    /// The IDs of the nodes that have had the problem. Only the place of a job lists them, and not in an older ledger.
+    pub fn nodes(&self) -> &'p [String] {
+        self.place().map(|place| &place.nodes).filter(|nodes| !nodes.is_empty()).unwrap_or(&self.problem.evidence.nodes)
+    }
+
+    /// When a task first failed, if one has. An outage can begin earlier, with another symptom.
+    pub fn first_failure(&self) -> Option<Mark> {
+        let stages = self.problem.links.facts.iter().flat_map(|facts| &facts.stages);
+        stages.filter(|stage| stage.symptom.scope().is_some()).map(|stage| stage.since).min_by_key(|since| since.index)
+    }
+
+    /// The last entry of the problem; beyond any entry while it is open.
+    pub fn end(&self) -> Index {
+        self.problem.until.map_or(Index(u64::MAX), |until| until.index)
+    }
+
+    pub fn overlaps(&self, other: &Member<'_>) -> bool {
+        self.problem.since.index <= other.end() && other.problem.since.index <= self.end()
+    }
+}

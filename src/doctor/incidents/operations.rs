@@ -1,0 +1,99 @@
+//! Operations as the causes of incidents.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use foldhash::{HashMap, HashSet};
+
+use super::group::Group;
+use crate::acts::operations::{Operation, OperationKind};
+use crate::doctor::cause::{ActChange, CauseIdentity};
+use crate::doctor::{CauseBasis, Problem, ProblemCause};
+use crate::health::thresholds::ROLLOUT_PAUSE;
+use crate::types::Index;
+
+/// An act is compared with at most this many operations that began before it.
+const MAX_CANDIDATES: usize = 16;
+
+/// Returns a suspected cause that stands for all acts of the operation.
+pub(super) fn as_cause(operation: &Arc<Operation>) -> ProblemCause {
+    let sender = operation.sender.as_ref();
+    ProblemCause {
+        by: sender.map(|sender| sender.name.clone()),
+        accessor: sender.and_then(|sender| sender.accessor.clone()),
+        operation: Some(operation.clone()),
+        ..ProblemCause::of_text(operation.first, operation.words(), CauseBasis::Suspected)
+    }
+}
+
+/// The operations that the causes of some problems are part of.
+pub(super) struct KnownOperations<'p> {
+    /// A problem has an operation as the doctor last knew it, so one that ended early has too small a copy.
+    largest: BTreeMap<Index, &'p Arc<Operation>>,
+    /// The ID of the operation of each act whose problem ended before there were enough acts to call them an operation.
+    of_early_acts: HashMap<CauseIdentity, Index>,
+}
+
+impl<'p> KnownOperations<'p> {
+    pub fn of(problems: &'p [Problem]) -> Self {
+        let caused = || problems.iter().filter_map(|problem| Some((problem, problem.cause.as_ref()?)));
+        let size = |operation: &Operation| (operation.objects, operation.last.index, operation.sender.is_some());
+        let mut largest = BTreeMap::new();
+        for operation in caused().filter_map(|(_, cause)| cause.operation.as_ref()) {
+            let known = largest.entry(operation.id()).or_insert(operation);
+            if size(operation) > size(known) {
+                *known = operation;
+            }
+        }
+        let early = caused().filter(|(_, cause)| cause.operation.is_none()).filter_map(|(problem, cause)| {
+            let mut candidates = largest.range(..=cause.index).rev().take(MAX_CANDIDATES);
+            let (id, _) = candidates.find(|(_, operation)| is_part_of(problem, cause, operation))?;
+            Some((cause.identity(), *id))
+        });
+        KnownOperations { of_early_acts: early.collect(), largest }
+    }
+
+    /// Returns the operation that the act of this cause is part of.
+    pub fn with_act(&self, cause: &ProblemCause) -> Option<&'p Arc<Operation>> {
+        let id = match cause.identity() {
+            CauseIdentity::Operation(id) => id,
+            act => *self.of_early_acts.get(&act)?,
+        };
+        self.largest.get(&id).copied()
+    }
+}
+
+fn is_part_of(problem: &Problem, cause: &ProblemCause, operation: &Operation) -> bool {
+    let Some(act) = cause.act.as_ref().filter(|_| cause.index <= operation.last.index) else { return false };
+    let sender = operation.sender.as_ref();
+    let has_sender = cause.by.is_some() == sender.is_some()
+        && cause.accessor.as_ref() == sender.and_then(|one| one.accessor.as_ref());
+    let own_pool = problem.links.place.as_ref().and_then(|place| place.pool.as_ref());
+    match (&operation.kind, &act.change) {
+        _ if cause.index == operation.id() => true,
+        _ if !has_sender => false,
+        (OperationKind::Drains { pool }, ActChange::DrainStarted { .. }) => pool.is_some() && pool.as_ref() == own_pool,
+        (OperationKind::JobChange { change, .. }, _) => cause.job_changes().iter().any(|own| change.is_made_by(own)),
+        _ => false,
+    }
+}
+
+/// Whether a wave of drains was part of a replacement or an upgrade of nodes. A replacement knows the sender of its
+/// drains. For an upgrade, most nodes on which jobs fail must be among the drained ones.
+pub(super) fn serves(wave: &Group<'_>, rollout: &Group<'_>) -> bool {
+    let Some((drains, change)) = wave.operation().zip(rollout.operation()) else { return false };
+    if !change.first.is_within(ROLLOUT_PAUSE, drains.last) || !drains.first.is_within(ROLLOUT_PAUSE, change.last) {
+        return false;
+    }
+    match (&drains.kind, &change.kind) {
+        (OperationKind::Drains { pool }, OperationKind::NodeReplacement { pool: replaced, .. }) => {
+            pool.as_ref() == Some(replaced) && change.sender.is_some() && change.sender == drains.sender
+        }
+        _ => {
+            let drained = wave.members.iter().filter(|member| member.is_node()).flat_map(|member| member.nodes());
+            let drained = HashSet::from_iter(drained);
+            let upgraded = HashSet::from_iter(rollout.leads.iter().flat_map(|lead| lead.nodes()));
+            2 * upgraded.intersection(&drained).count() > upgraded.len()
+        }
+    }
+}

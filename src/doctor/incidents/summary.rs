@@ -1,0 +1,116 @@
+//! Describes a group of problems as an incident: its ID, its state and its cause.
+
+use foldhash::HashMap;
+use serde::Serialize;
+
+use super::group::{Group, majority_cause};
+use super::loss::Loss;
+use super::members::Member;
+use super::words::{Headline, Story};
+use super::{Incident, count_objects, operations, prominence};
+use crate::doctor::identity::short_hash;
+use crate::doctor::{Mark, Problem, ProblemCause, ProblemSeverity};
+
+/// An incident without its problems.
+#[derive(Clone, Debug, Serialize)]
+pub(in crate::doctor) struct IncidentSummary {
+    pub id: String,
+    pub severity: ProblemSeverity,
+    pub open: bool,
+    pub text: String,
+    pub since: Mark,
+    /// Null while it is open.
+    pub until: Option<Mark>,
+    pub cause: Option<ProblemCause>,
+    /// `None` if the incident has ended.
+    #[serde(skip)]
+    pub(super) loss: Option<Loss>,
+    #[serde(skip)]
+    described: Described,
+}
+
+/// What the text of an incident is about: its open problems, or all of them if none is open.
+#[derive(Clone, Debug)]
+struct Described {
+    problems: usize,
+    objects: usize,
+    names: Vec<String>,
+    names_cause: bool,
+}
+
+impl IncidentSummary {
+    /// `open_checks` counts the open problems of each check in the whole cluster.
+    pub(super) fn of(group: &Group<'_>, open_checks: &HashMap<&str, usize>) -> Option<Self> {
+        let problems = || group.members.iter().map(|member| member.problem);
+        let first = problems().min_by_key(|problem| (problem.since.index, &problem.id))?;
+        let open = problems().any(|problem| problem.open);
+        let [current, current_leads] = [&group.members, &group.leads].map(|members| {
+            let mut current = Vec::from_iter(members.iter().copied().filter(|member| member.problem.open == open));
+            current.sort_by_cached_key(|member| prominence(member.problem));
+            current
+        });
+        let cause = cause_of(group, if current_leads.is_empty() { &group.leads } else { &current_leads }, &current);
+        let story =
+            Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
+        let Headline { text, names, names_cause } = story.headline()?;
+        Some(IncidentSummary {
+            id: short_hash(&["incident", &first.id]),
+            severity: current.iter().map(|member| member.problem.severity).min()?,
+            open,
+            text,
+            since: first.since,
+            until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
+            cause,
+            loss: Loss::of(problems()),
+            described: Described { problems: current.len(), objects: count_objects(&current), names, names_cause },
+        })
+    }
+
+    /// `problems` are those of its own that are listed.
+    pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
+        problems.sort_by_cached_key(|problem| prominence(problem));
+        let is_whole =
+            problems.len() == self.described.problems && problems.iter().all(|problem| problem.open == self.open);
+        Incident {
+            cause: self.cause.as_ref(),
+            problems,
+            id: &self.id,
+            text: &self.text,
+            severity: self.severity,
+            open: self.open,
+            since: self.since,
+            objects: self.described.objects,
+            names: &self.described.names,
+            names_cause: self.described.names_cause,
+            is_whole,
+        }
+    }
+}
+
+/// Returns the cause that most of the `leads` have. It is proven only if it explains every one of them: a wave of drains
+/// is the proven cause of its own warnings, but that proves nothing about the jobs that fail on the new nodes.
+fn cause_of<'m>(group: &Group<'m>, leads: &[&'m Member<'m>], current: &[&Member<'_>]) -> Option<ProblemCause> {
+    let Some(key) = majority_cause(leads) else {
+        // What remains of an incident without a cause can have a cause of its own.
+        return current.first().filter(|_| group.is_plain() && count_objects(current) == 1)?.problem.cause.clone();
+    };
+    let with_cause = |members: &[&'m Member<'m>]| {
+        let own = members.iter().filter(|member| member.cause == Some(key));
+        Vec::from_iter(own.filter_map(|member| member.problem.cause.as_ref()))
+    };
+    if count_objects(&group.members) == 1
+        && let Some(own) = with_cause(leads).first()
+    {
+        return Some((*own).clone());
+    }
+    let causes = with_cause(&group.members);
+    let is_proven =
+        causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(|lead| lead.explanation == Some(key));
+    let cause = match group.members.iter().find(|member| member.cause == Some(key))?.operation {
+        Some(operation) => operations::as_cause(operation),
+        None => {
+            causes.into_iter().min_by_key(|cause| (cause.through.is_some(), cause.links.len(), &cause.text))?.clone()
+        }
+    };
+    Some(cause.proven_if(is_proven))
+}

@@ -1,0 +1,171 @@
+//! Compares the incidents of fleets in which people act in bulk with what was known to happen in them.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::incidents::{list, texts, truth};
+use super::{VAULT_NIGHT, report, says};
+use crate::support::commands::{fixture, run, run_to};
+
+const OPERATIONS: &str = "fleet-operations/raft.tar.zst";
+const UPGRADE: &str = "client-upgrade/raft.tar.zst";
+const FLAPPING: &str = "flapping-datacenter/raft.tar.zst";
+const MASS_STOP: &str = "mass-stop/raft.tar.zst";
+
+/// The fault with this ID in a recording's truth.
+fn fault<'t>(truth: &'t Value, id: &str) -> &'t Value {
+    list(&truth["incidents"]).iter().find(|fault| fault["id"] == id).unwrap()
+}
+
+/// Returns job names without their namespaces.
+fn job_ids(names: &Value) -> BTreeSet<&str> {
+    texts(names).into_iter().map(|name| name.rsplit('/').next().unwrap()).collect()
+}
+
+/// The objects of one kind that have a problem in the incident, open or ended.
+fn objects<'r>(report: &'r Value, incident: &Value, kind: &str) -> BTreeSet<&'r str> {
+    let own = list(&report["problems"]).iter().filter(|problem| problem["incident"] == incident["id"]);
+    own.filter(|problem| problem["object_kind"] == kind).map(|problem| problem["object"].as_str().unwrap()).collect()
+}
+
+/// The incident of an object's open problem.
+#[track_caller]
+fn incident_of<'r>(report: &'r Value, object: &str) -> &'r Value {
+    let open = list(&report["problems"]).iter().find(|problem| problem["object"] == object && problem["open"] == true);
+    list(&report["incidents"]).iter().find(|incident| incident["id"] == open.unwrap()["incident"]).unwrap()
+}
+
+#[test]
+fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
+    let (truth, report) = (truth("fleet-operations"), report(OPERATIONS, &["--all"]));
+    for (id, job) in [("B2", "ads-web"), ("B3", "kafka-connect"), ("B4", "waf"), ("B5", "reco-ranker")] {
+        assert_eq!(objects(&report, incident_of(&report, job), "job"), job_ids(&fault(&truth, id)["jobs"]), "{id}");
+    }
+    let (scale_in, harmed) = (fault(&truth, "B1"), objects(&report, incident_of(&report, "model-train"), "job"));
+    let tiers = scale_in["tiers"].as_object().unwrap().values().flat_map(texts).collect();
+    assert!(harmed.is_superset(&job_ids(&scale_in["preempted"]["jobs"])) && harmed.is_subset(&tiers), "{harmed:?}");
+    let batch = ["gdpr-erase", "map-tiles", "payout-export", "send-receipt", "transcode"];
+    assert_eq!(objects(&report, incident_of(&report, "transcode"), "job"), batch.into());
+    let errors = list(&report["incidents"]).iter().filter(|incident| incident["severity"] == "error");
+    assert_eq!(errors.count(), list(&truth["incidents"]).len() + list(&truth["noise"]["long-broken dev jobs"]).len());
+}
+
+#[test]
+fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
+    let (truth, report) = (truth("fleet-operations"), report(OPERATIONS, &[]));
+    let headlines = [
+        ("B1", "model-train", "autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have"),
+        ("B2", "ads-web", "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs; 20 of them fail"),
+        ("B6", "send-receipt", "upload-hook dispatched 260 runs of batch/transcode"),
+    ];
+    for (id, job, headline) in headlines {
+        let incident = incident_of(&report, job);
+        assert!(incident["text"].as_str().unwrap().starts_with(headline), "{incident}");
+        assert_eq!(incident["cause"]["basis"], "proven");
+        assert_eq!(incident["cause"]["by"], fault(&truth, id)["sender"]);
+    }
+}
+
+#[test]
+fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
+    let (truth, report) = (truth("fleet-operations"), report(OPERATIONS, &["--all"]));
+    let (incident, replacement) = (incident_of(&report, "kafka-connect"), fault(&truth, "B3"));
+    says(incident, "12 jobs fail: only on the 8 nodes with kernel.version = 6.14");
+    assert_eq!(incident["cause"]["basis"], "suspected");
+    let old_nodes = texts(&replacement["replaced"]).into_iter().map(|line| line.rsplit(' ').next().unwrap());
+    assert_eq!(objects(&report, incident, "node"), old_nodes.collect());
+}
+
+#[test]
+fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
+    let report = report(OPERATIONS, &[]);
+    let incident = incident_of(&report, "waf");
+    says(incident, "6 jobs in pool edge began to fail within 10 s: a task ran out of memory");
+    // Some of their allocations run between two crashes.
+    says(incident, "none of them has anything running steadily");
+    assert_eq!(incident["cause"], Value::Null);
+}
+
+#[test]
+fn incidents_and_problems_are_ranked_by_loss() {
+    let report = report(OPERATIONS, &[]);
+    let rank = |id: &Value| list(&report["incidents"]).iter().position(|incident| incident["id"] == *id).unwrap();
+    let order = ["model-train", "waf", "reco-ranker", "ads-web", "send-receipt", "old-demo", "spot-059"];
+    let ranks = order.map(|object| rank(&incident_of(&report, object)["id"]));
+    assert!(ranks.is_sorted(), "{ranks:?}");
+    let place = |problem: &Value| {
+        let (is_warning, is_new) = (problem["severity"] == "warning", problem["never_worked"] == true);
+        let class = [is_warning, is_new, problem["outage"] == false].iter().position(|holds| *holds).unwrap_or(3);
+        (3 - class, rank(&problem["incident"]))
+    };
+    assert!(list(&report["problems"]).iter().map(place).is_sorted());
+}
+
+#[test]
+fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
+    let (truth, report) = (truth("client-upgrade"), report(UPGRADE, &["--all"]));
+    let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
+    assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "U1")["jobs"]));
+    says(incident, "12 jobs could not start (11 are still affected)");
+    says(&incident["cause"], "24 nodes came back with nomad.version 1.11.3");
+    assert_eq!([&incident["cause"]["basis"], &incident["cause"]["by"]], [&"suspected".into(), &Value::Null]);
+}
+
+#[test]
+fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
+    let (truth, report) = (truth("flapping-datacenter"), report(FLAPPING, &["--all"]));
+    let [datacenter, other] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
+    let nodes = &texts(&fault(&truth, "F1")["back"]) | &texts(&fault(&truth, "F1")["still_down"]);
+    assert_eq!(objects(&report, datacenter, "node"), nodes);
+    says(datacenter, "12 nodes are flapping (5 are down now): every node with datacenter = waw, and no other");
+    assert_eq!(objects(&report, other, "node"), [fault(&truth, "F2")["node"].as_str().unwrap()].into());
+}
+
+#[test]
+fn the_nodes_that_are_back_still_count() {
+    let all = report(FLAPPING, &["--all"]);
+    let ends = list(&all["problems"]).iter().filter(|problem| problem["check"] == "node_down");
+    let ends = BTreeSet::from_iter(ends.filter_map(|problem| problem["until"]["index"].as_u64()));
+    let fourth_return = ends.iter().nth(3).unwrap().to_string();
+    let report = report(FLAPPING, &["--until", &fourth_return]);
+    says(&report["incidents"][0], "12 nodes went down within ");
+    says(&report["incidents"][0], "(8 are still down): every node with datacenter = waw");
+}
+
+#[test]
+fn a_burst_of_stops_is_one_warning_with_its_sender() {
+    let (truth, report) = (truth("mass-stop"), report(MASS_STOP, &["--all"]));
+    let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
+    assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "S1")["jobs"]));
+    says(incident, "cleanup-script stopped 8 jobs; 8 of them ");
+    assert_eq!(incident["severity"], "warning");
+}
+
+#[test]
+fn two_missing_keys_are_two_incidents() {
+    let ran = run(&["doctor", "--json", &fixture(VAULT_NIGHT)]).json();
+    let geo = list(&ran["problems"]).iter().find(|problem| problem["object"] == "geo").unwrap();
+    let wait = list(&geo["stages"]).iter().find(|stage| stage["check"] == "template_waiting").unwrap();
+    let while_both_wait = (wait["until"]["index"].as_u64().unwrap() - 1).to_string();
+    let report = report(VAULT_NIGHT, &["--until", &while_both_wait]);
+    for job in ["geo", "pricing"] {
+        let incident = incident_of(&report, job);
+        says(incident, "is missing kv.block(");
+        assert_eq!(objects(&report, incident, "job"), [job].into());
+    }
+}
+
+#[test]
+fn a_ledger_has_the_incidents_of_a_fleet() {
+    for (log, moments) in [(OPERATIONS, ["4400", "7200", "10700"]), (UPGRADE, ["700", "1000", "1380"])] {
+        let dir = tempfile::tempdir().unwrap();
+        let (log, ledger) = (fixture(log), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+        run_to(0, &["audit", "--exit-zero", "--db", &ledger, &log]);
+        for until in moments {
+            let [of_log, of_ledger] =
+                [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", "--json", "--until", until, path]).json());
+            assert_eq!(of_ledger["incidents"], of_log["incidents"], "{log} at {until}");
+        }
+    }
+}
