@@ -58,13 +58,13 @@ impl Moment<'_> {
         by_object.or_else(|| self.act_of(stage.cause.as_ref()?)?.fault)
     }
 
-    /// A problem that a planned drain explains belongs to no fault, even if a fault has hit its job before.
+    /// The direct effect of an innocent act belongs to no fault, even if a fault has hit the job before.
     fn owner_of(&self, problem: &Problem) -> Option<FaultNumber> {
         let stage = &problem.leading;
-        let is_planned = stage.cause.as_ref().is_some_and(|cause| {
+        let is_innocent = stage.cause.as_ref().is_some_and(|cause| {
             self.is_direct_effect(cause, problem, stage) && self.act_of(cause).is_some_and(|act| act.fault.is_none())
         });
-        self.fault_of(problem, stage).filter(|_| !is_planned)
+        self.fault_of(problem, stage).filter(|_| !is_innocent)
     }
 
     fn problems_in(&self, incident: &Incident) -> impl Iterator<Item = &Problem> {
@@ -86,13 +86,13 @@ impl Moment<'_> {
         }
     }
 
-    /// A drain or a stop really does take its node or its jobs out of service, but it makes nothing fail.
+    /// An innocent act makes nothing fail. But any act may make its job wait for new allocations, and a drain or a stop
+    /// takes its node or its jobs out of service.
     fn is_direct_effect(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {
         let Some(act) = self.act_of(cause) else { return false };
         let is_touched = act.object == problem.object || act.displaced.contains(&problem.object);
-        matches!(act.kind, ActKind::Drain | ActKind::Stop)
-            && is_touched
-            && (stage.check == "too_few_running" || self.fault_of(problem, stage).is_none())
+        let is_removal = matches!(act.kind, ActKind::Drain | ActKind::Stop) && self.fault_of(problem, stage).is_none();
+        is_touched && (is_removal || stage.check == "too_few_running")
     }
 
     fn blames_innocent(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {

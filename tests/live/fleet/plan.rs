@@ -1,7 +1,7 @@
 //! What a seed decides: the nodes, the jobs, the faults, and a script of acts for each fault.
 //!
-//! Each fault has jobs of its own, so that every symptom has one true explanation. Faults of nodes and of room also have
-//! a pool or a datacenter of their own. All other jobs share the default pool, which never runs out of room.
+//! Each fault has jobs of its own, so that every symptom has one true explanation. Faults of nodes and of room also
+//! have a pool or a datacenter of their own. All other jobs share the default pool, which never runs out of room.
 
 mod job_faults;
 mod jobs;

@@ -22,6 +22,7 @@ pub struct Client {
 fn describe(plan: &NodePlan, id: &str, secret: &str, ports: Ports) -> Value {
     // Nothing connects to this address. It only lets the scheduler assign ports.
     let address = format!("127.1.0.{}", plan.number + 1);
+    let cidr = format!("{address}/32");
     let mut attributes = json!({
         "unique.hostname": plan.name, "kernel.name": "linux", "cpu.arch": "amd64", "os.name": "debian",
         "driver.docker": "1", "driver.docker.version": "27.5.1", "nomad.service_discovery": "true",
@@ -41,7 +42,7 @@ fn describe(plan: &NodePlan, id: &str, secret: &str, ports: Ports) -> Value {
             "Memory": {"MemoryMB": plan.memory},
             "Disk": {"DiskMB": 400_000},
             "MinDynamicPort": 20000, "MaxDynamicPort": 32000,
-            "Networks": [{"Mode": "host", "Device": "lo", "IP": address, "CIDR": format!("{address}/32"), "MBits": 1000}],
+            "Networks": [{"Mode": "host", "Device": "lo", "IP": address, "CIDR": cidr, "MBits": 1000}],
             "NodeNetworks": [{"Mode": "host", "Device": "lo", "Speed": 1000, "Addresses": addresses}],
         },
     })

@@ -76,6 +76,13 @@ fn a_planned_drain_explains_its_own_node() {
 }
 
 #[test]
+fn an_innocent_deploy_explains_the_wait_for_its_allocations() {
+    let mut problem = crash_loop("web", "a", &proven(10, "dev"));
+    problem["check"] = json!("too_few_running");
+    assert!(verdict(&[problem], &Value::Null).is_pass());
+}
+
+#[test]
 fn two_faults_in_one_incident_fail() {
     let problems = [crash_loop("web", "a", &Value::Null), crash_loop("cache", "a", &Value::Null)];
     assert_eq!(verdict(&problems, &Value::Null).merged_faults.len(), 1);

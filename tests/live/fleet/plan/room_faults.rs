@@ -12,7 +12,7 @@ use super::{Action, Change};
 const NODE_MEMORY: u32 = 4096;
 const HALF_A_NODE: Change = Change::Memory(1900);
 
-/// The jobs use 15 of the 16 places in the pool, and 8 places are left afterwards. The 6 with a high priority still fit.
+/// The jobs use 15 of the pool's 16 places. The 8 that are left suffice for the 6 allocations with a high priority.
 pub fn scale_in(scene: &mut Scene<'_>) -> String {
     let pool = scene.names.pools.draw();
     let nodes = scene.add_nodes(&pool, 8, |node| node.memory = NODE_MEMORY);
