@@ -107,6 +107,12 @@ impl<'e> Diagnosis<'e> {
         Diagnosis { error: error.into(), ..self }
     }
 
+    /// Says what the cause explains, for a symptom that has no error which does.
+    pub fn for_reason(mut self, reason: String) -> Self {
+        self.cause_scope.reason = Some(reason);
+        self
+    }
+
     /// Notes whether the client's message names a system outside Nomad.
     pub fn with_message(self, message: Option<&str>) -> Self {
         Diagnosis { external: message.and_then(ExternalError::of), ..self }

@@ -223,9 +223,11 @@ impl Episode {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
             let known = &most_telling.1.worst.problem;
             (problem.check, problem.links.error) = (known.check.clone(), known.links.error.clone());
-            (problem.cause, problem.links.external) = (known.cause.clone(), known.links.external);
-            problem.outside_log = known.links.external.filter(|_| known.cause.is_none());
             problem.links.place.clone_from(&known.links.place);
+            if lead.latest.cause_scope.reason.is_none() {
+                (problem.cause, problem.links.external) = (known.cause.clone(), known.links.external);
+                problem.outside_log = known.links.external.filter(|_| known.cause.is_none());
+            }
         }
         if self.outages.is_some() && self.was_error() {
             problem.severity = ProblemSeverity::Error;

@@ -184,7 +184,9 @@ impl CheckResult<'_> {
         let job = self.job.filter(|_| self.is_about_allocations);
         let is_overdue = self.check.info().role != CheckRole::LastResort
             && job.is_some_and(|job| !job.is_child() && job.is_overdue());
-        cause_scope.reason = cause_scope.reason.or_else(|| Some(error.as_ref()?.pattern.clone()));
+        if cause_scope.reason.is_none() && self.check.info().role != CheckRole::LastResort {
+            cause_scope.reason = error.as_ref().map(|error| error.pattern.clone());
+        }
         let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
         let never_worked = is_about_work && self.job.is_some_and(has_never_worked);
         // A job that has never worked may ask for something that never existed.

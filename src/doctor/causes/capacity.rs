@@ -102,10 +102,10 @@ impl<'e> CapacitySearch<'_, 'e> {
         let holdings = self.holdings();
         let mut claims = self.losses();
         claims.extend(self.bulk_runs(&holdings).into_iter().chain(self.growth(&holdings)));
-        for claim in claims.iter_mut().filter(|claim| claim.link == ClaimLink::Earlier) {
-            if claim.amount.saturating_mul(LARGE_PART) >= whole {
-                claim.link = ClaimLink::Substantial;
-            }
+        let is_large = |claim: &Claim| claim.amount.saturating_mul(LARGE_PART) >= whole;
+        claims.retain(|claim| claim.link != ClaimLink::Settled || is_large(claim));
+        for claim in claims.iter_mut().filter(|claim| claim.link == ClaimLink::Earlier && is_large(claim)) {
+            claim.link = ClaimLink::Substantial;
         }
         // A small request of the group's own does not explain why so little was free.
         let least = own.as_ref().map_or(0, |own| own.amount.saturating_mul(CLEAR_LEAD));
@@ -344,7 +344,9 @@ impl<'e> CapacitySearch<'_, 'e> {
             .as_ref()
             .is_some_and(|unplaced| unplaced.since.index > at.index && unplaced.since.is_within(TIME_TO_PLACE, at));
         let is_while_short = self.job.short_since().is_some_and(|short| at.index > short.index);
-        match at.index > self.job.tracked.allocs.last_placed {
+        let last_success = self.job.row.parent().map(|parent| cluster.health.job(&parent).runs().last_success);
+        let last_fitted = last_success.unwrap_or(self.job.tracked.allocs.last_placed);
+        match last_fitted.0 > 0 && at.index > last_fitted {
             _ if has_preempted => Some(ClaimLink::Displacing),
             _ if has_overfilled || is_while_short => Some(ClaimLink::Substantial),
             true => Some(ClaimLink::Settled),

@@ -129,12 +129,14 @@ fn is_untried<'e>(
             return other.version() >= version.number()
                 && other.tracked.healthy.is_some_and(|healthy| healthy.is_after(at));
         }
-        other.task(symptom.task).is_some_and(|task| {
-            let good = last_good_run(job, task).filter(|good| good.lasted.is_some() || !was_never_healthy);
-            let running = task.running_since.filter(|_| task.run.is_none() && other.row.indexes.create > at.index);
-            good.is_some_and(|good| good.placed > at.index)
-                || running.is_some_and(|since| trouble.elapsed(since) > Some(STEADY_RUN))
-        })
+        let Some(task) = other.task(symptom.task) else {
+            // A later version added the task.
+            return other.version() >= version.number() && other.tracked.has_run;
+        };
+        let good = last_good_run(job, task).filter(|good| good.lasted.is_some() || !was_never_healthy);
+        let running = task.running_since.filter(|_| task.run.is_none() && other.row.indexes.create > at.index);
+        good.is_some_and(|good| good.placed > at.index)
+            || running.is_some_and(|since| trouble.elapsed(since) > Some(STEADY_RUN))
     };
     // Garbage collection can have removed the allocations in which it worked. A snapshot can be much later than the
     // trouble; then a successful deployment or a missing predecessor hints at such allocations.

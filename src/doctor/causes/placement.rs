@@ -49,11 +49,9 @@ pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Op
             }
             None => own(NODE_CHOICE).or_else(|| own(DEVICES)).or_else(|| displacing().map(ProblemCause::suspected)),
         },
-        Obstacle::PortTaken { port, .. } => match (ports::holder(job, name, *port, since), named(NODE_COUNT)) {
-            (Some(holder), None) => Some(holder),
-            // A port that was taken before the job's registration is no more a cause than the registration.
-            (holder, version) => latest([holder, version, displacing()]),
-        },
+        Obstacle::PortTaken { port, .. } => {
+            latest([ports::holder(job, name, *port, since), named(NODE_COUNT), displacing()])
+        }
         Obstacle::Quota(_) => own(Aspect { group: &["Count"], ..DEVICES }),
         _ => {
             let has_constraint = |word: &str| {
@@ -64,7 +62,7 @@ pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Op
             };
             let lacks_nodes = has_constraint("distinct_") || has_constraint("claims") || has_constraint("volume");
             missing_need(job, name, by).or_else(|| match lacks_nodes {
-                true => latest([named(NODE_COUNT), displacing(), None]),
+                true => latest([named(NODE_COUNT), displacing(), None]).or_else(|| last_absence(job, name, since)),
                 false => (named(NODE_CHOICE))
                     .or_else(|| has_constraint("device").then(|| named(DEVICES))?)
                     .or_else(|| displacing().map(ProblemCause::suspected)),
@@ -152,6 +150,17 @@ fn absent_nodes<'e>(job: &'e CheckedJob<'e>, group: &str, by: Index) -> Option<P
     let volumes = needs.host_volumes.iter().flat_map(|need| need.offers(node.tracked)).map(|(name, _)| name.to_owned());
     let volumes = Vec::from_iter(volumes);
     Some(if volumes.is_empty() { last } else { last.linked(CauseLink::VolumesOnNode { volumes }) })
+}
+
+/// The last node that fitted the group and has left a short time before, as a suspect.
+fn last_absence<'e>(job: &'e CheckedJob<'e>, group: &str, since: Mark) -> Option<ProblemCause> {
+    let needs = job.needs();
+    let needs = needs.group(group)?;
+    let absent = job.cluster.known_nodes().filter(|node| !node.takes_work() && needs.may_fit(node.tracked));
+    let causes = absent.filter_map(nodes::absence).filter(|cause| {
+        (job.row.indexes.create..=since.index).contains(&cause.index) && since.is_within(RECENT_CHANGE, cause.at())
+    });
+    causes.max_by_key(|cause| (cause.index, cause.identity())).map(ProblemCause::suspected)
 }
 
 /// The version that last changed this aspect of the group, as a suspect, if it was never placed in full.

@@ -4,20 +4,24 @@ use super::versions::{Aspect, NODE_CHOICE, VersionHistory};
 use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::{Mark, ProblemCause};
+use crate::health::acts::ActTarget;
 
 /// These fields decide whether a job asks for a port on one more node.
 const PORT_DEMAND: Aspect = Aspect { group: &["Count", "Constraints", "Networks"], ..NODE_CHOICE };
 
 /// The last allocation of another job that took the port on a node which fits the group. A port that was taken before
-/// the group was last placed has not changed anything.
+/// the job was last placed, or before it existed, has not changed anything.
 pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) -> Option<ProblemCause> {
     let (cluster, needs) = (job.cluster, job.needs());
     let needs = needs.group(group)?;
+    let purges = cluster.health.acts.on(&ActTarget::Job(job.row.key.clone())).iter().filter(|act| act.is_deletion);
+    let has_existed_since = purges.map(|act| act.at.index).next_back().unwrap_or(job.row.indexes.create);
+    let window = job.tracked.allocs.last_placed.max(has_existed_since)..=since.index;
     let nodes = cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked));
     let allocs = nodes.flat_map(|node| cluster.health.allocs_on(&node.row.id)).filter_map(|id| cluster.alloc(id));
     let holders = allocs.filter(|alloc| {
         alloc.row.job_key != job.row.key
-            && (job.tracked.allocs.last_placed..=since.index).contains(&alloc.row.indexes.create)
+            && window.contains(&alloc.row.indexes.create)
             && alloc.tracked.ports.iter().any(|held| held.number == port)
     });
     let holder = holders.max_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id))?;

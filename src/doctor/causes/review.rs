@@ -1,13 +1,16 @@
-//! Withdraws the update of a job as a cause if jobs that it did not touch share the failure.
+//! Corrects causes with what only the other problems show: how large an operation became, and whether jobs that an update
+//! did not touch share its failure.
 //!
-//! The doctor gives each symptom its cause when the symptom appears, and the first job to fail has no company yet. This
+//! The doctor gives each symptom its cause when the symptom appears, and no other job may have failed by then. This
 //! review needs only the problems, so a ledger gives the same causes as its log.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
 use crate::acts::job_changes::JobChange;
+use crate::acts::operations::Operation;
 use crate::doctor::cause::CauseLink;
 use crate::doctor::{Problem, ProblemCause, ProblemObject};
 use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
@@ -26,6 +29,47 @@ struct Correction {
 }
 
 pub fn review(problems: &mut [Problem]) {
+    complete_operations(problems);
+    withdraw_innocent_updates(problems);
+}
+
+/// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
+fn complete_operations(problems: &mut [Problem]) {
+    let mut largest = HashMap::<Index, Arc<Operation>>::default();
+    let (mut of_act, mut updates) = (HashMap::default(), BTreeMap::<Index, ProblemCause>::new());
+    for cause in problems.iter().flat_map(Problem::causes) {
+        let Some(operation) = &cause.operation else { continue };
+        let known = largest.entry(operation.id()).or_insert_with(|| operation.clone());
+        if operation.last.index > known.last.index {
+            *known = operation.clone();
+        }
+        of_act.extend([(cause.index, operation.id()), (operation.id(), operation.id())]);
+        if cause.version.is_some() {
+            updates.entry(operation.id()).or_insert_with(|| cause.clone());
+        }
+    }
+    let operation_of = |cause: &ProblemCause| {
+        let of_update = || {
+            let mut earlier = updates.range(..=cause.index).rev().take(NEIGHBOURS);
+            let (id, _) =
+                earlier.find(|(_, other)| other.accessor == cause.accessor && has_common_change(other, cause))?;
+            largest.get(id).filter(|operation| cause.index <= operation.last.index)
+        };
+        let operation = of_act.get(&cause.index).and_then(|id| largest.get(id)).or_else(of_update)?;
+        (cause.operation.as_ref() != Some(operation)).then(|| operation.clone())
+    };
+    for problem in problems {
+        if problem.causes().any(|cause| operation_of(cause).is_some()) {
+            for cause in problem.causes_mut().flatten() {
+                if let Some(operation) = operation_of(cause) {
+                    cause.set_operation(operation);
+                }
+            }
+        }
+    }
+}
+
+fn withdraw_innocent_updates(problems: &mut [Problem]) {
     let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
         if let Some(error) = &problem.links.error {
@@ -122,14 +166,22 @@ fn has_worked(update: &ProblemCause) -> bool {
 }
 
 impl Problem {
-    /// Replaces the act at an entry wherever it is the cause of the problem or of one of its stages.
-    fn replace_cause(&mut self, act: Index, replacement: Option<ProblemCause>) {
+    /// The causes of the problem and of its stages.
+    fn causes(&self) -> impl Iterator<Item = &ProblemCause> {
+        self.cause.iter().chain(self.stages.iter().filter_map(|stage| stage.cause.as_ref()))
+    }
+
+    /// Each place that has a cause, including the facts from which the stages are worded.
+    fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
         let facts = self.links.facts.as_mut().map(Arc::make_mut).into_iter().flat_map(|facts| &mut facts.stages);
         let stages = self.stages.iter_mut().map(|stage| &mut stage.cause).chain(facts.map(|stage| &mut stage.cause));
-        for cause in stages.chain([&mut self.cause]) {
-            if cause.as_ref().is_some_and(|cause| cause.index == act) {
-                cause.clone_from(&replacement);
-            }
+        stages.chain([&mut self.cause])
+    }
+
+    /// Replaces the act at an entry wherever it is the cause of the problem or of one of its stages.
+    fn replace_cause(&mut self, act: Index, replacement: Option<ProblemCause>) {
+        for cause in self.causes_mut().filter(|cause| cause.as_ref().is_some_and(|cause| cause.index == act)) {
+            cause.clone_from(&replacement);
         }
         self.outside_log = self.links.external.filter(|_| self.cause.is_none());
     }

@@ -37,6 +37,10 @@ pub fn has_never_worked(job: &CheckedJob<'_>) -> bool {
     if row.is_parent() || job.is_child() {
         return has_no_successful_run(cluster, &row.parent().unwrap_or_else(|| row.key.clone()));
     }
+    // A batch job is only meant to run once, so its failure says all.
+    if row.kind.as_str().ends_with("batch") && job.rows().next().is_some() {
+        return false;
+    }
     let is_deletion = |act: &RecentAct| act.is_deletion;
     let was_purged = cluster.health.acts.on(&ActTarget::Job(row.key.clone())).iter().any(is_deletion);
     let was_stable = cluster.state.versions(&fold(&row.key)).iter().any(|version| version.stable);

@@ -34,6 +34,7 @@ impl Check for AllocsLost {
                 .extent(lost.len())
                 .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
                 .because(move || causes::nodes::loss(job.cluster, first.row, first.tracked.changed.index))
+                .for_reason(first.row.node_id.to_string())
                 .needing(ProblemObject::Node, Some(job.cluster.host_of(first.row)))
                 .in_allocs(lost.iter().map(|alloc| alloc.row))
                 .next_why(&first.row.id)

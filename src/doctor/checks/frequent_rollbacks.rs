@@ -31,7 +31,10 @@ impl Check for FrequentRollbacks {
         }
         found(move || {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
-            Diagnosis::warning(series.first, symptom).extent(series.count).last_seen(series.last)
+            Diagnosis::warning(series.first, symptom).extent(series.count).last_seen(series.last).because(move || {
+                let mut deployments = job.deployments().into_iter();
+                causes::versions::deployed(job.cluster, deployments.rfind(|one| one.job_version == rollbacks.version)?)
+            })
         })
     }
 

@@ -59,6 +59,9 @@ impl Check for LaunchesBlocked {
                 .warning_if(count <= TOLERATED)
                 .because(move || match pause {
                     Some(pause) => Some(cluster.switch(pause, scheduler_paused::SETTING)),
+                    None if cluster.health.job(&child.key).unplaced.is_some() => {
+                        causes::placement::of_job(&CheckedJob::new(cluster, child))
+                    }
                     None => untried_parent(cluster, key, &job.row.groups.first()?.name, SCHEDULE, since.index),
                 })
                 .in_child(&child.key)

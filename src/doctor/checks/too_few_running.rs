@@ -175,6 +175,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         .warning_if(is_busy && !job.is_overdue())
         .needing(ProblemObject::Node, broken)
         .needing_scheduler(pending.is_some_and(|eval| eval.status == "pending") && due.is_none());
+    diagnosis.cause_scope.reason = objection.map(|(node, _)| node.row.id.to_string());
     diagnosis.evidence.nodes.extend(absent.iter().map(ToString::to_string));
     diagnosis.evidence.evaluations.extend(pending.map(|eval| eval.id.to_string()));
     diagnosis.because(move || match node {

@@ -21,12 +21,14 @@ impl Episode {
 
     /// Whether the symptom is new, has come back, or has changed so much that its cause may no longer explain it.
     pub fn needs_cause(&self, check: CheckId, scope: &CauseScope) -> bool {
-        match self.current().find(|stage| stage.check() == check) {
-            Some(stage) => {
-                scope.has_other_reason(&stage.latest.cause_scope) || scope.has_older_version(&stage.latest.cause_scope)
-            }
+        let known = self.current().find(|stage| stage.check() == check).map(|stage| &stage.latest.cause_scope);
+        match known {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
-            None => check.info().role != CheckRole::LastResort,
+            _ if check.info().role == CheckRole::LastResort => {
+                scope.reason.is_some() && known.is_none_or(|known| known.reason != scope.reason)
+            }
+            Some(known) => scope.has_other_reason(known) || scope.has_older_version(known),
+            None => true,
         }
     }
 
