@@ -45,6 +45,10 @@ pub(super) struct Episode {
 struct Stage {
     since: Mark,
     until: Option<Mark>,
+    /// The newest operation that has been considered as the cause.
+    known_operation: Index,
+    /// An operation has been found since the cause was looked for.
+    is_cause_outdated: bool,
     latest: Description,
     worst: Description,
 }
@@ -166,7 +170,14 @@ impl Episode {
                 // The job was short before, but the wait for a retry or for the repair begins only now.
                 let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
                 let since = if is_wait && !self.stages.is_empty() { now } else { since };
-                self.stages.push(Stage { since, until: None, worst: description.clone(), latest: description });
+                self.stages.push(Stage {
+                    since,
+                    until: None,
+                    known_operation: Index(0),
+                    is_cause_outdated: false,
+                    worst: description.clone(),
+                    latest: description,
+                });
                 continue;
             };
             let badness = |one: &Description| (one.problem.is_open_error(), one.extent);
@@ -175,7 +186,7 @@ impl Episode {
             } else if !description.cause_scope.has_other_reason(&stage.worst.cause_scope) {
                 stage.worst.problem.cause.clone_from(&description.problem.cause);
             }
-            (stage.until, stage.latest) = (None, description);
+            (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }
     }
 

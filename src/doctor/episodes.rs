@@ -17,6 +17,7 @@ use super::identity::ProblemTopic;
 use super::results::{CheckResult, Description, OpenProblems, run_checks};
 use super::revisions::{ProblemRevision, Revisions};
 use super::targets::CheckTarget;
+use super::tracker::Tracker;
 use super::view::{ClusterView, Occasion};
 use super::{Mark, Problem};
 use crate::fsm::table::RowKey;
@@ -153,10 +154,11 @@ impl Episodes {
         is_described.then(|| result.describe(|scope| episode.needs_cause(check, scope)))
     }
 
-    /// Gives the open problems what is now known of the operations that their causes are part of.
-    pub fn follow_operations(&mut self, cluster: &ClusterView<'_>) {
-        let finder = &cluster.tracker.operations;
-        for operation in finder.grown_at(cluster.now.index) {
+    /// Gives the open problems what is now known of the operations that their causes are part of. Returns the targets
+    /// whose causes must be looked for again.
+    pub fn follow_operations(&mut self, tracker: &Tracker, now: Index) -> Vec<CheckTarget> {
+        let (finder, mut outdated) = (&tracker.operations, Vec::new());
+        for operation in finder.grown_at(now) {
             let operation = Arc::new(operation.clone());
             let is_member = |act: Index| finder.of(act).is_some_and(|own| own.id() == operation.id());
             for (key, episode) in &mut self.open {
@@ -165,8 +167,12 @@ impl Episodes {
                 {
                     revisions.examined.insert(key.clone());
                 }
+                if episode.reconsider(&operation) {
+                    outdated.extend(episode.example.clone());
+                }
             }
         }
+        outdated
     }
 
     /// Updates only the counts of a job's problems, which is cheap enough for every entry.

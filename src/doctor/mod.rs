@@ -206,7 +206,6 @@ impl<'b> Doctor<'b> {
                 self.schedule.recheck(time, target);
             }
         };
-        self.episodes.follow_operations(&cluster);
         due.iter().for_each(|target| examine(&mut self.episodes, target));
         if due.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
             self.episodes.nodes_to_judge_again().iter().for_each(|target| examine(&mut self.episodes, target));
@@ -311,6 +310,8 @@ impl Subscriber for Doctor<'_> {
             self.tracker.forget_old();
             self.episodes.forget_old(self.now);
         }
+        let outdated = self.episodes.follow_operations(&self.tracker, self.now.index);
+        self.tracker.touched.extend(outdated);
         let touched = targets::touched(&entry, &mut self.tracker);
         let agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
         let occasion = match entry.message {

@@ -36,7 +36,7 @@ pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Op
     let own = |aspect| unplaced_version(job, name, aspect, since);
     let named = |aspect| own(aspect).map(|cause: ProblemCause| cause.proven().linked(CauseLink::NamedInError));
     let displacing = || last_displacement(job, name, by);
-    let latest = |causes: [Option<ProblemCause>; 3]| causes.into_iter().flatten().max_by_key(|cause| cause.index);
+    let latest = |causes: [Option<ProblemCause>; 2]| causes.into_iter().flatten().max_by_key(|cause| cause.index);
     match group.obstacles.first()? {
         Obstacle::Exhausted { resource, .. } => match Resource::named(resource) {
             Some(resource) => {
@@ -49,9 +49,11 @@ pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Op
             }
             None => own(NODE_CHOICE).or_else(|| own(DEVICES)).or_else(|| displacing().map(ProblemCause::suspected)),
         },
-        Obstacle::PortTaken { port, .. } => {
-            latest([ports::holder(job, name, *port, since), named(NODE_COUNT), displacing()])
-        }
+        Obstacle::PortTaken { port, .. } => match (ports::holder(job, name, *port, since), named(NODE_CHOICE)) {
+            // A scaling or a drain only shows that the port was taken. A version that asks for the port collides with it.
+            (Some(holder), version) if holder.is_proven() => latest([Some(holder), version]),
+            (holder, version) => latest([version, displacing()]).or(holder).or_else(|| named(NODE_COUNT)),
+        },
         Obstacle::Quota(_) => own(Aspect { group: &["Count"], ..DEVICES }),
         _ => {
             let has_constraint = |word: &str| {
@@ -62,7 +64,7 @@ pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Op
             };
             let lacks_nodes = has_constraint("distinct_") || has_constraint("claims") || has_constraint("volume");
             missing_need(job, name, by).or_else(|| match lacks_nodes {
-                true => latest([named(NODE_COUNT), displacing(), None]).or_else(|| last_absence(job, name, since)),
+                true => latest([named(NODE_COUNT), displacing()]).or_else(|| last_absence(job, name, since)),
                 false => (named(NODE_CHOICE))
                     .or_else(|| has_constraint("device").then(|| named(DEVICES))?)
                     .or_else(|| displacing().map(ProblemCause::suspected)),

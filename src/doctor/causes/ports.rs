@@ -5,30 +5,46 @@ use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::{Mark, ProblemCause};
 use crate::health::acts::ActTarget;
+use crate::health::thresholds::RECENT_CHANGE;
 
 /// These fields decide whether a job asks for a port on one more node.
 const PORT_DEMAND: Aspect = Aspect { group: &["Count", "Constraints", "Networks"], ..NODE_CHOICE };
 
-/// The last allocation of another job that took the port on a node which fits the group. A port that was taken before
-/// the job was last placed, or before it existed, has not changed anything.
+/// The act behind the last allocation of another job that took the port on a node which fits the group. It is proven if
+/// the job has not been placed since. A port that was taken before the job existed has not changed anything, and no
+/// holder is to blame if the group asks for more nodes than fit it.
 pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) -> Option<ProblemCause> {
     let (cluster, needs) = (job.cluster, job.needs());
     let needs = needs.group(group)?;
+    let nodes = Vec::from_iter(cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)));
+    if job.group(group)?.count > nodes.len() as i64 {
+        return None;
+    }
+    let holds_port = |alloc: &CheckedAlloc<'_>| alloc.tracked.ports.iter().any(|held| held.number == port);
+    // An update of the holder replaces its allocations, and the port stays taken.
+    let first_in_line = |alloc: CheckedAlloc<'e>| {
+        let before = |later: &CheckedAlloc<'e>| {
+            cluster.alloc(&later.row.previous).filter(|one| one.row.indexes.create < later.row.indexes.create)
+        };
+        let is_alike = |earlier: &CheckedAlloc<'_>| holds_port(earlier) && earlier.row.transition.migrate != Some(true);
+        std::iter::successors(Some(alloc), |later| before(later).filter(is_alike)).last()
+    };
     let purges = cluster.health.acts.on(&ActTarget::Job(job.row.key.clone())).iter().filter(|act| act.is_deletion);
     let has_existed_since = purges.map(|act| act.at.index).next_back().unwrap_or(job.row.indexes.create);
-    let window = job.tracked.allocs.last_placed.max(has_existed_since)..=since.index;
-    let nodes = cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked));
-    let allocs = nodes.flat_map(|node| cluster.health.allocs_on(&node.row.id)).filter_map(|id| cluster.alloc(id));
-    let holders = allocs.filter(|alloc| {
-        alloc.row.job_key != job.row.key
-            && window.contains(&alloc.row.indexes.create)
-            && alloc.tracked.ports.iter().any(|held| held.number == port)
+    let is_after_placement = |first: CheckedAlloc<'_>| first.row.indexes.create > job.tracked.allocs.last_placed;
+    let allocs =
+        nodes.iter().flat_map(|node| cluster.health.allocs_on(&node.row.id)).filter_map(|id| cluster.alloc(id));
+    let holders = allocs.filter(|alloc| alloc.row.job_key != job.row.key && holds_port(alloc));
+    let recent = holders.filter_map(|alloc| Some((alloc, first_in_line(alloc)?))).filter(|(_, first)| {
+        (has_existed_since..=since.index).contains(&first.row.indexes.create)
+            && (is_after_placement(*first) || since.is_within(RECENT_CHANGE, first.tracked.placed))
     });
-    let holder = holders.max_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id))?;
-    let object = ChangedObject::Job(holder.row.job_key.clone());
+    let (_, first) = recent.max_by_key(|(alloc, first)| (first.row.indexes.create, &alloc.row.id))?;
+    let object = ChangedObject::Job(first.row.job_key.clone());
     let cause =
-        request_for(job, holder).unwrap_or_else(|| cluster.event(holder.tracked.placed, object, ActChange::Placed));
-    Some(cause.linked(CauseLink::PortHeld { port, node: cluster.host_of(holder.row) }))
+        request_for(job, first).unwrap_or_else(|| cluster.event(first.tracked.placed, object, ActChange::Placed));
+    let link = CauseLink::PortHeld { port, node: cluster.host_of(first.row) };
+    Some(cause.proven_if(is_after_placement(first)).linked(link))
 }
 
 /// The version that asked for the allocation or for its port. An allocation that only replaces another has none.
@@ -36,8 +52,7 @@ fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<
     let (cluster, row) = (job.cluster, holder.row);
     let history = VersionHistory::of(cluster, &row.job_key);
     let version = history.changes(&row.task_group, PORT_DEMAND, row.indexes.create).next()?;
-    let previous = cluster.state.alloc(&row.previous);
-    let is_first = match previous {
+    let is_first = match cluster.state.alloc(&row.previous) {
         Some(previous) => {
             previous.indexes.create < version.at().index
                 && !version.changed_fields(&row.task_group, NODE_CHOICE).is_empty()

@@ -21,8 +21,10 @@ impl Episode {
 
     /// Whether the symptom is new, has come back, or has changed so much that its cause may no longer explain it.
     pub fn needs_cause(&self, check: CheckId, scope: &CauseScope) -> bool {
-        let known = self.current().find(|stage| stage.check() == check).map(|stage| &stage.latest.cause_scope);
+        let stage = self.current().find(|stage| stage.check() == check);
+        let known = stage.map(|stage| &stage.latest.cause_scope);
         match known {
+            _ if stage.is_some_and(|stage| stage.is_cause_outdated) => true,
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
             _ if check.info().role == CheckRole::LastResort => {
                 scope.reason.is_some() && known.is_none_or(|known| known.reason != scope.reason)
@@ -55,8 +57,23 @@ impl Episode {
                 found
             }
             (Some(known), Some(found)) if found.index == known.index && found.basis > known.basis => Some(found),
+            (Some(known), Some(found)) if known.operation.is_none() && found.operation.is_some() => Some(found),
             (known, found) => known.or(found),
         };
+    }
+
+    /// An operation is recognised only after its first acts, which may already have taken the room that a group lacks.
+    /// Returns whether the cause of such a shortage must be looked for again.
+    pub fn reconsider(&mut self, operation: &Operation) -> bool {
+        let shortage = self.stages.iter_mut().find(|stage| {
+            stage.until.is_none()
+                && stage.check() == CheckId::Unplaceable
+                && (stage.known_operation.next()..=stage.since.index).contains(&operation.id())
+                && stage.latest.problem.cause.as_ref().is_none_or(|cause| cause.operation.is_none())
+        });
+        let Some(stage) = shortage else { return false };
+        (stage.known_operation, stage.is_cause_outdated) = (operation.id(), true);
+        true
     }
 
     /// Updates the causes whose acts are members of an operation that has grown. Returns whether there are any.
