@@ -339,7 +339,7 @@ impl Episodes {
     /// Notes the facts of each problem that has changed with the `targets` of an entry.
     pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
         let Some(mut revisions) = self.revisions.take() else { return };
-        revisions.review_repairs(cluster);
+        revisions.review_repairs(cluster, targets);
         let mut quoting = BTreeSet::new();
         if targets.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
             let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
@@ -364,6 +364,10 @@ impl Episodes {
                 None => self.describe(key, episode, cluster),
             };
             if let Some(problem) = problem {
+                revisions.note_dependency(
+                    key,
+                    episode.example.as_ref().and_then(|own| problem.repair_dependency(own, cluster)),
+                );
                 revisions.note(key, cluster.now.index, problem);
             }
         }

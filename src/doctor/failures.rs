@@ -233,7 +233,7 @@ impl<'e> CheckedJob<'e> {
     }
 
     /// When the first of these tasks will be tried again, if none will be within a minute of its failure.
-    fn next_attempt(&self, tasks: &[FailingTask<'e>]) -> Option<Mark> {
+    pub fn next_attempt(&self, tasks: &[FailingTask<'e>]) -> Option<Mark> {
         let due = |failing: &FailingTask<'e>| {
             let due = match &failing.task.pending {
                 Some(TaskWait::Restart { due, .. }) if !failing.alloc.row.is_terminal() => {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Problem;
 use super::episodes::EpisodeKey;
+use super::targets::CheckTarget;
 use super::view::ClusterView;
 use crate::types::Index;
 
@@ -27,14 +28,23 @@ pub(super) struct Revisions {
     /// The episodes that quote nodes which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
     is_scheduler_paused: bool,
+    /// For each object, the episodes of other objects whose repairs depend on it.
+    dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,
 }
 
 impl Revisions {
     /// Counts the episodes as examined whose repairs can have changed with another object than their own.
-    pub fn review_repairs(&mut self, cluster: &ClusterView<'_>) {
+    pub fn review_repairs(&mut self, cluster: &ClusterView<'_>, changed: &[CheckTarget]) {
+        self.examined.extend(changed.iter().filter_map(|target| self.dependents.remove(target)).flatten());
         let is_paused = cluster.tracker.scheduler.paused.is_some();
         if std::mem::replace(&mut self.is_scheduler_paused, is_paused) != is_paused {
             self.examined.extend(self.latest.keys().cloned());
+        }
+    }
+
+    pub fn note_dependency(&mut self, key: &EpisodeKey, dependency: Option<CheckTarget>) {
+        if let Some(dependency) = dependency {
+            self.dependents.entry(dependency).or_default().insert(key.clone());
         }
     }
 
@@ -48,6 +58,10 @@ impl Revisions {
     pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
         self.latest.remove(key);
         self.outdated.remove(key);
+        self.dependents.retain(|_, keys| {
+            keys.remove(key);
+            !keys.is_empty()
+        });
         self.list.push(ProblemRevision { at, problem });
     }
 

@@ -20,6 +20,7 @@ mod http;
 mod identities;
 mod process;
 mod recorder;
+mod repairs;
 mod schedules;
 mod script;
 mod secrets;

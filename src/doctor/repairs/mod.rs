@@ -21,6 +21,7 @@ use super::{Incident, Problem};
 use crate::acts::short;
 use crate::fsm::id::Id;
 use crate::types::JobKey;
+use reschedule::LostInput;
 
 /// A Nomad command that repairs a problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +54,8 @@ repair_kinds! {
     MakeEligible,
     Evaluate,
     Reschedule,
+    ReplaceAllocation,
+    ReplaceAllocations,
     ResumeDeployment,
     PromoteDeployment,
     ResumeScheduler,
@@ -76,8 +79,18 @@ impl ProblemRepair {
         ProblemRepair::new(RepairKind::Evaluate, for_job("job eval", job))
     }
 
-    fn reschedule(job: &JobKey) -> Self {
+    fn reschedule_failed(job: &JobKey) -> Self {
         ProblemRepair::new(RepairKind::Reschedule, for_job("job eval -force-reschedule", job))
+    }
+
+    fn replace(job: &JobKey, alloc: &Id) -> Self {
+        let command = NomadCommand::new("alloc stop").in_namespace(&job.namespace).with(short(alloc));
+        ProblemRepair::new(RepairKind::ReplaceAllocation, command)
+    }
+
+    /// Without `-on-error`, the command refuses to run in a script.
+    fn replace_all(job: &JobKey) -> Self {
+        ProblemRepair::new(RepairKind::ReplaceAllocations, for_job("job restart -reschedule -on-error=fail", job))
     }
 
     fn of_last_deployment(kind: RepairKind, subcommand: &str, job: &CheckedJob<'_>) -> Option<Self> {
@@ -100,12 +113,24 @@ impl Problem {
         Problem { repair: find(&self, target, cluster), ..self }
     }
 
+    /// Returns another object whose change can give the problem of `target` a repair, or take it away.
+    pub(super) fn repair_dependency(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> Option<CheckTarget> {
+        let (CheckTarget::Job(key), Some(_)) = (target, &self.cause) else { return None };
+        Some(LostInput::of(&CheckedJob::new(cluster, cluster.state.job(key)?), self)?.target())
+    }
+
     fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
         self.links.facts.iter().flat_map(|facts| &facts.stages)
     }
 
     fn current_symptoms(&self) -> impl Iterator<Item = &Symptom> {
         self.stage_facts().filter(|stage| stage.until.is_none()).map(|stage| &stage.symptom)
+    }
+}
+
+impl Symptom {
+    fn is_task_failure(&self) -> bool {
+        self.scope().is_some() || matches!(self, Symptom::ReschedulesExhausted(_))
     }
 }
 

@@ -4,7 +4,6 @@ use super::ProblemRepair;
 use crate::doctor::Problem;
 use crate::doctor::checked_job::CheckedJob;
 use crate::doctor::checks::Symptom;
-use crate::doctor::facts::StageFacts;
 use crate::doctor::view::CheckedNode;
 use crate::health::acts::ActTarget;
 
@@ -30,11 +29,8 @@ pub(super) fn evaluation(job: &CheckedJob<'_>, problem: &Problem, symptom: &Symp
 /// Returns true if the missing allocation failed, or if it may have failed before it was collected. A new one would then
 /// fail too.
 fn may_have_failed(job: &CheckedJob<'_>, problem: &Problem) -> bool {
-    let is_failure = |stage: &StageFacts| {
-        stage.symptom.scope().is_some() || matches!(stage.symptom, Symptom::ReschedulesExhausted(_))
-    };
     let shows_stop = || job.rows().any(|alloc| alloc.is_server_terminal() && alloc.client_status != "failed");
-    problem.stage_facts().any(is_failure) || (problem.since.or_earlier && !shows_stop())
+    problem.stage_facts().any(|stage| stage.symptom.is_task_failure()) || (problem.since.or_earlier && !shows_stop())
 }
 
 /// Making a node eligible helps if the cause made it ineligible, and the job needs no other node back.
