@@ -226,7 +226,7 @@ fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
     drivers
 }
 
-fn turn(node: &Node, event: &NodeEvent, stored: &StoredValues<'_>) -> Option<NodeTurn> {
+pub fn turn(node: &Node, event: &NodeEvent, stored: &StoredValues<'_>) -> Option<NodeTurn> {
     let (kind, time, index) = match event {
         NodeEvent::Made { message, timestamp, create_index, .. } => {
             (NodeTurnKind::of(message.as_str())?, timestamp.unwrap_or_default(), create_index)

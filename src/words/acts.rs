@@ -355,6 +355,7 @@ fn node(action: &NodeAction) -> Event {
         }
         NodeAction::Registered => line("node", "registered"),
         NodeAction::Status(status) => line("node", status.as_str()),
+        NodeAction::MissedHeartbeat => line("node", "missed its heartbeat"),
         NodeAction::Back => line("node", "ready again"),
         NodeAction::DrainStarted { message } => line("drained", format!("began draining{}", colon(message.as_deref()))),
         NodeAction::DrainDisabled { is_eligible, message } => {

@@ -25,6 +25,8 @@ pub(crate) enum NodeAction {
     /// One of those two.
     Registered,
     Status(Word),
+    /// A snapshot shows this event, but not whether the node was then down or disconnected.
+    MissedHeartbeat,
     /// It is ready, after it was down or disconnected.
     Back,
     DrainStarted {

@@ -19,10 +19,12 @@ use crate::acts::{
     ObjectRef, Stamp, TargetKind,
 };
 use crate::entry::body::task_events::{self, AllocTasks};
-use crate::fsm::id::Id;
-use crate::fsm::row::{Alloc, Eval, Job};
+use crate::fsm::id::{Id, Word};
+use crate::fsm::row::{Alloc, Eval, Job, Node};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, global};
+use crate::health::nodes::{NodeTurn, NodeTurnKind, turn};
+use crate::health::stored::StoredValues;
 use crate::replay::clock::EntryTime;
 use crate::rows::StateRow;
 use crate::types::{Index, JobKey};
@@ -72,10 +74,7 @@ impl ActReader<'_> {
                     self.older(deployment.indexes.modify, 0, Sender::Unnamed, of(end));
                 }
             }
-            Some(Subject::Node(id, _)) => {
-                let Some(node) = state.node(id) else { return };
-                self.older(node.indexes.create, 0, Sender::Client, Action::Node(self.node(id), NodeAction::Joined));
-            }
+            Some(Subject::Node(id, _)) => state.node(id).into_iter().for_each(|node| self.older_node(node)),
             Some(Subject::Object(object)) => self.older_object(object.kind, &object.key, state),
         }
         self.acts.sort_by_key(|act| act.at.index);
@@ -168,6 +167,24 @@ impl ActReader<'_> {
         let related = vec![ObjectRef::by_id(TargetKind::Allocation, &alloc.id)];
         if let Some(act) = self.older_act(alloc.indexes.modify, time.unwrap_or(0), Sender::Client, action) {
             self.push(Act { related, ..act });
+        }
+    }
+
+    /// A node keeps its last ten events, without their senders.
+    fn older_node(&mut self, node: &Node) {
+        self.older(node.indexes.create, 0, Sender::Client, Action::Node(self.node(&node.id), NodeAction::Joined));
+        let stored = StoredValues::new(self.bodies);
+        for NodeTurn { kind, at } in node.events.iter().filter_map(|event| turn(node, event, &stored)) {
+            let (sender, action) = match kind {
+                NodeTurnKind::Joined | NodeTurnKind::DrainChanged => continue,
+                NodeTurnKind::MissedHeartbeat => (Sender::Server, NodeAction::MissedHeartbeat),
+                NodeTurnKind::Returned => (Sender::Client, NodeAction::Registered),
+                NodeTurnKind::DrainStarted => (Sender::Unnamed, NodeAction::DrainStarted { message: None }),
+                NodeTurnKind::DrainFinished => (Sender::Server, NodeAction::DrainFinished),
+                NodeTurnKind::MadeIneligible => (Sender::Unnamed, NodeAction::Eligibility(Word::new("ineligible"))),
+                NodeTurnKind::MadeEligible => (Sender::Unnamed, NodeAction::Eligibility(Word::new("eligible"))),
+            };
+            self.older(at.index, at.nanos().unwrap_or(0), sender, Action::Node(self.node(&node.id), action));
         }
     }
 

@@ -72,6 +72,8 @@ static OF_ONE: &[Field<Line>] = fields!(Field::hidden("job"));
 pub struct EventLines<'p> {
     wanted: Wanted,
     pub range: RangeInclusive<Index>,
+    /// The entry that `--since` names. It can be older than the log, because a snapshot still shows some acts.
+    pub asked_entry: Option<Index>,
     /// Leaves out the events of other namespaces, and those without one.
     pub namespace: Option<String>,
     pub filter: Filter,
@@ -101,6 +103,7 @@ impl<'p> EventLines<'p> {
         let range = Index(0)..=Index(u64::MAX);
         let (namespace, filter, last, types, any, lacks_sender, shown_time) = Default::default();
         EventLines {
+            asked_entry: None,
             wanted,
             range,
             traced: None,
@@ -223,7 +226,7 @@ impl<'p> EventLines<'p> {
         replay: &mut Replay,
         reporter: &Reporter,
     ) -> Result<bool, Error> {
-        self.range = replay.since().unwrap_or_default()..=replay.range.1;
+        self.range = self.asked_entry.or(replay.since()).unwrap_or_default()..=replay.range.1;
         self.last = replay.last();
         if self.filter.needs_type() {
             let types = &mut self.types;

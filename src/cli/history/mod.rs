@@ -12,6 +12,7 @@ use raftscope::filter::Filter;
 use raftscope::history::subject::{self, Haystack, Subject};
 use raftscope::history::{ActHistory, ActStanding, OperationList, Wanted};
 use raftscope::ledger::LedgerFile;
+use raftscope::replay::range::LogMoment;
 use raftscope::replay::range::Range;
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
@@ -96,6 +97,9 @@ impl HistoryCommand {
         let spans_namespaces = matches!(wanted.subject, None | Some(Subject::Token(..)));
         let mut lines = EventLines::new(wanted, &self.output);
         lines.namespace = self.ask.one_namespace().filter(|_| spans_namespaces).map(Into::into);
+        if let Some(LogMoment::At(index)) = self.range.get().since {
+            lines.asked_entry = Some(Index(index));
+        }
         (lines.filter, lines.last) = (self.filter.clone(), self.last.unwrap_or_default());
         lines
     }
