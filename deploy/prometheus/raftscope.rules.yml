@@ -42,11 +42,14 @@ groups:
             {{- else -}}
             Incident {{ $labels.incident }} was open when raftscope last reported
             {{- end }}
+          # raftscope 0.3.0 exports no explanation, and does not say whether its cause is proven.
           description: >-
             {{ with printf "raftscope_incident_info{cluster_id=%q, incident=%q}" $labels.cluster_id $labels.incident | query -}}
-            {{ with . | first | label "cause" }}Cause: {{ . }}.{{ else }}The cause is unknown.{{ end }}
-            Affected: {{ . | first | label "objects" }}.
-            Next: {{ . | first | label "next" }}
+            {{ $info := . | first -}}
+            {{ with label "explanation" $info }}{{ . }}.{{ else }}{{ with label "cause" $info }}What came before: {{ . }}.{{ else }}The cause is unknown.{{ end }}{{ end }}
+            Affected: {{ label "objects" $info }}.
+            Next: {{ label "next" $info }}
+            {{- with label "repair" $info }} Repair: {{ . }}{{ end }}
             {{- end }}
 
       - alert: RaftscopeSilent

@@ -16,7 +16,7 @@ tests:
       - { series: 'raftscope_incident_open{job="raftscope", instance="late", cluster_id="c", incident="i2", severity="error"}', values: "_ 1x8 stale" }
       - { series: 'raftscope_incident_open{job="raftscope", instance="a", cluster_id="c", incident="w", severity="warning"}', values: "1x20" }
       - { series: 'raftscope_incident_open{job="raftscope", instance="b", cluster_id="c", incident="w", severity="warning"}', values: "1x20" }
-      - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="i1", text="web: 2 restarts", cause="ci updated web", objects="web", next="raftscope why 1"}'
+      - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="i1", text="web: 2 restarts", cause="ci updated web", explanation="Cause: ci updated web", objects="web", next="raftscope why 1", repair="nomad job revert web 3"}'
         values: "_ 1x3 stale"
       - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="i1", text="web: 9 restarts", objects="web", next="raftscope why 1"}'
         values: "_x5 1x4 stale"
@@ -28,7 +28,7 @@ tests:
           - exp_labels: { severity: critical, cluster_id: c, incident: i1 }
             exp_annotations:
               summary: "web: 2 restarts"
-              description: "Cause: ci updated web. Affected: web. Next: raftscope why 1"
+              description: "Cause: ci updated web. Affected: web. Next: raftscope why 1 Repair: nomad job revert web 3"
       - eval_time: 5m
         alertname: NomadIncident
         exp_alerts:
@@ -37,6 +37,29 @@ tests:
               summary: "web: 9 restarts"
               description: "The cause is unknown. Affected: web. Next: raftscope why 1"
       - { eval_time: 11m, alertname: NomadIncident, exp_alerts: [] }
+
+  - name: neither a suspect nor the cause that raftscope 0.3.0 exports is called the cause
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{job="raftscope", instance="a", cluster_id="c"}', values: "100x9" }
+      - { series: 'raftscope_incident_open{job="raftscope", instance="a", cluster_id="c", incident="new", severity="error"}', values: "1x9" }
+      - { series: 'raftscope_incident_open{job="raftscope", instance="a", cluster_id="c", incident="old", severity="error"}', values: "1x9" }
+      - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="new", text="web fails", suspect="ci updated web", explanation="What came before: ci updated web", objects="web", next="raftscope why 1"}'
+        values: "1x9"
+      - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="old", text="api fails", cause="ci updated api", objects="api", next="raftscope why 2"}'
+        values: "1x9"
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: NomadIncident
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster_id: c, incident: new }
+            exp_annotations:
+              summary: "web fails"
+              description: "What came before: ci updated web. Affected: web. Next: raftscope why 1"
+          - exp_labels: { severity: critical, cluster_id: c, incident: old }
+            exp_annotations:
+              summary: "api fails"
+              description: "What came before: ci updated api. Affected: api. Next: raftscope why 2"
 
   - name: a server that is cut off does not speak for the cluster
     interval: 1m

@@ -2,7 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Problem;
+use super::cause::{ActChange, ChangedObject};
+use super::{Incident, Problem, ProblemCause, RepairKind};
+use crate::acts::object::ObjectKind;
+use crate::acts::operations::{Operation, OperationKind};
+use crate::acts::short;
+use crate::fsm::id::Id;
 use crate::shell::quote;
 
 /// The command that shows more about a problem.
@@ -18,6 +23,8 @@ pub(super) enum NextCommand {
     },
     /// `raftscope info --types`.
     EntryTypes,
+    /// `raftscope state`, for the scheduler's configuration.
+    SchedulerConfig,
     Nomad(NomadCommand),
     /// The command line of the problem's repair.
     Repair(String),
@@ -68,6 +75,52 @@ fn quoted(arguments: &[String]) -> String {
 }
 
 impl NextCommand {
+    /// Returns a history that shows the act of a cause, or `None` if an older release stored only its text.
+    ///
+    /// The history begins with the act, so that the act is neither far down nor folded into earlier ones of its kind.
+    fn showing(cause: &ProblemCause) -> Option<Self> {
+        let act = cause.act.as_ref()?;
+        if let Some(history) = cause.operation.as_deref().and_then(NextCommand::showing_operation) {
+            return Some(history);
+        }
+        let entry = cause.index.to_string();
+        let selection = match (&act.object, &act.change) {
+            // A history has no line for a configuration that only a snapshot shows.
+            (_, ActChange::SwitchedOn { is_exact: false, .. }) => return Some(NextCommand::SchedulerConfig),
+            // The history of a parent leaves out the allocations of its runs.
+            (ChangedObject::Job(key), ActChange::RunsPlaced { .. } | ActChange::RunsOverdue { .. }) => {
+                vec!["--all".to_owned(), "--filter".to_owned(), format!("parent={key}")]
+            }
+            (ChangedObject::Job(key), ActChange::Failed | ActChange::Placed | ActChange::Signalled { .. }) => {
+                vec!["--all".to_owned(), format!("job:{key}")]
+            }
+            (ChangedObject::Job(key), _) => vec![format!("job:{key}")],
+            (ChangedObject::Deployment { id } | ChangedObject::Node { id, .. }, _) => vec![short(&Id::new(id))],
+            (ChangedObject::Variable(key), _) => vec![format!("{}:{key}", ObjectKind::Variable.prefix())],
+            (ChangedObject::Policy { name }, _) => vec![format!("{}:{name}", ObjectKind::Policy.prefix())],
+            (ChangedObject::RootKey { id }, _) => vec![format!("{}:{id}", ObjectKind::RootKey.prefix())],
+            // Several volumes can have one name.
+            (ChangedObject::Volume { .. }, _) => vec!["--until".to_owned(), entry.clone()],
+            (ChangedObject::SchedulerConfig | ChangedObject::Cluster, _) => Vec::new(),
+        };
+        Some(NextCommand::History([vec!["--since".to_owned(), entry], selection].concat()))
+    }
+
+    /// Only the history of a sender lists the acts of an operation one by one, and nothing else.
+    fn showing_operation(operation: &Operation) -> Option<Self> {
+        let is_of_clients =
+            matches!(operation.kind, OperationKind::NodeUpgrade { .. } | OperationKind::NodeReplacement { .. });
+        let sender = operation.sender.as_ref().filter(|_| !is_of_clients)?;
+        let mut arguments = match sender.name.starts_with('-') {
+            true => vec![format!("--by={}", sender.name)],
+            false => vec!["--by".to_owned(), sender.name.clone()],
+        };
+        for (option, end) in [("--since", operation.first), ("--until", operation.last)] {
+            arguments.extend([option.to_owned(), end.index.to_string()]);
+        }
+        Some(NextCommand::History(arguments))
+    }
+
     /// Returns the command line without the path of the evidence.
     pub fn line(&self) -> String {
         match self {
@@ -75,6 +128,7 @@ impl NextCommand {
             NextCommand::Why(id) => format!("raftscope why {}", quote(id)),
             NextCommand::Audit { has_healed_too: false } => "raftscope audit".to_owned(),
             NextCommand::Audit { has_healed_too: true } => "raftscope audit --all".to_owned(),
+            NextCommand::SchedulerConfig => "raftscope state --tables SchedulerConfig".to_owned(),
             NextCommand::EntryTypes => "raftscope info --types".to_owned(),
             NextCommand::Nomad(command) => command.line(),
             NextCommand::Repair(line) => line.clone(),
@@ -83,7 +137,10 @@ impl NextCommand {
 
     pub fn evidence_use(&self) -> EvidenceUse {
         match self {
-            NextCommand::History(_) | NextCommand::Why(_) | NextCommand::Audit { .. } => EvidenceUse::Replays,
+            NextCommand::History(_)
+            | NextCommand::Why(_)
+            | NextCommand::Audit { .. }
+            | NextCommand::SchedulerConfig => EvidenceUse::Replays,
             NextCommand::EntryTypes => EvidenceUse::Reads,
             NextCommand::Nomad(_) | NextCommand::Repair(_) => EvidenceUse::Nothing,
         }
@@ -123,14 +180,35 @@ impl Problem {
 
     /// Settles the commands that a report prints for the problem. `path` is that of the evidence.
     pub(super) fn suggest_commands(&mut self, path: &str) {
-        // A ledger closes a problem that ended in a gap without describing it again.
-        self.repair.take_if(|_| !self.open);
-        if let (Some(repair), None, Some(NextCommand::History(_))) = (&self.repair, &self.cause, &self.links.next) {
-            self.suggest(NextCommand::Repair(repair.command.clone()));
+        // A ledger closes a problem that ended in a gap without describing it again, and the problems of other jobs
+        // can clear a version of blame.
+        let is_version_blamed = self.cause.as_ref().is_some_and(|cause| cause.version.is_some());
+        self.repair.take_if(|repair| !self.open || (repair.kind == RepairKind::Revert && !is_version_blamed));
+        match (self.cause.as_ref().and_then(NextCommand::showing), &self.repair, &self.links.next) {
+            (Some(history), ..) => self.suggest(history),
+            (None, Some(repair), Some(NextCommand::History(_))) => {
+                self.suggest(NextCommand::Repair(repair.command.clone()))
+            }
+            _ => {}
         }
         if self.evidence_use() != EvidenceUse::Nothing {
             self.next += &format!(" {}", quote(path));
         }
+    }
+}
+
+impl<'p> Incident<'p> {
+    /// Returns the suggested command of an open problem: of one with the incident's cause, or else of a worst one.
+    #[doc(hidden)]
+    pub fn next_command(&self) -> Option<&'p str> {
+        let fit = |problem: &Problem| {
+            let causes = problem.cause.as_ref().zip(self.cause);
+            let has_same_act = causes.is_some_and(|(own, shared)| own.index == shared.index);
+            let has_same_operation = causes.is_some_and(|(own, shared)| own.identity() == shared.identity());
+            (!has_same_act, !has_same_operation, problem.severity)
+        };
+        let open = self.problems.iter().filter(|problem| problem.open);
+        open.min_by_key(|problem| fit(problem)).map(|problem| &*problem.next)
     }
 }
 

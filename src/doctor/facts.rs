@@ -53,10 +53,11 @@ impl ProblemFacts {
         stage.symptom.words(tense) + &scope.unwrap_or_default()
     }
 
-    fn sentence(&self, is_open: bool) -> String {
+    /// The rest of the sentence that begins with the subject.
+    fn predicate(&self, is_open: bool) -> String {
         let described = Vec::from_iter(self.described.iter().filter_map(|position| self.stages.get(*position)));
         let symptoms = Vec::from_iter(described.iter().map(|stage| self.stage_words(stage))).join("; it ");
-        let mut text = self.subject.clone();
+        let mut text = String::new();
         if let Some(start) = self.others.as_ref().and_then(|others| others.own_start) {
             text += &format!(" (since entry {start}, and other runs before it)");
         }
@@ -78,10 +79,15 @@ impl ProblemFacts {
 }
 
 impl Problem {
+    /// Returns the two parts of `text`, if the problem has facts.
+    pub(crate) fn subject_and_predicate(&self) -> Option<(&str, String)> {
+        self.links.facts.as_ref().map(|facts| (&*facts.subject, facts.predicate(self.open)))
+    }
+
     /// Makes the problem's sentences from its facts. A problem that an older release stored keeps its text.
     pub(crate) fn worded(mut self) -> Self {
         if let Some(facts) = &self.links.facts {
-            self.text = facts.sentence(self.open);
+            self.text = facts.subject.clone() + &facts.predicate(self.open);
             self.stages = Vec::from_iter(facts.stages.iter().map(|stage| ProblemStage {
                 check: stage.symptom.check().name().to_owned(),
                 since: stage.since,

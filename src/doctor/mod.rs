@@ -5,6 +5,7 @@
 //! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
 //! problems. A [`DoctorReport`] groups the problems into `incidents/`.
 
+mod attribution;
 mod cause;
 mod causes;
 mod checked_job;
@@ -55,6 +56,8 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
+#[doc(hidden)]
+pub use attribution::{Attribution, AttributionWords};
 pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
 pub(crate) use checks::wrong_count;
 use episodes::Episodes;

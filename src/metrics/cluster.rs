@@ -57,12 +57,19 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         let mut names = Vec::from_iter(incident.problems.iter().map(|problem| problem.object_name()));
         let mut seen = std::collections::HashSet::new();
         names.retain(|name| seen.insert(name.clone()));
+        // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
+        let proven = incident.cause.filter(|cause| cause.is_proven());
+        let suspect = incident.cause.filter(|cause| !cause.is_proven());
+        let repairs = incident.repairs();
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))
-            .text("cause", incident.cause.map_or("", |cause| &cause.text))
-            .text("sender", incident.cause.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
+            .text("cause", proven.map_or("", |cause| &cause.text))
+            .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
+            .text("suspect", suspect.map_or("", |cause| &cause.text))
+            .text("explanation", &incident.attribution().words(|at| format!("entry {}", at.index)).sentence)
+            .text("repair", if let [only] = repairs[..] { only } else { "" })
             .text("objects", &first_of(&names, NAMES))
-            .text("next", first.map_or("", |problem| &problem.next))
+            .text("next", incident.next_command().unwrap_or_default())
     });
     families.gauges("incident_info", "What an open incident is, and what led to it. The labels change.", described);
     let starts = incidents.iter().filter_map(|incident| Some(of(incident, unix_seconds(incident.since.time?))));

@@ -18,7 +18,7 @@ pub(super) struct TimelineLane<'p> {
 pub(super) struct ActMark<'p> {
     pub act: &'p PersonAct,
     pub times: usize,
-    /// It led to a problem of this lane.
+    /// The act is the proven cause of a problem of this lane.
     pub is_cause: bool,
 }
 
@@ -44,10 +44,11 @@ pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
     for lane in &mut lanes {
         let mut acts = by_target.remove(&lane.target).unwrap_or_default();
         let is_own = |index: Index| acts.binary_search_by_key(&index, |act| act.at.index).is_ok();
-        let causes = lane.problems.iter().filter_map(|problem| Some(problem.cause.as_ref()?.index));
-        let causes: BTreeSet<Index> =
-            causes.map(|index| if is_own(index) { index } else { mortem.line_of_cause(index) }).collect();
-        acts.extend(causes.iter().filter_map(|index| mortem.act_at(*index)));
+        let line_of = |index| if is_own(index) { index } else { mortem.line_of_cause(index) };
+        let all = lane.problems.iter().flat_map(|problem| problem.all_causes());
+        let lines = Vec::from_iter(all.map(|cause| (line_of(cause.index), cause.is_proven())));
+        let causes = BTreeSet::from_iter(lines.iter().filter(|(_, is_proven)| *is_proven).map(|(line, _)| *line));
+        acts.extend(lines.iter().filter_map(|(line, _)| mortem.act_at(*line)));
         acts.sort_by_key(|act| act.at.index);
         acts.dedup_by_key(|act| act.at.index);
         lane.marks = marks(acts, &causes);

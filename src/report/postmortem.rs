@@ -113,7 +113,7 @@ impl PostMortem {
     #[doc(hidden)]
     pub fn of_person_acts(doctor: DoctorReport, unlisted: usize, mut all: PersonActs, start: Option<Mark>) -> Self {
         let mut acts = all.finish(doctor.at.index);
-        let causes = doctor.problems.iter().filter_map(|problem| problem.cause.as_ref());
+        let causes = doctor.problems.iter().flat_map(Problem::all_causes);
         let operations_of_causes = HashMap::from_iter(
             causes.filter_map(|cause| Some((cause.index, all.operations.of_entry(cause.index)?.id()))),
         );

@@ -1,7 +1,9 @@
 //! Incidents and their problems in words, on as few lines as they allow.
 
 use jiff::Timestamp;
-use raftscope::doctor::{DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
+use raftscope::doctor::{
+    Attribution, DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity,
+};
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::times::{self, TimeStyle};
@@ -111,12 +113,11 @@ impl<'t> ProblemText<'t> {
             let is_all_of_it = incident.is_whole && incident.objects == 1 && first.open;
             self.signed(0, worst, &if is_all_of_it { incident.text.to_owned() } else { headline(first) });
             self.line(2, &self.span(first));
-            self.line(2, &self.cause_of(first.cause.as_ref(), first));
-            self.later_causes(2, first);
-            others
-                .iter()
-                .filter(|_| detail != Detail::Short)
-                .for_each(|other| self.member(other, first.cause.as_ref()));
+            let attributions = first.attributions();
+            attributions.iter().for_each(|attribution| self.attribution(2, attribution));
+            for other in others.iter().filter(|_| detail != Detail::Short) {
+                self.member(other, &attributions);
+            }
             if incident.objects > 1 && !incident.is_whole && first.open {
                 self.line(2, &format!("Part of an incident: {}.", incident.text));
             }
@@ -124,7 +125,7 @@ impl<'t> ProblemText<'t> {
             self.shared(incident, worst, detail);
         }
         if detail != Detail::Short {
-            self.commands(incident, if first.severity == worst.severity { first } else { worst }, detail);
+            self.commands(incident, detail);
         }
     }
 
@@ -136,61 +137,40 @@ impl<'t> ProblemText<'t> {
         let names = if is_listed { String::new() } else { format!(": {}", words::first_of(incident.names, NAMES)) };
         let since = incident.cause.filter(|_| incident.names_cause).map_or(incident.since, ProblemCause::at);
         self.line(2, &format!("{} {}{names}", if incident.names_cause { "at" } else { "since" }, self.mark(since)));
-        if incident.cause.is_some() && !incident.names_cause {
-            self.line(2, &self.cause_of(incident.cause, worst));
+        let attribution = incident.attribution();
+        match incident.cause.filter(|_| incident.names_cause) {
+            Some(cause) if cause.is_proven() => {}
+            Some(_) => self.line(2, "That came before the problems, but the log does not prove that it caused them."),
+            None if attribution.is_unknown() => {}
+            None => self.attribution(2, &attribution),
         }
         // The heading can be the sentence of the first problem.
         let members = incident
             .problems
             .iter()
             .filter(|problem| is_listed && (!problem.open || !incident.text.starts_with(&problem.text)));
-        members.for_each(|problem| self.member(problem, incident.cause));
+        members.for_each(|problem| self.member(problem, &[attribution]));
     }
 
-    /// A problem under a heading that has said the cause `known`.
-    fn member(&mut self, problem: &Problem, known: Option<&ProblemCause>) {
+    /// Prints a problem under a heading that has already printed the attributions `known`.
+    fn member(&mut self, problem: &Problem, known: &[Attribution<'_>]) {
         self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
-        if problem.cause.as_ref().is_some_and(|own| {
-            known.is_none_or(|known| known.index != own.index || (own.through.is_some() && own != known))
-        }) {
-            self.line(4, &self.cause_of(problem.cause.as_ref(), problem));
-        }
-        self.later_causes(4, problem);
-    }
-
-    /// A later stage of an outage can have a cause of its own.
-    fn later_causes(&mut self, indent: usize, problem: &Problem) {
-        let mut shown = Vec::from_iter(problem.cause.as_ref().map(|cause| cause.index));
-        for stage in problem.stages.iter().filter(|stage| !problem.open || stage.until.is_none()) {
-            let is_news = |cause: &&ProblemCause| cause.index <= stage.since.index && !shown.contains(&cause.index);
-            if let Some(cause) = stage.cause.as_ref().filter(is_news) {
-                shown.push(cause.index);
-                let (check, since) = (stage.check.replace('_', " "), self.mark(stage.since));
-                self.line(
-                    indent,
-                    &format!("Before the symptom \"{check}\" ({since}), {} ({}).", cause.text, self.mark(cause.at())),
-                );
-            }
+        for attribution in problem.attributions().iter().filter(|own| known.iter().all(|known| own.adds_to(known))) {
+            self.attribution(4, attribution);
         }
     }
 
-    fn cause_of(&self, cause: Option<&ProblemCause>, problem: &Problem) -> String {
-        match cause {
-            Some(cause) if problem.check == Problem::WRONG_COUNT => format!("The cause: {}.", cause.text),
-            Some(cause) if cause.index == problem.since.index => format!("It began when {}.", cause.text),
-            Some(cause) if cause.index > problem.since.index && !problem.since.or_earlier => {
-                format!("Later, {} ({}).", cause.text, self.mark(cause.at()))
-            }
-            Some(cause) => format!("Before that, {} ({}).", cause.text, self.mark(cause.at())),
-            None => "The cause is unknown.".to_owned(),
-        }
+    fn attribution(&mut self, indent: usize, attribution: &Attribution<'_>) {
+        let words = attribution.words(|at| self.mark(at));
+        let at = words.at.map(|at| format!(" ({})", self.mark(at))).unwrap_or_default();
+        self.line(indent, &format!("{}{at}.", words.sentence));
     }
 
-    /// Prints the suggested command of `lead`, and the repairs of the incident's problems.
-    fn commands(&mut self, incident: &Incident<'_>, lead: &Problem, detail: Detail) {
+    /// Prints the suggested command of an incident, and the repairs of its problems.
+    fn commands(&mut self, incident: &Incident<'_>, detail: Detail) {
         let repairs = incident.repairs();
-        if lead.open && !repairs.contains(&&*lead.next) {
-            self.command("Next", &lead.next, Tone::Dim);
+        if let Some(next) = incident.next_command().filter(|next| !repairs.contains(next)) {
+            self.command("Next", next, Tone::Dim);
         }
         let shown = if detail == Detail::All { repairs.len() } else { PER_INCIDENT };
         for repair in repairs.iter().take(shown) {

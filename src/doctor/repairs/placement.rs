@@ -2,10 +2,11 @@
 
 use super::ProblemRepair;
 use crate::doctor::Problem;
+use crate::doctor::cause::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::checked_job::CheckedJob;
 use crate::doctor::checks::Symptom;
 use crate::doctor::view::CheckedNode;
-use crate::health::acts::ActTarget;
+use crate::fsm::id::Id;
 
 /// Another evaluation helps if the scheduler could place the job now, but has no evaluation that would make it try.
 pub(super) fn evaluation(job: &CheckedJob<'_>, problem: &Problem, symptom: &Symptom) -> Option<ProblemRepair> {
@@ -37,6 +38,13 @@ fn may_have_failed(job: &CheckedJob<'_>, problem: &Problem) -> bool {
 pub(super) fn eligibility<'e>(job: &'e CheckedJob<'e>, problem: &Problem) -> Option<ProblemRepair> {
     let is_unplaceable = problem.current_symptoms().any(|symptom| matches!(symptom, Symptom::Unplaceable(_)));
     let cause = problem.cause.as_ref().filter(|_| is_unplaceable && !job.has_failed_deployment())?;
+    let CauseAct {
+        object: ChangedObject::Node { id, .. },
+        change: ActChange::DrainStarted { .. } | ActChange::MadeIneligible { .. },
+    } = cause.act.as_deref()?
+    else {
+        return None;
+    };
     let mut short_groups = job.row.groups.iter().filter(|group| job.counts(&group.name).placed() < group.count);
     let (Some(group), None) = (short_groups.next(), short_groups.next()) else { return None };
     let needs = job.needs();
@@ -45,10 +53,7 @@ pub(super) fn eligibility<'e>(job: &'e CheckedJob<'e>, problem: &Problem) -> Opt
         !node.takes_work() && needs.may_fit(node.tracked) && needs.has_known_constraints(node.tracked)
     };
     let absent = Vec::from_iter(job.cluster.nodes().filter(would_fit));
-    let is_changed_by_cause = |node: &&CheckedNode<'_>| {
-        job.cluster.health.acts.at(&ActTarget::Node(node.row.id.clone()), cause.index).is_some()
-    };
-    let node = absent.iter().find(is_changed_by_cause)?;
+    let node = absent.iter().find(|node| node.row.id == Id::new(id))?;
     let is_enough = absent.len() == 1 || group.count - job.counts(&group.name).placed() == 1;
     // Nomad refuses to make a node eligible during its drain.
     let can_be_eligible = node.row.status == "ready" && node.row.drain.is_none();

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use super::ProblemRepair;
 use crate::acts::job_name;
-use crate::acts::templates::variables_read;
-use crate::doctor::causes::services::services_read;
+use crate::doctor::cause::{CauseLink, ChangedObject};
 use crate::doctor::checked_job::CheckedJob;
 use crate::doctor::failures::FailingTask;
 use crate::doctor::targets::CheckTarget;
@@ -13,7 +12,6 @@ use crate::doctor::view::ClusterView;
 use crate::doctor::{Mark, Problem, ProblemCause};
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
-use crate::health::acts::ActTarget;
 use crate::health::services::Provider;
 
 /// Something that a task needs, and that the cause of its failure took away.
@@ -30,21 +28,20 @@ impl<'e> LostInput<'e> {
         let tasks = job.failing_tasks();
         let is_stalled =
             |failing: &FailingTask<'e>| !job.will_retry(failing.alloc) || job.next_attempt(&[*failing]).is_some();
-        LostInput::of_task(job, *tasks.first().filter(|_| tasks.iter().all(is_stalled))?, cause)
+        LostInput::lost_through(cause, job).filter(|_| !tasks.is_empty() && tasks.iter().all(is_stalled))
     }
 
-    fn of_task(job: &'e CheckedJob<'e>, failing: FailingTask<'e>, cause: &ProblemCause) -> Option<Self> {
-        let (spec, health) = (job.spec_of(failing.alloc)?, job.cluster.health);
-        let (group, task) = (&failing.alloc.row.task_group, &failing.task.name);
-        if let Some(through) = &cause.through {
-            let services = services_read(&spec, group, task).into_iter();
-            let providers =
-                services.filter_map(|name| health.providers.get(&RowKey::new(job.row.key.namespace.clone(), name)));
-            return providers.flatten().find(|provider| job_name(&provider.job) == *through).map(LostInput::Service);
+    fn lost_through(cause: &ProblemCause, job: &'e CheckedJob<'e>) -> Option<Self> {
+        match (cause.links.last(), &cause.act.as_ref()?.object) {
+            (Some(CauseLink::ServiceDown { service, .. }), _) => {
+                let providers =
+                    job.cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), &**service))?;
+                let is_blamed = |provider: &&Provider| cause.through.as_ref() == Some(&job_name(&provider.job));
+                providers.iter().find(is_blamed).map(LostInput::Service)
+            }
+            (_, ChangedObject::Variable(key)) => Some(LostInput::Variable(key.clone())),
+            _ => None,
         }
-        let is_changed_by_cause =
-            |key: &RowKey| health.acts.at(&ActTarget::Variable(key.clone()), cause.index).is_some();
-        variables_read(&job.row.key, &spec, group, task).into_iter().find(is_changed_by_cause).map(LostInput::Variable)
     }
 
     /// The object whose change can bring the input back.

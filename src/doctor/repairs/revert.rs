@@ -14,7 +14,10 @@ use crate::rows::StateRow;
 use crate::types::Index;
 
 pub(super) fn find<'e>(job: &'e CheckedJob<'e>, problem: &Problem) -> Option<ProblemRepair> {
-    let cause = problem.cause.as_ref().filter(|_| problem.severity == ProblemSeverity::Error && !job.is_child())?;
+    let cause = problem
+        .cause
+        .as_ref()
+        .filter(|cause| cause.version.is_some() && problem.severity == ProblemSeverity::Error && !job.is_child())?;
     let key = &job.row.key;
     let kept = Vec::from_iter(job.cluster.state.versions(&fold(key)).iter().filter(|version| version.key == *key));
     let position_of = |entry: Index| kept.iter().position(|version| version.job_modify_index == entry);

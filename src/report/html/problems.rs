@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::text::{Moments, counted, more, visible};
-use crate::doctor::{Incident, Problem, ProblemCause, ProblemSeverity};
+use crate::doctor::{Attribution, Incident, Problem, ProblemSeverity};
 use crate::report::fit::Allowance;
 use crate::report::postmortem::PostMortem;
 
@@ -36,7 +36,7 @@ pub fn section(mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Mark
         section #problems {
             div.columns {
                 h2 { @if open.is_empty() { "Problems that ended" } @else { "Open problems" } }
-                span.quiet { "What led to it" }
+                span.quiet { "Cause, or what came before" }
             }
             @if open.is_empty() {
                 (list(&ended, moments, parts))
@@ -72,8 +72,8 @@ fn list(incidents: &[Incident<'_>], moments: &Moments<'_>, parts: usize) -> Mark
 fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
     let (shown, rest) = incident.problems.split_at(incident.problems.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
-    let problem = |one| problem(one, incident.cause, moments);
-    let is_unknown = incident.problems.iter().all(|problem| problem.cause.is_none());
+    let shared = incident.attribution();
+    let problem = |one| problem(one, &shared, moments);
     html! {
         article.incident {
             div {
@@ -89,26 +89,30 @@ fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance
                 }
             }
             div.cause {
-                @if let Some(cause) = incident.cause {
-                    p { (stressed(&cause.text, cause.by.as_deref().unwrap_or_default())) }
-                    p.quiet { (moments.at(cause.at())) }
-                } @else if is_unknown {
-                    p.quiet { "The cause is unknown." }
-                } @else {
-                    p.quiet { "No cause is known that these problems share." }
+                @let words = shared.words(|at| moments.time(at));
+                @match words.at {
+                    Some(at) => {
+                        p { strong { (words.label) ":" } " " (visible(&words.clause)) }
+                        p.quiet { (moments.at(at)) }
+                    }
+                    None => p.quiet { (words.sentence) "." },
                 }
             }
         }
     }
 }
 
-/// `shared` is the cause that stands beside its incident.
-fn problem(problem: &Problem, shared: Option<&ProblemCause>, moments: &Moments<'_>) -> Markup {
+/// `shared` is printed beside the problem's incident.
+fn problem(problem: &Problem, shared: &Attribution<'_>, moments: &Moments<'_>) -> Markup {
     let look = look(problem);
+    let repair = problem.repair.as_ref().map(|repair| &repair.command);
     html! {
         div.problem.(look.class) {
             span.sign role="img" aria-label=(look.name) { (look.sign) }
-            p { (stressed(&problem.text, &problem.object_name())) }
+            @match problem.subject_and_predicate() {
+                Some((subject, predicate)) => p { strong { (visible(subject)) } (visible(&predicate)) },
+                None => p { (visible(&problem.text)) },
+            }
             p.quiet {
                 @if problem.open { "since " } @else { "from " }
                 (moments.at(problem.since))
@@ -116,24 +120,14 @@ fn problem(problem: &Problem, shared: Option<&ProblemCause>, moments: &Moments<'
                 @if let Some(duration) = problem.duration().filter(|_| problem.seconds > Some(0)) {
                     " (" @if problem.since.or_earlier { "at least " } (duration) ")"
                 }
-                @if problem.open { ". Next: " code { (visible(&problem.next)) } }
+                @if problem.open && repair != Some(&problem.next) { ". Next: " code { (visible(&problem.next)) } }
             }
-            @if let Some(cause) = problem.cause.as_ref().filter(|cause| Some(*cause) != shared) {
-                p.quiet { "Before that, " (visible(&cause.text)) " (" (moments.at(cause.at())) ")." }
+            @for attribution in problem.attributions().iter().filter(|own| own.adds_to(shared)) {
+                @let words = attribution.words(|at| moments.time(at));
+                p.quiet { (visible(&words.sentence)) @if let Some(at) = words.at { " (" (moments.at(at)) ")" } "." }
             }
+            @if let Some(repair) = repair { p { "Repair: " code { (visible(repair)) } } }
         }
-    }
-}
-
-/// `text`, with `name` in bold where it first stands as a word.
-fn stressed(text: &str, name: &str) -> Markup {
-    let mut splits = text.match_indices(name).filter_map(|(at, _)| text.get(..at).zip(text.get(at + name.len()..)));
-    let is_word = |(before, after): &(&str, &str)| {
-        !name.is_empty() && !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric)
-    };
-    match splits.find(is_word) {
-        Some((before, after)) => html! { (visible(before)) strong { (visible(name)) } (visible(after)) },
-        None => html! { (visible(text)) },
     }
 }
 

@@ -73,7 +73,7 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, moments: &Moments<'_>, pa
             h2 { "Timeline" }
             p.legend {
                 @for look in [ERROR, WARNING, ENDED] { span { span.key.(look.class) {} (look.sign) " " (look.name) } }
-                span { span.dot { "●" } " act that led to a problem" }
+                span { span.dot { "●" } " proven cause of a problem" }
                 span { span.dot { "○" } " other act" }
                 span { "… may have begun earlier" }
                 @if !gaps.is_empty() { span { "dashed box: missing entries" } }

@@ -2,7 +2,7 @@
 
 use super::NumberedIncident;
 use super::text::{ReportClock, command, plain};
-use crate::doctor::{Incident, Mark, Problem, ProblemSeverity};
+use crate::doctor::{Attribution, Incident, Mark, Problem, ProblemSeverity};
 use crate::report::fit::Allowance;
 use crate::words::{counted, time_span};
 
@@ -39,25 +39,33 @@ fn incident(NumberedIncident { number, incident }: &NumberedIncident<'_>, clock:
     };
     let mut text = format!("\n### Incident {number}: {} ({state})\n\n{}\n\n", plain(&subject), plain(incident.text));
     text += &format!("- **When:** {}\n", period(incident.since, end(incident), clock));
-    text += &match incident.cause {
-        Some(cause) => format!("- **Cause:** {} ({})\n", plain(&cause.text), clock.at(cause.at())),
-        None if incident.problems.iter().all(|problem| problem.cause.is_none()) => "- **Cause:** unknown\n".to_owned(),
-        None => "- **Cause:** none is known that all its problems share\n".to_owned(),
-    };
     // The sentence of a small incident is that of its first problem.
-    let is_told = incident.objects == 1 && first.cause.as_ref() == incident.cause;
+    let is_told = incident.objects == 1 && (incident.cause.is_none() || first.cause.as_ref() == incident.cause);
+    let attributions = if is_told { first.attributions() } else { vec![incident.attribution()] };
+    for attribution in &attributions {
+        let words = attribution.words(|at| clock.time(at));
+        let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
+        text += &format!("- **{}:** {}{at}\n", words.label, plain(&words.clause));
+    }
     let others = incident.problems.get(usize::from(is_told)..).unwrap_or_default();
     if !others.is_empty() {
         text += if is_told { "- **Also:**\n" } else { "- **Problems:**\n" };
         for one in others.iter().take(PROBLEMS) {
-            text += &format!("  - {}\n", problem(one, incident, clock));
+            text += &format!("  - {}\n", problem(one, &attributions, clock));
         }
         if let more @ 1.. = others.len().saturating_sub(PROBLEMS) {
             text += &format!("  - and {more} more\n");
         }
     }
-    if first.open {
-        text += &format!("- **Next:** {}\n", command(&first.next));
+    let repairs = incident.repairs();
+    if let Some(next) = incident.next_command().filter(|next| !repairs.contains(next)) {
+        text += &format!("- **Next:** {}\n", command(next));
+    }
+    for repair in repairs.iter().take(PROBLEMS) {
+        text += &format!("- **Repair:** {}\n", command(repair));
+    }
+    if let more @ 1.. = repairs.len().saturating_sub(PROBLEMS) {
+        text += &format!("- `raftscope doctor --all` lists {}.\n", counted(more, "more repair"));
     }
     text
 }
@@ -68,14 +76,19 @@ pub(super) fn end(incident: &Incident<'_>) -> Option<Mark> {
     ends.max_by_key(|until| until.index).filter(|_| !incident.open)
 }
 
-fn problem(problem: &Problem, incident: &Incident<'_>, clock: ReportClock) -> String {
+/// The incident's own lines have already printed the attributions `known`.
+fn problem(problem: &Problem, known: &[Attribution<'_>], clock: ReportClock) -> String {
     let when = match problem.until {
         Some(until) => format!("{} to {}", clock.time(problem.since), clock.time(until)),
         None => format!("since {}", clock.time(problem.since)),
     };
-    let cause = problem.cause.as_ref().filter(|cause| incident.cause.is_none_or(|shared| shared.index != cause.index));
-    let cause = cause.map(|cause| format!(". Before that, {} ({})", plain(&cause.text), clock.time(cause.at())));
-    format!("{} ({when}){}", plain(&problem.text), cause.unwrap_or_default())
+    let mut text = format!("{} ({when})", plain(&problem.text));
+    for attribution in problem.attributions().iter().filter(|own| known.iter().all(|known| own.adds_to(known))) {
+        let words = attribution.words(|at| clock.time(at));
+        let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
+        text += &format!(". {}{at}", plain(&words.sentence));
+    }
+    text
 }
 
 fn period(since: Mark, until: Option<Mark>, clock: ReportClock) -> String {

@@ -27,6 +27,8 @@ const OTHER_OBJECTS: usize = 20;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum RowKind {
     Cause,
+    /// An act that may have caused a problem.
+    Suspect,
     Ended,
     Began,
     /// An act on an object that has a problem.
@@ -77,6 +79,7 @@ pub(super) fn section(
             format!("{}{}", row.at.index, if row.at.or_earlier && time.is_empty() { " or earlier" } else { "" });
         let kind = match row.kind {
             RowKind::Cause => "**cause**",
+            RowKind::Suspect => "came before",
             RowKind::Began => "problem began",
             RowKind::Ended => "problem ended",
             RowKind::RelatedAct | RowKind::OtherAct => "act",
@@ -98,21 +101,19 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
     let affected: HashSet<LaneKey> = problems.map(|problem| LaneKey::of(problem)).collect();
     let mut caused = BTreeMap::<Index, (&ProblemCause, BTreeSet<usize>)>::new();
     for NumberedIncident { number, incident } in incidents {
-        // That somebody once submitted an affected job is no cause of an incident that has another.
-        let own = incident.problems.iter().filter_map(|problem| problem.cause.as_ref());
-        for cause in
-            incident.cause.into_iter().chain(own.filter(|own| own.version.is_none() || incident.cause.is_none()))
+        for cause in incident.cause.into_iter().chain(incident.problems.iter().flat_map(|problem| problem.all_causes()))
         {
-            caused
-                .entry(mortem.line_of_cause(cause.index))
-                .or_insert_with(|| (cause, BTreeSet::new()))
-                .1
-                .insert(*number);
+            let (best, numbers) = caused.entry(mortem.line_of_cause(cause.index)).or_insert((cause, BTreeSet::new()));
+            // The row of a proven cause lists only the incidents for which it is proven.
+            if cause.basis > best.basis {
+                (*best, *numbers) = (cause, BTreeSet::new());
+            }
+            numbers.extend((cause.basis == best.basis).then_some(*number));
         }
     }
-    let cause_row = |at, text: &str, numbers: &BTreeSet<usize>| TimelineRow {
+    let cause_row = |at, text: &str, cause: &ProblemCause, numbers: &BTreeSet<usize>| TimelineRow {
         at,
-        kind: RowKind::Cause,
+        kind: if cause.is_proven() { RowKind::Cause } else { RowKind::Suspect },
         incident: numbers.first().copied().unwrap_or_default(),
         text: cell(text),
         incidents: first_of(&Vec::from_iter(numbers.iter().map(usize::to_string)), 4),
@@ -120,7 +121,7 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
     let (mut rows, mut others) = (Vec::new(), Vec::new());
     for act in mortem.acts.iter().filter(|act| !act.is_step()) {
         match caused.remove(&act.at.index) {
-            Some((_, numbers)) => rows.push(cause_row(act.at, &act.text, &numbers)),
+            Some((cause, numbers)) => rows.push(cause_row(act.at, &act.text, cause, &numbers)),
             None if mortem.start.is_some_and(|start| act.last_entry() < start.index) => {}
             None if act.role != ActRole::Single => rows.push(operation_row(act, mortem, &affected)),
             None => others.push(act),
@@ -131,7 +132,7 @@ fn acts(mortem: &PostMortem, incidents: &[NumberedIncident<'_>]) -> Vec<Timeline
     for (cause, numbers) in caused.values() {
         let count = listed.entry(numbers.first().copied()).or_default();
         *count += 1;
-        rows.extend((*count <= PROBLEMS).then(|| cause_row(cause.at(), &cause.text, numbers)));
+        rows.extend((*count <= PROBLEMS).then(|| cause_row(cause.at(), &cause.text, cause, numbers)));
     }
     rows.extend(folded(&others, &affected, ReportClock { today: mortem.doctor.at }));
     rows

@@ -19,9 +19,18 @@ pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>])
     if let more @ 1.. = source.doubts.len().saturating_sub(DOUBTS) {
         lines.push(format!("The evidence has {more} more such faults; see `raftscope info`."));
     }
-    let without_cause = those(|incident| incident.problems.iter().all(|problem| problem.cause.is_none()));
+    let without_cause = those(|incident| {
+        incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())
+    });
     lines.extend(without_cause.map(|those| format!("What caused {those}: the evidence links no act to the problems.")));
-    let without_sender = those(|incident| incident.cause.is_some_and(|cause| cause.by.is_none()));
+    let without_proof = those(|incident| {
+        let mut causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref()).peekable();
+        causes.peek().is_some() && causes.all(|cause| !cause.is_proven())
+    });
+    lines.extend(
+        without_proof.map(|those| format!("Whether what came before {those} is the cause: the log does not prove it.")),
+    );
+    let without_sender = those(|incident| incident.cause.is_some_and(|cause| cause.is_proven() && cause.by.is_none()));
     lines.extend(
         without_sender
             .map(|those| format!("Who, if anyone, is behind the cause of {those}: the evidence names no sender.")),

@@ -7,6 +7,7 @@ mod coverage;
 mod fleets;
 mod incidents;
 mod long_night;
+mod next;
 mod nights;
 mod outages;
 mod stops;

@@ -1,0 +1,168 @@
+//! What every output says of a cause. Only a proven cause is called the cause; a suspect is what came before.
+
+use super::checks::CheckId;
+use super::{ExternalSystem, Incident, Mark, Problem, ProblemCause, ProblemStage};
+use crate::words::capitalized;
+
+/// What is known of why a symptom, a problem or an incident came about.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Attribution<'p> {
+    finding: CauseFinding<'p>,
+    /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes.
+    stage: Option<&'p ProblemStage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum CauseFinding<'p> {
+    Act(&'p ProblemCause),
+    OutsideLog(ExternalSystem),
+    NeverWorked {
+        is_one_job: bool,
+    },
+    /// The problems of an incident have different causes.
+    NotShared,
+    Unknown,
+}
+
+/// An attribution in words. A list prints the label and the clause, and running text prints the sentence.
+pub struct AttributionWords {
+    /// `Cause`, or `What came before "crash loop" (since 12:00:03)`.
+    pub label: String,
+    pub clause: String,
+    /// The whole statement, without the time of the act and without a full stop.
+    pub sentence: String,
+    /// When the act happened, if the attribution names one.
+    pub at: Option<Mark>,
+}
+
+impl<'p> Attribution<'p> {
+    fn of(finding: CauseFinding<'p>) -> Self {
+        Attribution { finding, stage: None }
+    }
+
+    /// The act that the attribution names, whether it is proven or suspected.
+    pub fn act(&self) -> Option<&'p ProblemCause> {
+        if let CauseFinding::Act(cause) = self.finding { Some(cause) } else { None }
+    }
+
+    pub fn is_unknown(&self) -> bool {
+        self.finding == CauseFinding::Unknown
+    }
+
+    /// Returns true if a heading that has the attribution `known` leaves something for this one to say.
+    pub fn adds_to(&self, known: &Attribution<'_>) -> bool {
+        match (self.finding, known.finding) {
+            _ if self.stage.is_some() => true,
+            (CauseFinding::Act(own), CauseFinding::Act(known)) => {
+                own.identity() != known.identity()
+                    || own.basis != known.basis
+                    || (own.through.is_some() && own.text != known.text)
+            }
+            (CauseFinding::Unknown, _) | (CauseFinding::NeverWorked { .. }, CauseFinding::NeverWorked { .. }) => false,
+            (own, known) => own != known,
+        }
+    }
+
+    /// Words the attribution. `moment` writes the start and the end of a stage in the style of the output.
+    pub fn words(&self, moment: impl Fn(Mark) -> String) -> AttributionWords {
+        let symptom = self.stage.map(|stage| {
+            let period = match stage.until {
+                Some(until) => format!("from {} until {}", moment(stage.since), moment(until)),
+                None => format!("since {}", moment(stage.since)),
+            };
+            format!("\"{}\" ({period})", stage.check.replace('_', " "))
+        });
+        let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
+        let label = match self.finding {
+            CauseFinding::Act(cause) if !cause.is_proven() => {
+                format!("What came before{}", symptom.map(|symptom| format!(" {symptom}")).unwrap_or_default())
+            }
+            _ => format!("Cause{of_symptom}"),
+        };
+        let clause = match self.finding {
+            CauseFinding::Act(cause) => cause.text.clone(),
+            CauseFinding::OutsideLog(system) => format!("outside the log; the error names {}", system.noun()),
+            CauseFinding::NeverWorked { is_one_job: true } => "the job has never worked".to_owned(),
+            CauseFinding::NeverWorked { is_one_job: false } => "these jobs have never worked".to_owned(),
+            CauseFinding::NotShared => "no common cause is known".to_owned(),
+            CauseFinding::Unknown => "unknown".to_owned(),
+        };
+        let (label, sentence) = match self.finding {
+            CauseFinding::Act(_) => (label.clone(), format!("{label}: {clause}")),
+            CauseFinding::OutsideLog(_) | CauseFinding::Unknown => {
+                (label, format!("The cause{of_symptom} is {clause}"))
+            }
+            CauseFinding::NeverWorked { .. } => ("Background".to_owned(), capitalized(&clause)),
+            CauseFinding::NotShared => (label, capitalized(&clause)),
+        };
+        AttributionWords { label, clause, sentence, at: self.act().map(ProblemCause::at) }
+    }
+}
+
+impl ExternalSystem {
+    fn noun(self) -> &'static str {
+        match self {
+            ExternalSystem::Vault => "Vault",
+            ExternalSystem::Consul => "Consul",
+            ExternalSystem::Registry => "a registry",
+        }
+    }
+}
+
+impl Problem {
+    /// Returns what is known of the problem's cause. The first item is about its leading symptom, and always exists.
+    #[doc(hidden)]
+    pub fn attributions(&self) -> Vec<Attribution<'_>> {
+        let never_worked = self.never_worked.then_some(CauseFinding::NeverWorked { is_one_job: true });
+        let known = self.cause.as_ref().map(CauseFinding::Act).or(self.outside_log.map(CauseFinding::OutsideLog));
+        let finding = known.or(never_worked).unwrap_or(CauseFinding::Unknown);
+        let has_cause = |stage: &&ProblemStage| has_same_act(stage.cause.as_ref(), self.cause.as_ref());
+        let leading = self.links.facts.as_ref().and_then(|facts| self.stages.get(*facts.described.first()?));
+        // A vague stage, such as the first failure of a crash loop, says nothing new unless the text begins with it.
+        let is_distinct = |stage: &&ProblemStage| {
+            stage.cause.is_some()
+                || Some(*stage) == leading
+                || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
+        };
+        let others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
+        let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
+        let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
+        let mut all = vec![Attribution { finding, stage }];
+        for stage in others {
+            let Some(cause) = &stage.cause else { continue };
+            if !all.iter().any(|known| has_same_act(known.act(), Some(cause))) {
+                all.push(Attribution { finding: CauseFinding::Act(cause), stage: Some(stage) });
+            }
+        }
+        all.extend(never_worked.filter(|_| known.is_some()).map(Attribution::of));
+        all
+    }
+
+    /// The causes and suspects of all stages, that of the leading symptom first.
+    pub(crate) fn all_causes(&self) -> impl Iterator<Item = &ProblemCause> {
+        self.attributions().into_iter().filter_map(|attribution| attribution.act())
+    }
+}
+
+fn has_same_act(a: Option<&ProblemCause>, b: Option<&ProblemCause>) -> bool {
+    a.map(ProblemCause::identity) == b.map(ProblemCause::identity)
+}
+
+impl<'p> Incident<'p> {
+    /// Returns what is known of the cause that the incident's problems share.
+    #[doc(hidden)]
+    pub fn attribution(&self) -> Attribution<'p> {
+        let all = |test: &dyn Fn(&Problem) -> bool| self.problems.iter().all(|problem| test(problem));
+        let system = self.problems.iter().find_map(|problem| problem.outside_log);
+        Attribution::of(match (self.cause, system) {
+            (Some(cause), _) => CauseFinding::Act(cause),
+            _ if !all(&|problem| problem.cause.is_none()) => CauseFinding::NotShared,
+            (_, Some(system)) if all(&|problem| problem.outside_log.is_none_or(|own| own == system)) => {
+                CauseFinding::OutsideLog(system)
+            }
+            (_, Some(_)) => CauseFinding::NotShared,
+            _ if all(&|problem| problem.never_worked) => CauseFinding::NeverWorked { is_one_job: self.objects <= 1 },
+            _ => CauseFinding::Unknown,
+        })
+    }
+}
