@@ -280,8 +280,13 @@ impl ProblemCause {
     pub(crate) fn identity(&self) -> CauseIdentity {
         match &self.operation {
             Some(operation) => CauseIdentity::Operation(operation.first.index),
-            None => CauseIdentity::Act(self.index, self.act.as_ref().map(|act| act.object.clone())),
+            None => self.identity_of_act(),
         }
+    }
+
+    /// Identifies the one act, even if it is part of an operation.
+    pub(super) fn identity_of_act(&self) -> CauseIdentity {
+        CauseIdentity::Act(self.index, self.act.as_ref().map(|act| act.object.clone()))
     }
 
     /// Makes the cause proven if the condition holds, and a suspect if it does not.

@@ -80,6 +80,13 @@ pub(super) struct Place {
     pub cluster_size: usize,
 }
 
+impl Place {
+    /// For a symptom that does not depend on the node, such as a missing key.
+    pub fn only_pool(self) -> Self {
+        Place { pool: self.pool, ..Place::default() }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct NodeTrait {
     /// `meta.rack = r7`.

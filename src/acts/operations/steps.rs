@@ -153,6 +153,12 @@ pub(super) fn of_arrival(pool: &str, versions: Vec<NodeSetting>) -> Vec<Operatio
     values.into_iter().map(|version| OperationStep::counted(pattern(version), kind.clone())).collect()
 }
 
+impl NodeSetting {
+    pub(crate) fn is_set_by(&self, change: &NodeChange) -> bool {
+        new_setting(change).is_some_and(|own| own == *self)
+    }
+}
+
 /// A version that appears for the first time is no upgrade, since a client finds some software only after its start.
 fn new_setting(change: &NodeChange) -> Option<NodeSetting> {
     let NodeChange::Value { field, from, to: NodeValue::Text(value) } = change else { return None };

@@ -6,6 +6,7 @@ use super::*;
 use crate::acts::templates::variable_key;
 use crate::doctor::causes::tasks::of_template;
 use crate::doctor::causes::variables::VARIABLE;
+use crate::doctor::links::Place;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -74,7 +75,7 @@ impl Check for TemplateWaiting {
                 .because(move || of_template(job, alloc, task))
                 .with_message(message.as_deref())
                 .with_error(error)
-                .at(job.place(&waits.iter().map(|(alloc, ..)| &alloc.row.node_id).collect()))
+                .at(job.place(&waits.iter().map(|(alloc, ..)| &alloc.row.node_id).collect()).map(Place::only_pool))
                 .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))
                 .next_why(&alloc.row.id)
         })

@@ -7,7 +7,7 @@ use super::can_be_continued;
 use super::members::{CauseKey, Member};
 use super::nodes::SharedPlace;
 use crate::acts::operations::Operation;
-use crate::doctor::Mark;
+use crate::doctor::{Mark, Problem};
 use crate::health::thresholds::{DECISION_MEMORY, JOINT_ONSET};
 
 /// What the leading problems of a group have in common.
@@ -29,6 +29,8 @@ pub(super) struct Group<'m> {
     /// The one of `leads` that stands for the group.
     pub lead: &'m Member<'m>,
     pub commonality: Commonality,
+    /// The problem from which the incident takes its ID.
+    pub founder: &'m Problem,
     since: Mark,
     /// `None` while a member is open.
     until: Option<Mark>,
@@ -50,7 +52,8 @@ impl<'m> Group<'m> {
         let problems = || members.iter().map(|member| member.problem);
         let since = problems().map(|problem| problem.since).fold(lead.problem.since, first);
         let until = problems().map(|problem| problem.until).fold(lead.problem.until, last);
-        Group { members, leads: vec![lead], lead, commonality: Commonality::Cause, since, until }
+        let founder = problems().fold(lead.problem, older);
+        Group { members, leads: vec![lead], lead, commonality: Commonality::Cause, founder, since, until }
     }
 
     /// Whether nothing but a cause holds the group together so far.
@@ -96,10 +99,20 @@ impl<'m> Group<'m> {
 
     /// Adds the members of another group as followers.
     pub fn absorb(&mut self, other: Self) {
+        self.founder = older(self.founder, other.founder);
+        self.attach(other);
+    }
+
+    /// Adds the members of another group as followers, and keeps this group's ID even if they are older.
+    pub fn attach(&mut self, other: Self) {
         self.members.extend(other.members);
         self.since = first(self.since, other.since);
         self.until = last(self.until, other.until);
     }
+}
+
+fn older<'p>(a: &'p Problem, b: &'p Problem) -> &'p Problem {
+    std::cmp::min_by_key(a, b, |problem| (problem.since.index, &problem.id))
 }
 
 fn first(a: Mark, b: Mark) -> Mark {

@@ -169,7 +169,8 @@ fn by_suspect<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
     })
 }
 
-/// Adds a wave of drains to the incident of the upgrade or replacement of nodes that it served.
+/// Adds a wave of drains to the incident of the upgrade or replacement of nodes that it served. The drains become an
+/// operation only after the first jobs have failed, and another ID would then send a second page.
 fn by_rollout(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
     let has_kind = |group: &Group<'_>, is_wanted: fn(&OperationKind) -> bool| {
         group.operation().is_some_and(|operation| is_wanted(&operation.kind))
@@ -181,7 +182,7 @@ fn by_rollout(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
         .partition(|group| has_kind(group, |kind| matches!(kind, NodeUpgrade { .. } | NodeReplacement { .. })));
     for wave in waves {
         match rollouts.iter_mut().find(|rollout| operations::serves(&wave, rollout)) {
-            Some(rollout) => rollout.absorb(wave),
+            Some(rollout) => rollout.attach(wave),
             None => others.push(wave),
         }
     }

@@ -1,8 +1,9 @@
 //! Prepares problems for the grouping: which cause each has, and whether that cause explains it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 
 use super::operations::KnownOperations;
 use crate::acts::operations::Operation;
@@ -11,6 +12,9 @@ use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::links::{ErrorSignature, Place, SharedError};
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::types::Index;
+
+/// A problem without a cause is compared with at most this many of the latest proven causes of its error.
+const MAX_CANDIDATES: usize = 64;
 
 /// Stands for one act or one operation among the problems of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -54,14 +58,14 @@ pub(super) fn of(problems: &[Problem]) -> Vec<Member<'_>> {
         let check = CheckId::named(&problem.check);
         members.push(Member { problem, position, check, rank: rank(problem, check), cause, operation, explanation });
     }
-    let effects = proven_effects(&members);
+    let proven = proven_causes(&members);
     for member in members.iter_mut().filter(|member| member.explanation.is_none() && !member.problem.never_worked) {
         let Some(error) = member.error() else { continue };
-        let Some(effects) = effects.get(&error.signature()) else { continue };
+        let Some(causes) = proven.get(&error.signature()) else { continue };
         member.explanation = match member.cause {
-            Some(suspect) if effects.contains_key(&suspect) => Some(suspect),
+            Some(suspect) if causes.all.contains(&suspect) => Some(suspect),
             Some(_) if !error.is_shortage => None,
-            _ => only_cause_of(member, effects),
+            _ => causes.only_one_at(member.problem.since.index),
         };
     }
     members
@@ -79,39 +83,38 @@ fn is_conclusive(cause: &ProblemCause) -> bool {
     cause.is_proven() || (cause.act.is_none() && cause.version.is_none())
 }
 
-/// The time in which one proven cause made jobs have one error.
-struct ProvenEffect {
-    from: Index,
-    to: Index,
-    /// The act was outside these jobs, and the error says more than an exit code, so other jobs can have it for the same reason.
-    can_reach_others: bool,
+/// The proven causes of one error.
+#[derive(Default)]
+struct ProvenCauses {
+    all: HashSet<CauseKey>,
+    /// The causes that can give the error to other jobs too, by their first entry, each with the last entry at which a
+    /// job had the error. Such an act is outside the jobs, and the error says more than an exit code.
+    far_reaching: BTreeMap<(Index, CauseKey), Index>,
 }
 
-fn proven_effects<'p>(members: &[Member<'p>]) -> HashMap<ErrorSignature<'p>, HashMap<CauseKey, ProvenEffect>> {
-    let mut effects: HashMap<_, HashMap<_, _>> = HashMap::default();
+fn proven_causes<'p>(members: &[Member<'p>]) -> HashMap<ErrorSignature<'p>, ProvenCauses> {
+    let mut by_error = HashMap::<_, ProvenCauses>::default();
     for member in members.iter().filter(|member| member.is_job()) {
-        let (Some(error), Some(key), Some(cause)) = (member.error(), member.cause, &member.problem.cause) else {
-            continue;
-        };
-        if !cause.is_proven() {
-            continue;
+        let proven = member.problem.cause.as_ref().filter(|cause| cause.is_proven());
+        let (Some(error), Some(key), Some(cause)) = (member.error(), member.cause, proven) else { continue };
+        let causes = by_error.entry(error.signature()).or_default();
+        causes.all.insert(key);
+        if (error.is_distinctive || error.is_shortage) && cause.version.is_none() {
+            let start = member.operation.map_or(cause.index, |operation| operation.first.index);
+            let end = causes.far_reaching.entry((start, key)).or_default();
+            *end = member.end().max(*end);
         }
-        let from = member.operation.map_or(cause.index, |operation| operation.first.index);
-        let first = ProvenEffect { from, to: member.end(), can_reach_others: false };
-        let effect = effects.entry(error.signature()).or_default().entry(key).or_insert(first);
-        effect.from = effect.from.min(from);
-        effect.to = effect.to.max(member.end());
-        effect.can_reach_others |= (error.is_distinctive || error.is_shortage) && cause.version.is_none();
     }
-    effects
+    by_error
 }
 
-fn only_cause_of(member: &Member<'_>, effects: &HashMap<CauseKey, ProvenEffect>) -> Option<CauseKey> {
-    let start = member.problem.since.index;
-    let mut possible =
-        effects.iter().filter(|(_, effect)| effect.can_reach_others && (effect.from..=effect.to).contains(&start));
-    let (key, _) = possible.next()?;
-    possible.next().is_none().then_some(*key)
+impl ProvenCauses {
+    /// Returns the far-reaching cause that was in effect at an entry, if there was exactly one.
+    fn only_one_at(&self, entry: Index) -> Option<CauseKey> {
+        let latest = self.far_reaching.range(..=(entry, CauseKey(usize::MAX))).rev().take(MAX_CANDIDATES);
+        let mut in_effect = latest.filter(|(_, end)| entry <= **end).map(|((_, key), _)| *key);
+        in_effect.next().filter(|_| in_effect.next().is_none())
+    }
 }
 
 impl<'p> Member<'p> {

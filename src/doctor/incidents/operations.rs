@@ -30,8 +30,8 @@ pub(super) fn as_cause(operation: &Arc<Operation>) -> ProblemCause {
 pub(super) struct KnownOperations<'p> {
     /// A problem has an operation as the doctor last knew it, so one that ended early has too small a copy.
     largest: BTreeMap<Index, &'p Arc<Operation>>,
-    /// The ID of the operation of each act whose problem ended before there were enough acts to call them an operation.
-    of_early_acts: HashMap<CauseIdentity, Index>,
+    /// The ID of each act's operation. A cause lacks it if its problem ended before there were enough acts for one.
+    of_acts: HashMap<CauseIdentity, Index>,
 }
 
 impl<'p> KnownOperations<'p> {
@@ -45,19 +45,20 @@ impl<'p> KnownOperations<'p> {
                 *known = operation;
             }
         }
-        let early = caused().filter(|(_, cause)| cause.operation.is_none()).filter_map(|(problem, cause)| {
-            let mut candidates = largest.range(..=cause.index).rev().take(MAX_CANDIDATES);
-            let (id, _) = candidates.find(|(_, operation)| is_part_of(problem, cause, operation))?;
-            Some((cause.identity(), *id))
+        let of_acts = caused().filter_map(|(problem, cause)| {
+            let mut candidates = largest.range(..=cause.index).rev().take(MAX_CANDIDATES).map(|(_, known)| *known);
+            let operation =
+                cause.operation.as_ref().or_else(|| candidates.find(|one| is_part_of(problem, cause, one)))?;
+            Some((cause.identity_of_act(), operation.id()))
         });
-        KnownOperations { of_early_acts: early.collect(), largest }
+        KnownOperations { of_acts: of_acts.collect(), largest }
     }
 
     /// Returns the operation that the act of this cause is part of.
     pub fn with_act(&self, cause: &ProblemCause) -> Option<&'p Arc<Operation>> {
         let id = match cause.identity() {
             CauseIdentity::Operation(id) => id,
-            act => *self.of_early_acts.get(&act)?,
+            act => *self.of_acts.get(&act)?,
         };
         self.largest.get(&id).copied()
     }
@@ -71,6 +72,10 @@ fn is_part_of(problem: &Problem, cause: &ProblemCause, operation: &Operation) ->
     let own_pool = problem.links.place.as_ref().and_then(|place| place.pool.as_ref());
     match (&operation.kind, &act.change) {
         _ if cause.index == operation.id() => true,
+        (OperationKind::NodeReplacement { pool, .. }, ActChange::Joined { .. }) => own_pool == Some(pool),
+        (OperationKind::NodeUpgrade { values }, ActChange::Reregistered { changes }) => {
+            changes.iter().any(|change| values.iter().any(|value| value.is_set_by(change)))
+        }
         _ if !has_sender => false,
         (OperationKind::Drains { pool }, ActChange::DrainStarted { .. }) => pool.is_some() && pool.as_ref() == own_pool,
         (OperationKind::JobChange { change, .. }, _) => cause.job_changes().iter().any(|own| change.is_made_by(own)),

@@ -54,7 +54,7 @@ impl IncidentSummary {
             Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
         let Headline { text, names, names_cause } = story.headline()?;
         Some(IncidentSummary {
-            id: short_hash(&["incident", &first.id]),
+            id: short_hash(&["incident", &group.founder.id]),
             severity: current.iter().map(|member| member.problem.severity).min()?,
             open,
             text,

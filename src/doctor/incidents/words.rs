@@ -106,7 +106,11 @@ impl<'a> Story<'a> {
             return Headline { text, names: harm::names(&others), names_cause: true };
         }
         let were_all_changed = jobs.iter().all(|job| was_changed(job));
-        let subject = |count| if were_all_changed { format!("{count} of them") } else { counted(count, "job") };
+        let subject = |count| match cause.operation.as_ref().filter(|_| were_all_changed) {
+            Some(operation) if operation.objects == count => "all of them".to_owned(),
+            Some(_) => format!("{count} of them"),
+            None => counted(count, "job"),
+        };
         text += &JobHarm::of(jobs.iter()).words(subject, self.tense());
         text += &self.earlier(ProblemObject::Job);
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
@@ -125,10 +129,11 @@ impl<'a> Story<'a> {
             Vec::from_iter(remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, one)| one));
         let is_whole = remaining.len() == objects.len();
         let (subjects, tense) = if is_whole { (&*remaining, self.tense()) } else { (leads, Tense::Past) };
-        let now = if is_whole { self.down_now(&remaining) } else { still_affected(&remaining) };
+        let now =
+            self.down_now(&remaining).or_else(|| (!is_whole).then(|| still_affected(&remaining))).unwrap_or_default();
         let mut text = self.commonality(subjects, tense, &now);
         let jobs = JobHarm::of(self.current.iter());
-        if self.group.lead.is_job() || leads.iter().all(|lead| lead.is_job()) {
+        if leads.iter().all(|lead| lead.is_job()) {
             text += &jobs.words_after(remaining.len(), self.tense());
         } else if !jobs.is_empty() {
             text += &jobs.words(|count| counted(count, "job"), self.tense());
@@ -140,12 +145,10 @@ impl<'a> Story<'a> {
     }
 
     /// ` (5 are down now)`, for nodes that are flapping.
-    fn down_now(&self, nodes: &[&Member<'_>]) -> String {
+    fn down_now(&self, nodes: &[&Member<'_>]) -> Option<String> {
         let down = self.current.iter().filter(|one| one.problem.open && one.check == Some(CheckId::NodeDown)).count();
-        match down > 0 && nodes.iter().any(|node| node.check == Some(CheckId::NodeFlapping)) {
-            true => format!(" ({down} {} down now)", harm::are(down, Tense::Present)),
-            false => String::new(),
-        }
+        let is_flapping = nodes.iter().any(|node| node.check == Some(CheckId::NodeFlapping));
+        (down > 0 && is_flapping).then(|| format!(" ({down} {} down now)", harm::are(down, Tense::Present)))
     }
 
     fn were_allocations_replaced(&self) -> bool {
@@ -156,17 +159,18 @@ impl<'a> Story<'a> {
     /// Counts the `subjects`, and says what they have in common. `now` follows the count, and says how they stand now.
     fn commonality(&self, subjects: &[&Member<'_>], tense: Tense, now: &str) -> String {
         let count = several(subjects, tense) + &sudden_loss(subjects) + now;
-        let example = self.current_leads.first().copied().unwrap_or(self.group.lead);
+        let example = self.current_leads.iter().find(|lead| lead.is_job()).or(self.current_leads.first());
+        let example = example.copied().unwrap_or(self.group.lead);
         let error = || shared_error(&self.group.leads).map(|error| format!(": {error}")).unwrap_or_default();
+        let own_error = || {
+            let name = example.problem.object_name();
+            example.error().map(|error| format!("; for {name}, {}", error.text)).unwrap_or_default()
+        };
         match &self.group.commonality {
-            Commonality::Cause => count + &shared_error(subjects).map(|error| format!(": {error}")).unwrap_or_default(),
+            Commonality::Cause => count + &shared_error(subjects).map_or_else(own_error, |error| format!(": {error}")),
             Commonality::Error(None) => count + &error(),
             Commonality::Error(Some(place)) => format!("{count}{}; {}", error(), self.place(place, example)),
-            Commonality::Place(place) => {
-                let name = example.problem.object_name();
-                let error = example.error().map(|error| format!("; for {name}, {}", error.text)).unwrap_or_default();
-                format!("{count}: {}{error}", self.place(place, example))
-            }
+            Commonality::Place(place) => format!("{count}: {}{}", self.place(place, example), own_error()),
             Commonality::Onset if example.is_node() => count,
             Commonality::Onset => {
                 let pool = example.place().and_then(|place| place.pool.as_deref());

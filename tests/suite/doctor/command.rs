@@ -15,9 +15,14 @@ fn a_dead_node_with_200_jobs_is_one_item() {
 
 #[test]
 fn outages_come_first_and_warnings_last() {
-    let rank = |problem: &Value| (problem["severity"] == "warning", problem["outage"] == false);
+    let rank = |problem: &Value| match problem["severity"] == "error" {
+        true if problem["never_worked"] == true => 3,
+        true if problem["outage"] == true => 1,
+        true => 2,
+        false => 4,
+    };
     let ranks: Vec<_> = problems(NIGHT_1, &[]).iter().map(rank).collect();
-    assert!(ranks.is_sorted() && BTreeSet::from_iter(&ranks).len() == 3, "{ranks:?}");
+    assert!(ranks.is_sorted() && BTreeSet::from_iter(&ranks).len() == 4, "{ranks:?}");
 }
 
 #[test]

@@ -78,6 +78,15 @@ fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
 }
 
 #[test]
+fn an_incident_keeps_its_id_while_its_acts_turn_out_to_be_operations() {
+    let ids = ["4000", "4800", "5600"].map(|until| {
+        let report = report(OPERATIONS, &["--until", until]);
+        incident_of(&report, "kafka-connect")["id"].clone()
+    });
+    assert_eq!([&ids[1], &ids[2]], [&ids[0], &ids[0]]);
+}
+
+#[test]
 fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
     let report = report(OPERATIONS, &[]);
     let incident = incident_of(&report, "waf");
@@ -138,7 +147,7 @@ fn a_burst_of_stops_is_one_warning_with_its_sender() {
     let (truth, report) = (truth("mass-stop"), report(MASS_STOP, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "S1")["jobs"]));
-    says(incident, "cleanup-script stopped 8 jobs; 8 of them ");
+    says(incident, "cleanup-script stopped 8 jobs; all of them ");
     assert_eq!(incident["severity"], "warning");
 }
 

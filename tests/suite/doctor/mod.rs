@@ -5,6 +5,7 @@ mod checks;
 mod command;
 mod coverage;
 mod fleets;
+mod grouping;
 mod incidents;
 mod long_night;
 mod next;
