@@ -49,10 +49,14 @@ impl<'p> Attribution<'p> {
         self.finding == CauseFinding::Unknown
     }
 
-    /// Returns true if a heading that has the attribution `known` leaves something for this one to say.
-    pub fn adds_to(&self, known: &Attribution<'_>) -> bool {
+    /// Returns true if a heading that has printed the attributions `known` leaves something for this one to say.
+    pub fn adds_to(&self, known: &[Attribution<'_>]) -> bool {
+        known.iter().all(|known| self.differs_from(known))
+    }
+
+    fn differs_from(&self, known: &Attribution<'_>) -> bool {
         match (self.finding, known.finding) {
-            _ if self.stage.is_some() => true,
+            _ if self.stage.is_some() => self != known,
             (CauseFinding::Act(own), CauseFinding::Act(known)) => {
                 own.identity() != known.identity()
                     || own.basis != known.basis
@@ -149,9 +153,16 @@ fn has_same_act(a: Option<&ProblemCause>, b: Option<&ProblemCause>) -> bool {
 }
 
 impl<'p> Incident<'p> {
-    /// Returns what is known of the cause that the incident's problems share.
+    /// Returns what is known of the cause that the incident's problems share. The first item always exists. An incident
+    /// of one object has the attributions of the problem that its text describes.
     #[doc(hidden)]
-    pub fn attribution(&self) -> Attribution<'p> {
+    pub fn attributions(&self) -> Vec<Attribution<'p>> {
+        let has_cause = |problem: &&&Problem| self.cause.is_none() || has_same_act(problem.cause.as_ref(), self.cause);
+        let described = self.problems.iter().find(|problem| self.objects == 1 && self.quoted == Some(&problem.id));
+        described.filter(has_cause).map_or_else(|| vec![self.shared_attribution()], |problem| problem.attributions())
+    }
+
+    fn shared_attribution(&self) -> Attribution<'p> {
         let all = |test: &dyn Fn(&Problem) -> bool| self.problems.iter().all(|problem| test(problem));
         let system = self.problems.iter().find_map(|problem| problem.outside_log);
         Attribution::of(match (self.cause, system) {

@@ -80,8 +80,8 @@ impl NextCommand {
     /// The history begins with the act, so that the act is neither far down nor folded into earlier ones of its kind.
     fn showing(cause: &ProblemCause) -> Option<Self> {
         let act = cause.act.as_ref()?;
-        if let Some(history) = cause.operation.as_deref().and_then(NextCommand::showing_operation) {
-            return Some(history);
+        if let Some(operation) = cause.operation.as_deref().filter(|operation| sender_of(operation).is_some()) {
+            return Some(NextCommand::showing_operation(operation));
         }
         let entry = cause.index.to_string();
         let selection = match (&act.object, &act.change) {
@@ -106,19 +106,17 @@ impl NextCommand {
         Some(NextCommand::History([vec!["--since".to_owned(), entry], selection].concat()))
     }
 
-    /// Only the history of a sender lists the acts of an operation one by one, and nothing else.
-    fn showing_operation(operation: &Operation) -> Option<Self> {
-        let is_of_clients =
-            matches!(operation.kind, OperationKind::NodeUpgrade { .. } | OperationKind::NodeReplacement { .. });
-        let sender = operation.sender.as_ref().filter(|_| !is_of_clients)?;
-        let mut arguments = match sender.name.starts_with('-') {
-            true => vec![format!("--by={}", sender.name)],
-            false => vec!["--by".to_owned(), sender.name.clone()],
+    /// The history of a sender lists the acts of an operation one by one. That of the cluster has one line for them.
+    fn showing_operation(operation: &Operation) -> Self {
+        let mut arguments = match sender_of(operation) {
+            Some(sender) if sender.starts_with('-') => vec![format!("--by={sender}")],
+            Some(sender) => vec!["--by".to_owned(), sender.to_owned()],
+            None => Vec::new(),
         };
         for (option, end) in [("--since", operation.first), ("--until", operation.last)] {
             arguments.extend([option.to_owned(), end.index.to_string()]);
         }
-        Some(NextCommand::History(arguments))
+        NextCommand::History(arguments)
     }
 
     /// Returns the command line without the path of the evidence.
@@ -145,6 +143,20 @@ impl NextCommand {
             NextCommand::Nomad(_) | NextCommand::Repair(_) => EvidenceUse::Nothing,
         }
     }
+}
+
+/// Returns who sent the acts of an operation. The nodes of an upgrade or a replacement register by themselves.
+fn sender_of(operation: &Operation) -> Option<&str> {
+    match operation.kind {
+        OperationKind::NodeUpgrade { .. } | OperationKind::NodeReplacement { .. } => None,
+        _ => Some(&operation.sender.as_ref()?.name),
+    }
+}
+
+/// Returns the command for an incident whose cause stands for a whole operation. `path` is that of the evidence.
+pub(super) fn operation_history(cause: &ProblemCause, path: &str) -> Option<String> {
+    let operation = cause.operation.as_deref().filter(|_| cause.act.is_none())?;
+    Some(format!("{} {}", NextCommand::showing_operation(operation).line(), quote(path)))
 }
 
 /// What a suggested command does with the evidence, which decides the arguments that it needs.
@@ -198,17 +210,15 @@ impl Problem {
 }
 
 impl<'p> Incident<'p> {
-    /// Returns the suggested command of an open problem: of one with the incident's cause, or else of a worst one.
+    /// Returns the command that shows the cause of an open incident, or else that of one of its worst problems.
     #[doc(hidden)]
     pub fn next_command(&self) -> Option<&'p str> {
-        let fit = |problem: &Problem| {
-            let causes = problem.cause.as_ref().zip(self.cause);
-            let has_same_act = causes.is_some_and(|(own, shared)| own.index == shared.index);
-            let has_same_operation = causes.is_some_and(|(own, shared)| own.identity() == shared.identity());
-            (!has_same_act, !has_same_operation, problem.severity)
+        let has_cause = |problem: &Problem| {
+            problem.cause.as_ref().zip(self.cause).is_some_and(|(own, shared)| own.index == shared.index)
         };
         let open = self.problems.iter().filter(|problem| problem.open);
-        open.min_by_key(|problem| fit(problem)).map(|problem| &*problem.next)
+        let lead = open.min_by_key(|problem| (!has_cause(problem), problem.severity))?;
+        Some(self.operation_history.unwrap_or(&lead.next))
     }
 }
 

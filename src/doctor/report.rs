@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::causes::review::review;
 use super::checks::wrong_count;
-use super::commands::EvidenceUse;
+use super::commands::{EvidenceUse, operation_history};
 use super::identity::assign_ids;
 use super::incidents::{self, Incident, IncidentSummary};
 use super::{JobCondition, Mark, Problem, ProblemCause, ProblemObject};
@@ -78,7 +78,10 @@ impl DoctorReport {
             problem.measure(at);
             problem.suggest_commands(&path);
         }
-        let incidents = incidents::find(&mut problems);
+        let mut incidents = incidents::find(&mut problems);
+        for incident in &mut incidents {
+            incident.operation_history = incident.cause.as_ref().and_then(|cause| operation_history(cause, &path));
+        }
         let (summary, condition, healthy_since) = (None, None, None);
         DoctorReport { complete, at, problems, summary, condition, healthy_since, is_examined: true, incidents }
     }
@@ -91,6 +94,9 @@ impl DoctorReport {
             if problem.evidence_use() == EvidenceUse::Replays {
                 problem.next += &options;
             }
+        }
+        for command in self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut()) {
+            *command += &options;
         }
         self
     }

@@ -60,13 +60,15 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
         let proven = incident.cause.filter(|cause| cause.is_proven());
         let suspect = incident.cause.filter(|cause| !cause.is_proven());
+        let attributions = incident.attributions().into_iter();
+        let sentences = attributions.map(|one| one.words(|at| format!("entry {}", at.index)).sentence);
         let repairs = incident.repairs();
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))
             .text("cause", proven.map_or("", |cause| &cause.text))
             .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
             .text("suspect", suspect.map_or("", |cause| &cause.text))
-            .text("explanation", &incident.attribution().words(|at| format!("entry {}", at.index)).sentence)
+            .text("explanation", &Vec::from_iter(sentences).join(". "))
             .text("repair", if let [only] = repairs[..] { only } else { "" })
             .text("objects", &first_of(&names, NAMES))
             .text("next", incident.next_command().unwrap_or_default())

@@ -137,25 +137,22 @@ impl<'t> ProblemText<'t> {
         let names = if is_listed { String::new() } else { format!(": {}", words::first_of(incident.names, NAMES)) };
         let since = incident.cause.filter(|_| incident.names_cause).map_or(incident.since, ProblemCause::at);
         self.line(2, &format!("{} {}{names}", if incident.names_cause { "at" } else { "since" }, self.mark(since)));
-        let attribution = incident.attribution();
-        match incident.cause.filter(|_| incident.names_cause) {
-            Some(cause) if cause.is_proven() => {}
-            Some(_) => self.line(2, "That came before the problems, but the log does not prove that it caused them."),
-            None if attribution.is_unknown() => {}
-            None => self.attribution(2, &attribution),
+        let attributions = incident.attributions();
+        for attribution in attributions.iter().filter(|one| !incident.names_cause && !one.is_unknown()) {
+            self.attribution(2, attribution);
         }
         // The heading can be the sentence of the first problem.
         let members = incident
             .problems
             .iter()
-            .filter(|problem| is_listed && (!problem.open || !incident.text.starts_with(&problem.text)));
-        members.for_each(|problem| self.member(problem, &[attribution]));
+            .filter(|problem| is_listed && (!problem.open || incident.quoted != Some(&problem.id)));
+        members.for_each(|problem| self.member(problem, &attributions));
     }
 
     /// Prints a problem under a heading that has already printed the attributions `known`.
     fn member(&mut self, problem: &Problem, known: &[Attribution<'_>]) {
         self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
-        for attribution in problem.attributions().iter().filter(|own| known.iter().all(|known| own.adds_to(known))) {
+        for attribution in problem.attributions().iter().filter(|own| own.adds_to(known)) {
             self.attribution(4, attribution);
         }
     }

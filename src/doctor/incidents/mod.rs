@@ -51,6 +51,11 @@ pub struct Incident<'p> {
     /// Whether `text` is about these problems, and no others.
     #[doc(hidden)]
     pub is_whole: bool,
+    /// The ID of the problem with whose sentence `text` begins.
+    #[doc(hidden)]
+    pub quoted: Option<&'p str>,
+    /// The command that shows the operation, if the cause is one.
+    pub(super) operation_history: Option<&'p str>,
 }
 
 /// The problem that says most about an incident sorts first: that of a node before those of its jobs.
@@ -128,6 +133,8 @@ impl<'p> Incident<'p> {
             names: &[],
             names_cause: false,
             is_whole: true,
+            quoted: Some(&problem.id),
+            operation_history: None,
         }
     }
 }

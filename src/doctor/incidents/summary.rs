@@ -27,6 +27,9 @@ pub(in crate::doctor) struct IncidentSummary {
     pub(super) loss: Option<Loss>,
     #[serde(skip)]
     described: Described,
+    /// The command that shows the operation, if the cause is one.
+    #[serde(skip)]
+    pub operation_history: Option<String>,
 }
 
 /// What the text of an incident is about: its open problems, or all of them if none is open.
@@ -36,6 +39,7 @@ struct Described {
     objects: usize,
     names: Vec<String>,
     names_cause: bool,
+    quoted: Option<String>,
 }
 
 impl IncidentSummary {
@@ -52,7 +56,7 @@ impl IncidentSummary {
         let cause = cause_of(group, if current_leads.is_empty() { &group.leads } else { &current_leads }, &current);
         let story =
             Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
-        let Headline { text, names, names_cause } = story.headline()?;
+        let Headline { text, names, names_cause, quoted } = story.headline()?;
         Some(IncidentSummary {
             id: short_hash(&["incident", &group.founder.id]),
             severity: current.iter().map(|member| member.problem.severity).min()?,
@@ -62,7 +66,14 @@ impl IncidentSummary {
             until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
             cause,
             loss: Loss::of(problems()),
-            described: Described { problems: current.len(), objects: count_objects(&current), names, names_cause },
+            described: Described {
+                problems: current.len(),
+                objects: count_objects(&current),
+                names,
+                names_cause,
+                quoted,
+            },
+            operation_history: None,
         })
     }
 
@@ -83,6 +94,8 @@ impl IncidentSummary {
             names: &self.described.names,
             names_cause: self.described.names_cause,
             is_whole,
+            quoted: self.described.quoted.as_deref(),
+            operation_history: self.operation_history.as_deref(),
         }
     }
 }

@@ -37,6 +37,8 @@ pub(super) struct Headline {
     /// The objects that the text counts first.
     pub names: Vec<String>,
     pub names_cause: bool,
+    /// The ID of the problem with whose sentence the text begins.
+    pub quoted: Option<String>,
 }
 
 impl<'a> Story<'a> {
@@ -60,7 +62,12 @@ impl<'a> Story<'a> {
         let others = JobHarm::of(self.current.iter().filter(|job| object_of(job.problem) != object_of(lead.problem)));
         let noun = if lead.is_job() { "other job" } else { "job" };
         let text = lead.problem.text.clone() + &others.words(|count| counted(count, noun), self.tense());
-        Some(Headline { text, names: harm::names(self.current), names_cause: false })
+        Some(Headline {
+            text,
+            names: harm::names(self.current),
+            names_cause: false,
+            quoted: Some(lead.problem.id.clone()),
+        })
     }
 
     fn tense(&self) -> Tense {
@@ -91,7 +98,7 @@ impl<'a> Story<'a> {
             text += &format!("; {}", self.place(&place, first));
         }
         text += &self.earlier(first.problem.object_kind);
-        Headline { text, names: Vec::new(), names_cause: false }
+        Headline { text, names: Vec::new(), names_cause: false, quoted: Some(first.problem.id.clone()) }
     }
 
     /// `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing running`.
@@ -103,7 +110,7 @@ impl<'a> Story<'a> {
             if self.tense() == Tense::Present {
                 text += &format!("; {}", several(&others, Tense::Present));
             }
-            return Headline { text, names: harm::names(&others), names_cause: true };
+            return Headline { text, names: harm::names(&others), names_cause: true, quoted: None };
         }
         let were_all_changed = jobs.iter().all(|job| was_changed(job));
         let subject = |count| match cause.operation.as_ref().filter(|_| were_all_changed) {
@@ -114,7 +121,7 @@ impl<'a> Story<'a> {
         text += &JobHarm::of(jobs.iter()).words(subject, self.tense());
         text += &self.earlier(ProblemObject::Job);
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
-        Headline { text, names: harm::names(listed), names_cause: true }
+        Headline { text, names: harm::names(listed), names_cause: true, quoted: None }
     }
 
     /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
@@ -141,7 +148,7 @@ impl<'a> Story<'a> {
             text += "; their allocations were replaced";
         }
         let names = harm::names(if remaining.is_empty() { leads } else { &remaining });
-        Headline { text, names, names_cause: false }
+        Headline { text, names, names_cause: false, quoted: None }
     }
 
     /// ` (5 are down now)`, for nodes that are flapping.

@@ -72,7 +72,7 @@ fn list(incidents: &[Incident<'_>], moments: &Moments<'_>, parts: usize) -> Mark
 fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
     let (shown, rest) = incident.problems.split_at(incident.problems.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
-    let shared = incident.attribution();
+    let shared = incident.attributions();
     let problem = |one| problem(one, &shared, moments);
     html! {
         article.incident {
@@ -89,21 +89,23 @@ fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance
                 }
             }
             div.cause {
-                @let words = shared.words(|at| moments.time(at));
-                @match words.at {
-                    Some(at) => {
-                        p { strong { (words.label) ":" } " " (visible(&words.clause)) }
-                        p.quiet { (moments.at(at)) }
+                @for attribution in &shared {
+                    @let words = attribution.words(|at| moments.time(at));
+                    @match words.at {
+                        Some(at) => {
+                            p { strong { (words.label) ":" } " " (visible(&words.clause)) }
+                            p.quiet { (moments.at(at)) }
+                        }
+                        None => p.quiet { (words.sentence) "." },
                     }
-                    None => p.quiet { (words.sentence) "." },
                 }
             }
         }
     }
 }
 
-/// `shared` is printed beside the problem's incident.
-fn problem(problem: &Problem, shared: &Attribution<'_>, moments: &Moments<'_>) -> Markup {
+/// The attributions `shared` are printed beside the problem's incident.
+fn problem(problem: &Problem, shared: &[Attribution<'_>], moments: &Moments<'_>) -> Markup {
     let look = look(problem);
     let repair = problem.repair.as_ref().map(|repair| &repair.command);
     html! {

@@ -40,8 +40,8 @@ fn incident(NumberedIncident { number, incident }: &NumberedIncident<'_>, clock:
     let mut text = format!("\n### Incident {number}: {} ({state})\n\n{}\n\n", plain(&subject), plain(incident.text));
     text += &format!("- **When:** {}\n", period(incident.since, end(incident), clock));
     // The sentence of a small incident is that of its first problem.
-    let is_told = incident.objects == 1 && (incident.cause.is_none() || first.cause.as_ref() == incident.cause);
-    let attributions = if is_told { first.attributions() } else { vec![incident.attribution()] };
+    let is_told = incident.objects == 1 && incident.quoted == Some(&first.id);
+    let attributions = incident.attributions();
     for attribution in &attributions {
         let words = attribution.words(|at| clock.time(at));
         let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
@@ -83,7 +83,7 @@ fn problem(problem: &Problem, known: &[Attribution<'_>], clock: ReportClock) -> 
         None => format!("since {}", clock.time(problem.since)),
     };
     let mut text = format!("{} ({when})", plain(&problem.text));
-    for attribution in problem.attributions().iter().filter(|own| known.iter().all(|known| own.adds_to(known))) {
+    for attribution in problem.attributions().iter().filter(|own| own.adds_to(known)) {
         let words = attribution.words(|at| clock.time(at));
         let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
         text += &format!(". {}{at}", plain(&words.sentence));

@@ -1,5 +1,6 @@
 //! Tests `doctor` on recordings of real servers.
 
+mod attribution;
 mod causes;
 mod checks;
 mod command;
@@ -11,6 +12,7 @@ mod long_night;
 mod next;
 mod nights;
 mod outages;
+mod repairs;
 mod stops;
 mod subjects;
 mod verdicts;

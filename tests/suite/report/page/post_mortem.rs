@@ -31,8 +31,8 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             // A problem without a cause of its own stands beside that of its incident.
             let incident =
                 doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
-            let cause =
-                [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(" cause is ");
+            let no_cause = if problem["never_worked"] == true { " never worked" } else { " cause is " };
+            let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(no_cause);
             let has_both =
                 |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
             assert!(incidents.iter().any(has_both), "{problem}");

@@ -1,0 +1,64 @@
+//! Every output calls only a proven cause the cause, and prints each cause beside the stage that it explains.
+
+use super::{LONG_NIGHT, VAULT_NIGHT};
+use crate::support::commands::{fixture, run};
+
+/// Returns the terminal's text, the Markdown, the HTML without bold type, and the metrics for one job.
+fn outputs(job: &str, evidence: &str) -> [String; 4] {
+    let (path, dir) = (fixture(evidence), tempfile::tempdir().unwrap());
+    let page = dir.path().join("report.html");
+    run(&["report", "-o", page.to_str().unwrap(), job, &path]);
+    [
+        run(&["doctor", job, &path]).stdout,
+        run(&["report", "--format", "markdown", job, &path]).stdout.replace("**", ""),
+        std::fs::read_to_string(page).unwrap().replace("<strong>", "").replace("</strong>", ""),
+        run(&["doctor", "--format", "prometheus", job, &path]).stdout,
+    ]
+}
+
+#[test]
+fn a_proven_cause_is_called_the_cause() {
+    let all = outputs("shop/checkout", VAULT_NIGHT);
+    for output in &all {
+        assert!(output.contains("Cause: marek deleted the ACL policy"), "{output}");
+    }
+    let [_, markdown, html, metrics] = all;
+    assert!(markdown.contains("| 893 | cause |") && html.contains("<circle class=\"led\""), "{markdown}");
+    assert!(metrics.contains(",cause=\"marek deleted") && metrics.contains("sender=\"marek\""), "{metrics}");
+}
+
+#[test]
+fn a_suspect_is_only_what_came_before() {
+    let all = outputs("shop/orders", VAULT_NIGHT);
+    for output in &all {
+        assert!(output.contains("What came before: tomas stopped shop/inventory"), "{output}");
+        assert!(!output.contains("Cause: "), "{output}");
+    }
+    let [_, markdown, html, metrics] = all;
+    assert!(markdown.contains("| 1255 | came before |") && !markdown.contains("| cause |"), "{markdown}");
+    assert!(!html.contains("<circle class=\"led\""));
+    assert!(metrics.contains("suspect=\"tomas stopped"), "{metrics}");
+    assert!(!metrics.contains("cause=\"") && !metrics.contains("sender=\""), "{metrics}");
+}
+
+#[test]
+fn what_is_known_takes_the_place_of_unknown() {
+    for (job, words) in
+        [("payments/card-api", "outside the log; the error names Vault"), ("data/encoder", "he job has never worked")]
+    {
+        for output in outputs(job, VAULT_NIGHT) {
+            assert!(output.contains(words), "{output}");
+            assert!(!output.contains("cause is unknown") && !output.contains("Cause: unknown"), "{output}");
+        }
+    }
+}
+
+#[test]
+fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
+    for output in &outputs("platform/log-shipper", LONG_NIGHT)[..3] {
+        let output = output.replace("&quot;", "\"");
+        let (before, _) = output.split_once(": tomasz updated platform/log-shipper").unwrap();
+        let (_, period) = before.rsplit_once("Cause of \"unplaceable\" (from ").unwrap();
+        assert!(period.contains(" until ") && period.len() < 60, "{period}");
+    }
+}
