@@ -1,8 +1,10 @@
 //! What every output says of a cause. Only a proven cause is called the cause; a suspect is what came before.
 
+use jiff::Timestamp;
+
 use super::checks::CheckId;
 use super::{ExternalSystem, Incident, Mark, Problem, ProblemCause, ProblemStage};
-use crate::words::capitalized;
+use crate::words::{capitalized, times};
 
 /// What is known of why a symptom, a problem or an incident came about.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -67,8 +69,12 @@ impl<'p> Attribution<'p> {
         }
     }
 
-    /// Words the attribution. `moment` writes the start and the end of a stage in the style of the output.
-    pub fn words(&self, moment: impl Fn(Mark) -> String) -> AttributionWords {
+    /// Words the attribution. The times of a stage need no date if they have that of `today`.
+    pub fn words(&self, today: Option<Timestamp>) -> AttributionWords {
+        let moment = |at: Mark| {
+            let moment = at.time.map_or_else(|| format!("entry {}", at.index), |time| times::beside(time, today));
+            if at.or_earlier { format!("{moment} or earlier") } else { moment }
+        };
         let symptom = self.stage.map(|stage| {
             let period = match stage.until {
                 Some(until) => format!("from {} until {}", moment(stage.since), moment(until)),

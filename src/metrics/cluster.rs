@@ -61,7 +61,7 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         let proven = incident.cause.filter(|cause| cause.is_proven());
         let suspect = incident.cause.filter(|cause| !cause.is_proven());
         let attributions = incident.attributions().into_iter();
-        let sentences = attributions.map(|one| one.words(|at| format!("entry {}", at.index)).sentence);
+        let sentences = attributions.map(|one| one.words(None).sentence);
         let repairs = incident.repairs();
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))

@@ -158,7 +158,7 @@ impl<'t> ProblemText<'t> {
     }
 
     fn attribution(&mut self, indent: usize, attribution: &Attribution<'_>) {
-        let words = attribution.words(|at| self.mark(at));
+        let words = attribution.words(self.reference);
         let at = words.at.map(|at| format!(" ({})", self.mark(at))).unwrap_or_default();
         self.line(indent, &format!("{}{at}.", words.sentence));
     }

@@ -90,7 +90,7 @@ fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance
             }
             div.cause {
                 @for attribution in &shared {
-                    @let words = attribution.words(|at| moments.time(at));
+                    @let words = attribution.words(moments.today);
                     @match words.at {
                         Some(at) => {
                             p { strong { (words.label) ":" } " " (visible(&words.clause)) }
@@ -125,7 +125,7 @@ fn problem(problem: &Problem, shared: &[Attribution<'_>], moments: &Moments<'_>)
                 @if problem.open && repair != Some(&problem.next) { ". Next: " code { (visible(&problem.next)) } }
             }
             @for attribution in problem.attributions().iter().filter(|own| own.adds_to(shared)) {
-                @let words = attribution.words(|at| moments.time(at));
+                @let words = attribution.words(moments.today);
                 p.quiet { (visible(&words.sentence)) @if let Some(at) = words.at { " (" (moments.at(at)) ")" } "." }
             }
             @if let Some(repair) = repair { p { "Repair: " code { (visible(repair)) } } }

@@ -70,12 +70,6 @@ pub struct Moments<'m> {
 }
 
 impl Moments<'_> {
-    /// The time as plain text, or the entry if the log has no time.
-    pub fn time(&self, mark: Mark) -> String {
-        let moment = mark.time.map_or_else(|| format!("entry {}", mark.index), |time| times::beside(time, self.today));
-        if mark.or_earlier { format!("{moment} or earlier") } else { moment }
-    }
-
     pub fn at(&self, mark: Mark) -> Markup {
         html! {
             @if let Some(time) = mark.time {

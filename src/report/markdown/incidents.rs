@@ -43,7 +43,7 @@ fn incident(NumberedIncident { number, incident }: &NumberedIncident<'_>, clock:
     let is_told = incident.objects == 1 && incident.quoted == Some(&first.id);
     let attributions = incident.attributions();
     for attribution in &attributions {
-        let words = attribution.words(|at| clock.time(at));
+        let words = attribution.words(clock.today.time);
         let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
         text += &format!("- **{}:** {}{at}\n", words.label, plain(&words.clause));
     }
@@ -84,7 +84,7 @@ fn problem(problem: &Problem, known: &[Attribution<'_>], clock: ReportClock) -> 
     };
     let mut text = format!("{} ({when})", plain(&problem.text));
     for attribution in problem.attributions().iter().filter(|own| own.adds_to(known)) {
-        let words = attribution.words(|at| clock.time(at));
+        let words = attribution.words(clock.today.time);
         let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
         text += &format!(". {}{at}", plain(&words.sentence));
     }

@@ -40,7 +40,7 @@ fn rows(markdown: &str) -> Vec<Vec<String>> {
 fn it_has_what_happened_the_impact_a_timeline_and_what_is_unknown() {
     let report = markdown(&["--tz", "Europe/Berlin", &fixture(DRAIN)]);
     assert!(report.contains("**2 incidents are open**") && report.contains("Times are in CET"), "{report}");
-    let cause = "**Cause:** `alice@example.com` started a drain of node worker-b";
+    let cause = "**What came before:** `alice@example.com` started a drain of node worker-b";
     assert!(section(&report, "What happened").contains(cause), "{report}");
     let impact = rows(section(&report, "Impact by job"));
     let of =

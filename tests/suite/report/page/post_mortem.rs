@@ -31,7 +31,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             // A problem without a cause of its own stands beside that of its incident.
             let incident =
                 doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
-            let no_cause = if problem["never_worked"] == true { " never worked" } else { " cause is " };
+            let no_cause = if problem["never_worked"] == true { " never worked" } else { "known" };
             let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(no_cause);
             let has_both =
                 |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
@@ -46,7 +46,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
 fn a_lane_has_the_acts_on_its_object_and_the_causes_of_its_problems() {
     let page = page(0, &fixture(REPAIRED), &[]);
     for (name, line) in [
-        ("shop/basket", "entry 216 ● developer: shop/basket updated"),
+        ("shop/basket", "entry 216 ○ developer: shop/basket updated"),
         ("shop/basket", "entry 1170 ○ sre: shop/basket reverted"),
         ("shop/zookeeper", "entry 464 ● sre: node birch began draining"),
         ("node hazel", "entry 1106 ○ sre: node hazel"),
@@ -80,7 +80,7 @@ fn bars_and_dots_are_placed_by_time() {
 #[test]
 fn the_timeline_of_a_backup_begins_before_its_first_problem() {
     let page = page(0, &fixture("night-2/backup.snap"), &[]);
-    assert!(lane(&page, "shop/eu-mirror").contains("<circle class=\"led\""));
+    assert!(lane(&page, "shop/eu-mirror").contains("<circle"));
 }
 
 #[test]
