@@ -60,7 +60,9 @@ impl<'p> Attribution<'p> {
         match (self.finding, known.finding) {
             _ if self.stage.is_some() => self != known,
             (CauseFinding::Act(own), CauseFinding::Act(known)) => {
+                // One entry can turn on two settings of one object.
                 own.identity() != known.identity()
+                    || (own.operation.is_none() && own.act != known.act)
                     || own.basis != known.basis
                     || (own.through.is_some() && own.text != known.text)
             }
