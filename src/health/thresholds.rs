@@ -74,7 +74,7 @@ pub const WITHDRAWN_SERVICE_MEMORY: SignedDuration = minutes(60);
 pub const REPORT_DELAY: SignedDuration = minutes(1);
 /// Nodes that go down this close together have probably failed for one reason.
 pub const JOINT_LOSS: SignedDuration = minutes(1);
-/// Jobs begin to fail at the same time if each does so within this time of the last.
+/// Jobs or nodes begin to fail at the same time if each does so within this time of the last.
 pub const JOINT_ONSET: SignedDuration = seconds(30);
 /// A problem continues the incident of the same act or operation unless that incident ended longer ago than this.
 pub const DECISION_MEMORY: SignedDuration = minutes(60);

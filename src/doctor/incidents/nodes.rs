@@ -7,7 +7,7 @@ use super::count_objects;
 use super::members::Member;
 use crate::doctor::checks::CheckId;
 use crate::doctor::links::Place;
-use crate::health::thresholds::JOINT_LOSS;
+use crate::health::thresholds::JOINT_ONSET;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.
 const FEWEST_NODES: usize = 3;
@@ -140,7 +140,10 @@ pub(super) fn explain(groups: &[&[&Member<'_>]]) -> Vec<(SharedPlace, Vec<usize>
     for (candidate, mut positions) in candidates {
         positions.retain(|position| !taken.contains(position));
         let recent = without_old_losses(groups, &positions);
-        let chosen = [recent, positions].into_iter().find(|positions| candidate.explains(groups, positions));
+        // Nodes that failed earlier, for reasons of their own, must not make three quarters of a trait's nodes.
+        let all =
+            (recent.is_empty() || candidate.has_no_healthy_node(&members_at(groups, &positions))).then_some(positions);
+        let chosen = std::iter::once(recent).chain(all).find(|positions| candidate.explains(groups, positions));
         if let Some(positions) = chosen
             && let Some(place) = shared(&members_at(groups, &positions))
         {
@@ -155,12 +158,14 @@ fn members_at<'m>(groups: &[&[&'m Member<'m>]], positions: &[usize]) -> Vec<&'m 
     positions.iter().filter_map(|position| groups.get(*position)).flat_map(|group| group.iter().copied()).collect()
 }
 
-/// Leaves out the nodes that were already dead when most of the others went silent. `positions` are in order of time.
+/// Leaves out the nodes that were already dead when most of the others went silent together, and returns nothing if
+/// there was no such moment. `positions` are in order of time.
 fn without_old_losses(groups: &[&[&Member<'_>]], positions: &[usize]) -> Vec<usize> {
     let silence = |position: &usize| {
         groups.get(*position)?.first().filter(|lead| lead.is_silence()).map(|lead| lead.problem.since)
     };
-    let is_one_wave = |a: &usize, b: &usize| silence(a).zip(silence(b)).is_none_or(|(a, b)| b.is_within(JOINT_LOSS, a));
+    let is_one_wave =
+        |a: &usize, b: &usize| silence(a).zip(silence(b)).is_none_or(|(a, b)| b.is_within(JOINT_ONSET, a));
     let waves = positions.chunk_by(is_one_wave).skip_while(|wave| 2 * wave.len() <= positions.len());
     waves.flatten().copied().collect()
 }
@@ -174,6 +179,10 @@ impl Candidate<'_> {
                 Candidate::Trait(text) => is_trait_at_fault(&members, TraitSpread::of(&members, text)),
                 Candidate::Node(_) => is_node_at_fault(&members),
             }
+    }
+
+    fn has_no_healthy_node(self, members: &[&Member<'_>]) -> bool {
+        matches!(self, Candidate::Trait(text) if TraitSpread::of(members, text).is_all())
     }
 
     /// The better place has the greater merit. A trait is better than a single node.

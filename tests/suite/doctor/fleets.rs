@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::incidents::{list, texts, truth};
-use super::{VAULT_NIGHT, report, says};
+use super::{NIGHT_2, VAULT_NIGHT, report, says};
 use crate::support::commands::{fixture, run, run_to};
 
 const OPERATIONS: &str = "fleet-operations/raft.tar.zst";
@@ -129,6 +129,14 @@ fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
     assert_eq!(objects(&report, datacenter, "node"), nodes);
     says(datacenter, "12 nodes are flapping (5 are down now): every node with datacenter = waw, and no other");
     assert_eq!(objects(&report, other, "node"), [fault(&truth, "F2")["node"].as_str().unwrap()].into());
+}
+
+#[test]
+fn a_node_that_flapped_earlier_is_no_part_of_a_later_loss_in_its_rack() {
+    let report = report(NIGHT_2, &["--all"]);
+    let flapping = list(&report["problems"]).iter().find(|problem| problem["check"] == "node_flapping").unwrap();
+    let incident = list(&report["incidents"]).iter().find(|incident| incident["id"] == flapping["incident"]).unwrap();
+    assert_eq!(objects(&report, incident, "node"), ["birch"].into());
 }
 
 #[test]
