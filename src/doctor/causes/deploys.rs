@@ -35,7 +35,7 @@ impl TaskSymptom<'_> {
         }
         match self.kind {
             TroubleKind::Start | TroubleKind::Template if !interpolates => START,
-            TroubleKind::Unhealthy => HEALTH,
+            TroubleKind::Killed | TroubleKind::Unhealthy => HEALTH,
             _ => EXECUTION,
         }
     }
@@ -87,7 +87,8 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     let aspect = symptom.aspect(&job.spec_of(alloc).unwrap_or_default(), group);
     let (history, allocs) = (VersionHistory::of(job.cluster, &job.row.key), job.all_allocs(group));
     // A change of the services or of the update strategy reaches an allocation in place.
-    let by = if symptom.kind == TroubleKind::Unhealthy { symptom.since.index } else { alloc.row.indexes.create };
+    let is_about_health = matches!(symptom.kind, TroubleKind::Killed | TroubleKind::Unhealthy);
+    let by = if is_about_health { symptom.since.index } else { alloc.row.indexes.create };
     let mut changes = history.changes(group, aspect, by.min(symptom.since.index)).peekable();
     let Some(&last) =
         changes.peek().filter(|last| !last.at().is_after(symptom.since) && alloc.version() >= last.number())
@@ -154,7 +155,7 @@ fn failed_soon_after(
     aspect: Aspect,
     symptom: &TaskSymptom<'_>,
 ) -> Option<ProblemCause> {
-    let is_crash = matches!(symptom.kind, TroubleKind::Crash | TroubleKind::OutOfMemory);
+    let is_crash = matches!(symptom.kind, TroubleKind::Crash | TroubleKind::OutOfMemory | TroubleKind::Killed);
     let nanos = symptom.since.since(version.at()).filter(|_| is_crash)?;
     let bears = symptom.names(version, group, aspect) || symptom.may_follow_from(version, group);
     let cause = version.suspect().filter(|_| bears && symptom.since.is_within(SOON_AFTER_DEPLOY, version.at()))?;

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
+use jiff::SignedDuration;
 
 use crate::acts::job_changes::JobChange;
 use crate::acts::operations::Operation;
@@ -18,8 +19,10 @@ use crate::types::Index;
 
 /// Each problem is compared with at most so many that began before it, and as many that began after it.
 const NEIGHBOURS: usize = 50;
-/// Unrelated jobs often end with the same exit code, so so many must agree.
-const WITNESSES: usize = 2;
+/// An update is innocent if the other jobs that share its failure have this weight in all.
+const CONCLUSIVE: usize = 2;
+/// If so many other jobs fail alike after updates of their own, those updates are hardly all bad.
+const TOO_MANY_BAD_UPDATES: usize = 3;
 
 /// What takes the place of the update at an entry.
 struct Correction {
@@ -135,30 +138,38 @@ fn has_common_change(a: &ProblemCause, b: &ProblemCause) -> bool {
 
 /// Returns the cause that the problem should have, given the `others` that have its error.
 fn corrected(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<ProblemCause> {
-    let alternative = update.alternative.as_deref();
-    let shares_suspect = |other: &Problem| {
-        let suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
-        alternative.is_some_and(|own| suspects.into_iter().any(|suspect| suspect.identity() == own.identity()))
-    };
-    let is_beside = |other: &Problem| {
-        let is_close =
-            other.since.is_within(REPORT_DELAY, problem.since) && problem.since.is_within(REPORT_DELAY, other.since);
-        is_close
-            && other
-                .cause
-                .as_ref()
-                .is_none_or(|cause| !cause.is_proven() && (cause.version.is_none() || has_worked(cause)))
-            && other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node))
-    };
-    let is_distinctive = problem.links.error.as_ref().is_some_and(|error| error.is_distinctive);
-    let is_witness =
-        |other: &&&Problem| is_distinctive || (!other.never_worked && (shares_suspect(other) || is_beside(other)));
-    let witnesses = HashSet::from_iter(others.iter().filter(is_witness).map(|other| (&other.namespace, &other.object)));
-    match witnesses.len() {
-        0 => Some(update.clone()),
-        1..WITNESSES if !is_distinctive => Some(update.clone().suspected()),
-        _ => alternative.cloned(),
+    let mut weights = HashMap::<_, usize>::default();
+    for other in others {
+        let known = weights.entry((&other.namespace, &other.object)).or_default();
+        *known = weight(other, problem, update).max(*known);
     }
+    let recent = others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem));
+    let recent = HashSet::from_iter(recent.map(|other| (&other.namespace, &other.object)));
+    match weights.values().sum() {
+        CONCLUSIVE.. => update.alternative.as_deref().cloned(),
+        0 if recent.len() < TOO_MANY_BAD_UPDATES => Some(update.clone()),
+        _ => Some(update.clone().suspected()),
+    }
+}
+
+/// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code, so
+/// that counts only if the jobs have more in common.
+fn weight(other: &Problem, problem: &Problem, update: &ProblemCause) -> usize {
+    let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
+    let shares_suspect =
+        update.alternative.as_ref().is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()));
+    let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
+    let has_own_update = other.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause));
+    if problem.links.error.as_ref().is_some_and(|error| error.is_distinctive) {
+        let is_related = shares_node || begin_within(UNRELATED_FAILURES, other, problem);
+        return if shares_suspect || (is_related && !has_own_update) { CONCLUSIVE } else { 1 };
+    }
+    let is_beside = shares_node && !has_own_update && begin_within(REPORT_DELAY, other, problem);
+    usize::from(!other.never_worked && (shares_suspect || is_beside))
+}
+
+fn begin_within(limit: SignedDuration, a: &Problem, b: &Problem) -> bool {
+    a.since.is_within(limit, b.since) && b.since.is_within(limit, a.since)
 }
 
 fn has_worked(update: &ProblemCause) -> bool {
@@ -186,3 +197,6 @@ impl Problem {
         self.outside_log = self.links.external.filter(|_| self.cause.is_none());
     }
 }
+
+#[cfg(test)]
+mod tests;

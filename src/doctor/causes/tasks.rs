@@ -45,6 +45,8 @@ pub enum TroubleKind {
     Template,
     Crash,
     OutOfMemory,
+    /// The client stopped the task, mostly because a health check failed.
+    Killed,
     /// The task runs, but its allocation does not become healthy.
     Unhealthy,
 }
@@ -53,7 +55,7 @@ impl<'e> TaskSymptom<'e> {
     fn of_failure(FailingTask { task, run, .. }: FailingTask<'e>) -> Self {
         let (kind, message) = match &run.failure {
             TaskFailure::Start { message, .. } => (TroubleKind::Start, Some(message.unredacted())),
-            TaskFailure::Killed(message) => (TroubleKind::Crash, Some(message.unredacted())),
+            TaskFailure::Killed(message) => (TroubleKind::Killed, Some(message.unredacted())),
             TaskFailure::Exit { .. } => (TroubleKind::Crash, None),
             TaskFailure::OutOfMemory => (TroubleKind::OutOfMemory, None),
         };

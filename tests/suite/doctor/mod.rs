@@ -1,6 +1,7 @@
 //! Tests `doctor` on recordings of real servers.
 
 mod attribution;
+mod basis;
 mod causes;
 mod checks;
 mod command;

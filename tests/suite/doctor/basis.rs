@@ -1,0 +1,117 @@
+//! Which acts are proven, which are only suspects, and which are no cause at all.
+
+use serde_json::{Value, json};
+
+use super::{LONG_NIGHT, VAULT_NIGHT, problem, problems, says};
+
+const FLEET: &str = "fleet-operations/raft.tar.zst";
+
+fn of_object<'p>(problems: &'p [Value], object: &str) -> &'p Value {
+    problems.iter().find(|problem| problem["object"] == object).unwrap_or_else(|| panic!("no problem of {object}"))
+}
+
+/// The entry, the sender and the basis of a cause.
+fn blame(cause: &Value) -> Value {
+    json!([cause["index"], cause["by"], cause["basis"]])
+}
+
+#[test]
+fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
+    let all = problems(VAULT_NIGHT, &[]);
+    for (object, expected) in [
+        // The error names the role, the variable, the resource or the constraint.
+        ("settlement", json!([968, "priya", "proven"])),
+        ("checkout", json!([893, "marek", "proven"])),
+        ("warehouse", json!([1135, "tomas", "proven"])),
+        ("sentinel", json!([1018, "tomas", "proven"])),
+        // The old version works beside the new one, which added the task that fails.
+        ("catalog", json!([714, "ines", "proven"])),
+        // A template restarted the task.
+        ("kafka-bridge", json!([620, "priya", "proven"])),
+        ("flag-proxy", json!([884, "flag-sync", "proven"])),
+        // The scaling of another job took the port. The job's own later update changed only a variable.
+        ("grafana", json!([1231, "ines", "proven"])),
+        // No old version runs beside these, and an exit code names nothing.
+        ("storefront", json!([1170, "ci-deploy", "suspected"])),
+        ("refunds", json!([1332, "tomas", "suspected"])),
+        ("orders", json!([1255, "tomas", "suspected"])),
+    ] {
+        assert_eq!(blame(&of_object(&all, object)["cause"]), expected, "{object}");
+    }
+    says(
+        &of_object(&all, "checkout")["cause"],
+        "deleted the ACL policy checkout-psp, which was bound to shop/checkout",
+    );
+    says(&of_object(&all, "postgres")["cause"], "that node has the host volume pgdata");
+    let hung = &of_object(&all, "render-pdf")["cause"];
+    assert_eq!((&hung["act"]["change"]["count"], &hung["by"]), (&2.into(), &Value::Null));
+}
+
+#[test]
+fn neither_a_first_registration_nor_a_scaling_explains_vault_or_consul() {
+    let all = problems(VAULT_NIGHT, &["--all"]);
+    for (object, never_worked, outside_log) in [
+        ("encoder", json!(true), Value::Null),
+        ("invoices", json!(true), json!("vault")),
+        ("card-api", Value::Null, json!("vault")),
+        ("pricing", Value::Null, json!("consul")),
+        ("geo", Value::Null, json!("consul")),
+        ("cart", Value::Null, Value::Null),
+    ] {
+        let found = of_object(&all, object);
+        let answer = [&found["cause"], &found["never_worked"], &found["outside_log"]];
+        assert_eq!(answer, [&Value::Null, &never_worked, &outside_log], "{object}");
+    }
+}
+
+#[test]
+fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
+    let shipper = problem(LONG_NIGHT, "unplaceable log-shipper");
+    says(&shipper, "has no working driver");
+    let of_stages = Vec::from_iter(shipper["stages"].as_array().unwrap().iter().map(|stage| &stage["cause"]["index"]));
+    assert_eq!(of_stages, [2454, 3432]);
+    assert_eq!(shipper["cause"]["index"], 3432);
+}
+
+#[test]
+fn a_version_that_was_healthy_and_crashed_soon_afterwards_is_a_suspect() {
+    let found = problem("long-night/early.tar.gz", "crash_loop ledger-sync");
+    assert_eq!(blame(&found["cause"]), json!([460, "ci-deploy", "suspected"]));
+}
+
+#[test]
+fn a_deployment_whose_canaries_were_drained_is_not_the_fault_of_its_version() {
+    let found = problem("reports/canaries-drained/raft.tar.gz", "deployment_failed checkout");
+    assert_eq!(blame(&found["cause"]), json!([32, "maren", "proven"]));
+}
+
+#[test]
+fn what_took_the_memory_is_followed_through_preemption() {
+    let all = problems(FLEET, &["--all"]);
+    let stages =
+        all.iter().filter(|problem| problem["namespace"] != "dev").flat_map(|one| one["stages"].as_array().unwrap());
+    let shortages =
+        Vec::from_iter(stages.filter(|stage| stage["check"] == "unplaceable" || stage["check"] == "preempted"));
+    assert!(shortages.len() > 20, "{}", shortages.len());
+    for stage in shortages {
+        let is_batch = stage["text"].as_str().unwrap().starts_with("batch/");
+        let (sender, objects) = if is_batch { ("upload-hook", 260) } else { ("autoscaler", 20) };
+        let cause = &stage["cause"];
+        assert_eq!(
+            json!([cause["by"], cause["basis"], cause["operation"]["objects"]]),
+            json!([sender, "proven", objects])
+        );
+    }
+}
+
+#[test]
+fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
+    let all = problems("client-upgrade/raft.tar.zst", &["--all"]);
+    let failures = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "cannot_start"));
+    assert!(failures.len() >= 8, "{}", failures.len());
+    for failure in failures {
+        assert_eq!(json!([failure["cause"]["by"], failure["cause"]["basis"]]), json!([null, "suspected"]));
+        says(&failure["cause"], "24 nodes came back with nomad.version 1.11.3");
+        assert_eq!(failure["repair"], Value::Null);
+    }
+}
