@@ -33,7 +33,9 @@ impl Check for FrequentRollbacks {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
             Diagnosis::warning(series.first, symptom).extent(series.count).last_seen(series.last).because(move || {
                 let mut deployments = job.deployments().into_iter();
-                causes::versions::deployed(job.cluster, deployments.rfind(|one| one.job_version == rollbacks.version)?)
+                let first =
+                    deployments.find(|one| one.status == "failed" && one.indexes.modify >= series.first.index)?;
+                causes::versions::deployed(job.cluster, first).filter(|cause| cause.index < series.first.index)
             })
         })
     }
