@@ -319,8 +319,7 @@ impl ProblemCause {
     fn word_as_operation(&mut self) {
         if let Some(operation) = self.operation.as_ref().filter(|_| self.links.iter().any(CauseLink::is_from_operation))
         {
-            let links = self.links.iter().filter(|link| !matches!(link, CauseLink::NodesLostTogether { .. }));
-            self.text = operation.words() + &String::from_iter(links.map(CauseLink::words));
+            self.text = operation.words() + &String::from_iter(self.links.iter().map(CauseLink::words));
         }
     }
 

@@ -46,11 +46,6 @@ impl Resource {
             Resource::Disk => "disk space",
         }
     }
-
-    /// `little memory`, `few cores`.
-    pub fn too_little(self) -> String {
-        format!("{} {}", if self == Resource::Cores { "few" } else { "little" }, self.noun())
-    }
 }
 
 impl ResourceAmounts {

@@ -59,7 +59,7 @@ impl ExternalError {
     pub fn of(message: &str) -> Option<Self> {
         let message = message.to_lowercase();
         let has_any = |signs: &[&str]| signs.iter().any(|sign| message.contains(sign));
-        let is_unavailable = has_any(UNAVAILABLE) && !has_any(REFUSED);
+        let is_unavailable = is_unanswered(&message);
         let named = SIGNS.iter().find(|(_, signs)| has_any(signs)).map(|(system, _)| *system);
         // A service that Consul does not list can be a job's. Only a query that fails is Consul's fault.
         let queried = (is_unavailable && has_any(&["health.service(", "catalog."])).then_some(ExternalSystem::Consul);
@@ -67,12 +67,16 @@ impl ExternalError {
     }
 }
 
+/// `message` is in lower case.
+fn is_unanswered(message: &str) -> bool {
+    let has_any = |signs: &[&str]| signs.iter().any(|sign| message.contains(sign));
+    has_any(UNAVAILABLE) && !has_any(REFUSED)
+}
+
 /// Whether the error has a name, path or address that is new in these fields. If a system does not answer, every
 /// request fails, so then only a new host counts.
 pub fn names_change(message: &str, fields: &[ChangedField<'_>]) -> bool {
-    let lower = message.to_lowercase();
-    let is_unanswered =
-        UNAVAILABLE.iter().any(|sign| lower.contains(sign)) && !REFUSED.iter().any(|sign| lower.contains(sign));
+    let is_unanswered = is_unanswered(&message.to_lowercase());
     let collect = |text: &str, found: &mut BTreeSet<String>| match is_unanswered {
         true => found.extend(names(text).filter_map(host).map(str::to_owned)),
         false => found.extend(names(text).map(str::to_owned)),

@@ -1,13 +1,12 @@
 //! Links a symptom to an act through a relation in the evidence, and says whether that proves the act or only makes it
 //! a suspect.
 //!
-//! - `tasks.rs` explains a task that fails or waits, with `deploys.rs`, `hosts.rs`, `variables.rs` and `services.rs`.
-//! - `placement.rs` explains a group that does not fit, with `capacity.rs`, `ports.rs`, `nodes.rs` and `storage.rs`.
+//! - `tasks.rs` explains a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and `services.rs`.
+//! - `placement.rs` explains a group that does not fit, with `capacity/`, `ports.rs`, `nodes.rs` and `storage.rs`.
 //! - `review.rs` withdraws a cause afterwards if the problems of other jobs show that it is innocent.
 
 mod capacity;
 pub mod deployments;
-pub mod deploys;
 pub mod errors;
 mod hosts;
 pub mod nodes;
@@ -18,6 +17,7 @@ pub mod services;
 pub mod storage;
 pub mod tasks;
 pub mod track_record;
+pub mod updates;
 pub mod variables;
 pub mod versions;
 mod words;

@@ -3,8 +3,8 @@
 //! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
 //! obstacle on the nodes that came closest.
 
-use super::deploys::has_no_success;
 use super::nodes::KnownNode;
+use super::updates::has_no_success;
 use super::versions::{Aspect, JobVersion, NODE_CHOICE, VersionHistory};
 use super::{capacity, nodes, ports, storage};
 use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
@@ -40,11 +40,11 @@ pub fn of<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup, since: Mark) -> Op
     match group.obstacles.first()? {
         Obstacle::Exhausted { resource, .. } => match Resource::named(resource) {
             Some(resource) => {
-                let claimant = capacity::claimant(job, name, resource, since, &displaced(job, name));
+                let taken = capacity::shortage(job, name, resource, since, &displaced(job, name));
                 // A version that narrows the choice of nodes can leave only full ones.
-                match (claimant, own(NODE_CHOICE)) {
-                    (Some(claimant), _) if claimant.is_proven() => Some(claimant),
-                    (claimant, narrowed) => narrowed.or(claimant),
+                match (taken, own(NODE_CHOICE)) {
+                    (Some(taken), _) if taken.is_proven() => Some(taken),
+                    (taken, narrowed) => narrowed.or(taken),
                 }
             }
             None => own(NODE_CHOICE).or_else(|| own(DEVICES)).or_else(|| displacing().map(ProblemCause::suspected)),

@@ -10,7 +10,7 @@ use super::errors::ExternalError;
 use super::hosts::HostSuspicion;
 use super::track_record::last_good_run;
 use super::versions::VersionHistory;
-use super::{deploys, hosts, nodes, services, variables};
+use super::{hosts, nodes, services, updates, variables};
 use crate::acts::node_changes::NodeChange;
 use crate::acts::tasks::TaskFailure;
 use crate::acts::templates::variables_read;
@@ -80,7 +80,7 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<
     if let Some(cause) = driver.or_else(denial) {
         return Some(cause);
     }
-    let update = deploys::of_task(job, alloc, &symptom);
+    let update = updates::of_task(job, alloc, &symptom);
     if symptom.is_external()
         || update.cause.as_ref().is_some_and(|cause| cause.links.contains(&CauseLink::NamedInError))
     {
@@ -212,7 +212,7 @@ pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns, failure: Option<&FailedT
     };
     let message = trouble.and_then(Trouble::message);
     let symptom = TaskSymptom { task, since: runs.since, kind, message, is_repeatable: runs.count > 1 };
-    let update = deploys::of_run(job.cluster, key, group, &symptom, runs.first_launch);
+    let update = updates::of_run(job.cluster, key, group, &symptom, runs.first_launch);
     if symptom.is_external() || update.cause.as_ref().is_some_and(ProblemCause::is_proven) {
         return update.cause;
     }
@@ -236,7 +236,7 @@ pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, task: &Tra
         is_repeatable: true,
     };
     variables::denial(job.cluster, &job.row.key, message, since)
-        .or_else(|| deploys::of_task(job, alloc, &symptom).cause)
+        .or_else(|| updates::of_task(job, alloc, &symptom).cause)
 }
 
 /// Why an allocation does not start, or does not become healthy, although none of its tasks fails.
@@ -259,6 +259,6 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) 
     let Some(task) = pending.or(tasks.first()) else { return service };
     let is_repeatable = alloc.row.health.is_some_and(|health| health.healthy == Some(false));
     let symptom = TaskSymptom { task: &task.name, since, kind, message: None, is_repeatable };
-    let update = deploys::of_task(job, alloc, &symptom);
+    let update = updates::of_task(job, alloc, &symptom);
     weigh(job, alloc, &symptom, service, update.cause.filter(|_| update.untried_since.is_some()))
 }

@@ -112,8 +112,8 @@ impl CauseLink {
                 format!(", and that node has the host {noun} {}", first_few(volumes))
             }
             CauseLink::NodesLostTogether { others } => format!(", together with {}", counted(others, "other node")),
-            CauseLink::CapacityLost { resource } => format!(", which left too {}", resource.too_little()),
-            CauseLink::CapacityUsed { resource } => format!(", which used up the free {}", resource.noun()),
+            CauseLink::CapacityLost { resource } => format!(", which took away {} that the job needs", resource.noun()),
+            CauseLink::CapacityUsed { resource } => format!(", which took up {} that the job needs", resource.noun()),
             CauseLink::PortHeld { port, node } => format!(", and its allocation took port {port} on node {node}"),
             CauseLink::Preemption { by } => format!(", so {by} preempted other allocations"),
         }

@@ -3,7 +3,7 @@
 //! A skipped launch writes no entry, so the schedule has to show it.
 
 use super::*;
-use crate::doctor::causes::deploys::untried_parent;
+use crate::doctor::causes::updates::untried_parent;
 use crate::doctor::causes::versions::SCHEDULE;
 use crate::fsm::row::Job;
 use crate::rows::Row;

@@ -19,7 +19,7 @@ use crate::types::{Index, JobKey};
 
 /// What the versions of a job say about a symptom.
 #[derive(Default)]
-pub struct DeploySuspicion {
+pub struct UpdateSuspicion {
     pub cause: Option<ProblemCause>,
     /// The entry of the oldest version in which the task has never worked. That can be the job's registration.
     pub untried_since: Option<Index>,
@@ -69,17 +69,17 @@ impl TaskSymptom<'_> {
     }
 
     /// Chooses among the versions in which the task has never worked, which are listed with the newest first.
-    fn blame(&self, untried: &[JobVersion<'_>], group: &str, aspect: Aspect) -> DeploySuspicion {
+    fn blame(&self, untried: &[JobVersion<'_>], group: &str, aspect: Aspect) -> UpdateSuspicion {
         let named = untried.iter().find(|version| self.names(**version, group, aspect));
         let cause = match named {
             Some(version) => version.suspect().map(|cause| cause.proven().linked(CauseLink::NamedInError)),
             None => untried.iter().find(|version| self.may_follow_from(**version, group)).and_then(|one| one.suspect()),
         };
-        DeploySuspicion { cause, untried_since: untried.last().map(|version| version.at().index) }
+        UpdateSuspicion { cause, untried_since: untried.last().map(|version| version.at().index) }
     }
 }
 
-pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &TaskSymptom<'_>) -> DeploySuspicion {
+pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &TaskSymptom<'_>) -> UpdateSuspicion {
     let group = &*alloc.row.task_group;
     if let Some(parent) = job.row.parent() {
         return of_run(job.cluster, &parent, group, symptom, job.row.indexes.create);
@@ -93,11 +93,11 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
     let Some(&last) =
         changes.peek().filter(|last| !last.at().is_after(symptom.since) && alloc.version() >= last.number())
     else {
-        return DeploySuspicion::default();
+        return UpdateSuspicion::default();
     };
     let untried = Vec::from_iter(changes.take_while(|version| is_untried(job, alloc, &allocs, symptom, *version)));
     if untried.is_empty() {
-        return DeploySuspicion { cause: failed_soon_after(last, group, aspect, symptom), untried_since: None };
+        return UpdateSuspicion { cause: failed_soon_after(last, group, aspect, symptom), untried_since: None };
     }
     let mut suspicion = symptom.blame(&untried, group, aspect);
     let works_in_old_version = |other: &CheckedAlloc<'_>| {
@@ -169,7 +169,7 @@ pub fn of_run<'e>(
     group: &str,
     symptom: &TaskSymptom<'_>,
     launch: Index,
-) -> DeploySuspicion {
+) -> UpdateSuspicion {
     let history = VersionHistory::of(cluster, parent);
     let aspect = history.current_at(launch).map_or(EXECUTION, |version| symptom.aspect(version.row(), group));
     let changes = history.changes(group, aspect, launch);

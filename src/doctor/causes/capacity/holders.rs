@@ -1,0 +1,190 @@
+//! The capacity that other jobs have taken: by growing, in a burst of dispatches, or with runs that do not end.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use foldhash::HashSet;
+
+use super::{CapacityChange, CapacitySearch, ShortageEvidence, demand, sum};
+use crate::doctor::ProblemCause;
+use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
+use crate::doctor::causes::versions::{JobVersion, VersionHistory};
+use crate::doctor::checked_job::CheckedAlloc;
+use crate::fsm::row::Job;
+use crate::health::needs::GroupNeeds;
+use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
+use crate::types::Index;
+
+/// Reading a job's versions takes time, so only so many jobs that hold the most are looked at.
+const GROWN_JOBS: usize = 4;
+/// A run is overdue if it has lasted this many times as long as the longest that succeeded.
+const OVERDUE_FACTOR: i32 = 4;
+
+/// Another job, and its allocations on the usable nodes, the oldest first. A parent has those of its runs.
+pub(super) struct CapacityHolder<'e> {
+    job: &'e Job,
+    allocs: Vec<CheckedAlloc<'e>>,
+}
+
+impl CapacityHolder<'_> {
+    fn object(&self) -> ChangedObject {
+        ChangedObject::Job(self.job.key.clone())
+    }
+}
+
+fn count_runs(allocs: &[CheckedAlloc<'_>]) -> usize {
+    HashSet::from_iter(allocs.iter().map(|alloc| &alloc.row.job_key)).len()
+}
+
+impl<'e> CapacitySearch<'_, 'e> {
+    pub(super) fn holders(&self) -> Vec<CapacityHolder<'e>> {
+        let (cluster, mut holders) = (self.job.cluster, BTreeMap::new());
+        let nodes = self.nodes.iter().filter(|node| self.is_usable(**node));
+        let allocs = nodes.flat_map(|node| cluster.health.allocs_on(node.id)).filter_map(|id| cluster.alloc(id));
+        for alloc in allocs.filter(|alloc| !alloc.row.is_terminal() && alloc.row.indexes.create <= self.since.index) {
+            let Some(job) = cluster.state.job(&alloc.row.job_key).filter(|job| job.key != self.job.row.key) else {
+                continue;
+            };
+            let job = job.parent().and_then(|parent| cluster.state.job(&parent)).unwrap_or(job);
+            holders.entry(&job.key).or_insert_with(|| CapacityHolder { job, allocs: Vec::new() }).allocs.push(alloc);
+        }
+        let mut holders = Vec::from_iter(holders.into_values());
+        for holder in &mut holders {
+            holder.allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
+        }
+        holders
+    }
+
+    /// How much these allocations of a job, or of its runs, hold.
+    fn held(&self, job: &Job, allocs: &[CheckedAlloc<'_>]) -> i64 {
+        let cluster = self.job.cluster;
+        let needs = cluster.health.job(&job.key).needs.clone().unwrap_or_else(|| cluster.stored.needs(job.origin));
+        let of_group = |group: &GroupNeeds| {
+            let read = || demand(&cluster.stored.job(job.origin).unwrap_or_default(), &group.name);
+            group.demand.get_or_init(read).of(self.resource)
+        };
+        sum(allocs.iter().filter_map(|alloc| needs.group(&alloc.row.task_group)).map(of_group))
+    }
+
+    fn took_capacity(&self, cause: ProblemCause) -> ProblemCause {
+        cause.linked(CauseLink::CapacityUsed { resource: self.resource })
+    }
+
+    /// The bursts of dispatches, and the runs that should have ended long ago.
+    pub(super) fn piled_up_runs(&self, holders: &[CapacityHolder<'e>]) -> Vec<CapacityChange> {
+        let (cluster, mut changes) = (self.job.cluster, Vec::new());
+        for holder in holders.iter().filter(|holder| holder.job.is_parent()) {
+            let mut by_burst = BTreeMap::<Option<Index>, Vec<CheckedAlloc<'e>>>::new();
+            for alloc in &holder.allocs {
+                let run = cluster.state.job(&alloc.row.job_key);
+                let burst = run.and_then(|run| cluster.tracker.operations.of(run.indexes.create));
+                by_burst.entry(burst.map(|burst| burst.id())).or_default().push(*alloc);
+            }
+            for (burst, mut allocs) in by_burst {
+                let cause = match burst {
+                    Some(first) => self.burst(holder, first),
+                    None => self.overdue_runs(holder, &mut allocs),
+                };
+                changes.extend(cause.map(|cause| CapacityChange {
+                    cause: Some(self.took_capacity(cause)),
+                    amount: self.held(holder.job, &allocs),
+                    evidence: ShortageEvidence::Earlier,
+                }));
+            }
+        }
+        changes
+    }
+
+    /// The first dispatch of a burst.
+    fn burst(&self, holder: &CapacityHolder<'_>, first: Index) -> Option<ProblemCause> {
+        let burst = self.job.cluster.tracker.operations.of(first)?;
+        Some(ProblemCause {
+            by: burst.sender.as_ref().map(|sender| sender.name.clone()),
+            accessor: burst.sender.as_ref().and_then(|sender| sender.accessor.clone()),
+            ..self.job.cluster.event(burst.first, holder.object(), ActChange::Dispatched)
+        })
+    }
+
+    /// Keeps the allocations that are overdue, and returns their placement. Whoever dispatched them is not to blame.
+    fn overdue_runs(&self, holder: &CapacityHolder<'_>, allocs: &mut Vec<CheckedAlloc<'_>>) -> Option<ProblemCause> {
+        let usual = self.job.cluster.health.job(&holder.job.key).runs().longest_success?;
+        let limit = usual.saturating_mul(OVERDUE_FACTOR).max(OVERDUE_RUN);
+        allocs.retain(|alloc| self.since.elapsed(alloc.tracked.placed).is_some_and(|lasted| lasted > limit));
+        let first = allocs.first()?;
+        let change = ActChange::RunsOverdue {
+            count: count_runs(allocs),
+            first: first.row.job_key.id.rsplit('/').next().unwrap_or_default().to_owned(),
+            usual_nanos: usual.as_nanos().try_into().unwrap_or(i64::MAX),
+        };
+        Some(self.job.cluster.event(first.tracked.placed, holder.object(), change))
+    }
+
+    /// Without any change, the runs of one parent can still hold most of the capacity. Nobody is to blame for that.
+    pub(super) fn ordinary_runs(&self, holders: &[CapacityHolder<'e>], capacity: i64) -> Option<ProblemCause> {
+        let mut parents = holders.iter().filter(|holder| holder.job.is_parent());
+        let holder =
+            parents.find(|holder| self.held(holder.job, &holder.allocs).saturating_mul(2) >= capacity.max(1))?;
+        let change = ActChange::RunsPlaced { count: count_runs(&holder.allocs) };
+        Some(self.took_capacity(self.job.cluster.event(holder.allocs.first()?.tracked.placed, holder.object(), change)))
+    }
+
+    /// The recent versions by which other jobs asked for more.
+    pub(super) fn growth(&self, holders: &[CapacityHolder<'e>]) -> Vec<CapacityChange> {
+        let is_recent = |holder: &&CapacityHolder<'_>| {
+            !holder.job.is_parent() && holder.allocs.last().is_some_and(|alloc| self.is_recent(alloc.tracked.placed))
+        };
+        let mut recent = Vec::from_iter(holders.iter().filter(is_recent));
+        recent.sort_by_cached_key(|holder| {
+            let has_preempted = self.displaced.iter().any(|alloc| alloc.row.job_key == holder.job.key);
+            Reverse((has_preempted, self.held(holder.job, &holder.allocs)))
+        });
+        recent.into_iter().take(GROWN_JOBS).filter_map(|holder| self.growth_of(holder)).collect()
+    }
+
+    fn growth_of(&self, holder: &CapacityHolder<'e>) -> Option<CapacityChange> {
+        let group = &*holder.allocs.last()?.row.task_group;
+        let history = VersionHistory::of(self.job.cluster, &holder.job.key);
+        let version = history.until(self.since.index).find(|version| self.added_demand(*version, group) > 0)?;
+        let at = Some(version.at()).filter(|at| self.is_recent(*at))?;
+        let added = Vec::from_iter(holder.allocs.iter().copied().filter(|alloc| alloc.row.indexes.create > at.index));
+        // An update also replaces the allocations that the job had before, and only a part of those is growth.
+        let grown = self.held(holder.job, &holder.allocs).saturating_mul(self.added_demand(version, group));
+        let amount = self.held(holder.job, &added).min(grown.checked_div(self.total_demand(version.row(), group))?);
+        let evidence = self.evidence_against(holder, version, &added)?;
+        Some(CapacityChange { cause: Some(self.took_capacity(version.act())), amount, evidence })
+    }
+
+    /// `added` are the allocations that the holder has got since the version. Returns `None` if the group was placed after
+    /// the version, which therefore left enough.
+    fn evidence_against(
+        &self,
+        holder: &CapacityHolder<'_>,
+        version: JobVersion<'_>,
+        added: &[CheckedAlloc<'_>],
+    ) -> Option<ShortageEvidence> {
+        let (cluster, at) = (self.job.cluster, version.at());
+        // An allocation that was moved off a node would have needed the room in any version.
+        let is_asked_for = |alloc: &&CheckedAlloc<'_>| {
+            cluster.state.alloc(&alloc.row.previous).is_none_or(|previous| {
+                previous.indexes.create < at.index
+                    && previous.transition.migrate != Some(true)
+                    && previous.client_status != "lost"
+            })
+        };
+        let is_winner = |alloc: &CheckedAlloc<'_>| self.displaced.iter().any(|winner| winner.row.id == alloc.row.id);
+        if added.iter().filter(is_asked_for).any(is_winner) {
+            return Some(ShortageEvidence::Displacement);
+        }
+        let unplaced = cluster.health.job(&holder.job.key).unplaced.as_ref().map(|unplaced| unplaced.since);
+        let has_filled_nodes =
+            unplaced.is_some_and(|since| since.index > at.index && since.is_within(TIME_TO_PLACE, at));
+        if has_filled_nodes || self.job.short_since().is_some_and(|short| at.index > short.index) {
+            return Some(ShortageEvidence::Substantial);
+        }
+        let last_success = self.job.row.parent().map(|parent| cluster.health.job(&parent).runs().last_success);
+        let last_fitted = last_success.unwrap_or(self.job.tracked.allocs.last_placed);
+        let evidence =
+            if version.number() == 0 { ShortageEvidence::OtherJobFitted } else { ShortageEvidence::GrowthFitted };
+        (last_fitted.0 > 0 && at.index > last_fitted).then_some(evidence)
+    }
+}
