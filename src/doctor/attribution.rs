@@ -136,10 +136,14 @@ impl Problem {
                 || Some(*stage) == leading
                 || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
         };
-        let others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
+        let mut others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
         let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
         let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
         let mut all = vec![Attribution { finding, stage }];
+        let second_suspect = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
+        all.extend(second_suspect.map(|suspect| Attribution { finding: CauseFinding::Act(suspect), stage }));
+        // Of two stages with one cause, the one that still lasts says more.
+        others.sort_by_key(|stage| stage.until.is_some());
         for stage in others {
             let Some(cause) = &stage.cause else { continue };
             if !all.iter().any(|known| has_same_act(known.act(), Some(cause))) {

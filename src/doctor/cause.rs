@@ -44,7 +44,7 @@ pub struct ProblemCause {
     /// The operation that the act is part of, as far as it had come when the doctor last saw the problem open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operation: Option<Arc<Operation>>,
-    /// A second suspect. It takes this one's place if the problems of other jobs show that this one is innocent.
+    /// A second suspect. It takes the place of an update if the problems of other jobs show that to be innocent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alternative: Option<Arc<ProblemCause>>,
 }

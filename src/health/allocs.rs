@@ -86,14 +86,15 @@ impl TrackedAlloc {
         self.kill_message().is_some() || (row.is_server_terminal() && !self.has_run && !self.tasks.is_empty())
     }
 
-    /// False if the allocation has not run, or if one of its tasks has done nothing but fail.
+    /// False if the allocation has not run, or if one of its tasks has only failed or was stopped at once.
     pub fn may_have_worked(&self, row: &Alloc, now: Mark) -> bool {
-        let has_only_failed = |task: &TrackedTask| {
-            let ran_for_long = task.run.as_ref().is_some_and(|run| run.follows_steady_run());
-            task.has_trouble(now) && task.good.is_none() && !ran_for_long
+        let has_not_worked = |task: &TrackedTask| {
+            (task.has_trouble(now) || task.killed.is_some())
+                && task.good.is_none_or(|good| !good.may_have_worked())
+                && task.run.as_ref().is_none_or(|run| !run.follows_steady_run())
         };
         let has_run = self.has_run || (self.tasks.is_empty() && row.client_status != "pending");
-        self.healthy.is_some() || (has_run && !self.tasks.iter().any(has_only_failed))
+        self.healthy.is_some() || (has_run && !self.tasks.iter().any(has_not_worked))
     }
 
     /// What the client said when it began to stop a task of this allocation.

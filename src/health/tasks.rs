@@ -69,6 +69,19 @@ pub struct TaskRun {
     pub placed: Index,
     /// `None` for the time before the client's oldest event, in which the task may have run.
     pub lasted: Option<SignedDuration>,
+    /// The task ended by itself, with its work done.
+    has_finished: bool,
+}
+
+impl TaskRun {
+    fn new(started: Mark, placed: Index, lasted: Option<SignedDuration>) -> Self {
+        TaskRun { started, placed, lasted, has_finished: false }
+    }
+
+    /// False for a run that was stopped before the task could show that it works.
+    pub fn may_have_worked(self) -> bool {
+        self.has_finished || self.lasted.is_none_or(|lasted| lasted >= STEADY_RUN)
+    }
 }
 
 /// Failures of a task without a steady run between them.
@@ -200,10 +213,11 @@ impl TrackedTask {
     fn note(&mut self, TaskNews { time, step, is_final }: TaskNews, context: &EventContext<'_>) {
         let since = |earlier: i64| SignedDuration::from_nanos(time.saturating_sub(earlier));
         let (placed, lasted) = (context.placed.index, Some(since(self.started)));
-        let attempt = self.running_since.map(|started| TaskRun { started, placed, lasted });
+        let attempt = self.running_since.map(|started| TaskRun::new(started, placed, lasted));
+        let finished = attempt.map(|attempt| TaskRun { has_finished: true, ..attempt });
         match step {
             TaskStep::Missed => {
-                (self.good, self.trigger) = (Some(TaskRun { started: context.placed, placed, lasted: None }), None);
+                (self.good, self.trigger) = (Some(TaskRun::new(context.placed, placed, None)), None);
                 self.down_since = None;
             }
             TaskStep::Started => {
@@ -224,13 +238,13 @@ impl TrackedTask {
             TaskStep::Failed(TaskFailure::CLEAN_EXIT)
                 if !is_final && (attempt.is_none() || lasted >= Some(SHORTEST_WORK)) =>
             {
-                (self.running_since, self.run, self.good) = (None, None, attempt.or(self.good));
+                (self.running_since, self.run, self.good) = (None, None, finished.or(self.good));
                 self.down_since = None;
             }
             // A hook can fail after the start, as when no server takes the task's services. The task runs on.
             TaskStep::Failed(TaskFailure::Start { step, .. }) if attempt.is_some() && step == "task hook failed" => {}
             TaskStep::Finished => {
-                (self.running_since, self.run, self.good) = (None, None, attempt.or(self.good));
+                (self.running_since, self.run, self.good) = (None, None, finished.or(self.good));
                 self.down_since = None;
             }
             TaskStep::Interrupted(interruption) => {
@@ -312,7 +326,7 @@ impl TrackedTask {
 
     /// What the task of a replacement starts with. `placed` and `stopped` are of the allocation that is replaced.
     pub(super) fn handed_down(&self, placed: Index, stopped: Option<Mark>, at: Mark) -> Self {
-        let running = self.running_since.map(|started| TaskRun { started, placed, lasted: at.elapsed(started) });
+        let running = self.running_since.map(|started| TaskRun::new(started, placed, at.elapsed(started)));
         let steady = running.filter(|now| self.run.as_ref().is_none_or(|run| now.lasted >= Some(run.steady_after())));
         let run = self.run.clone().filter(|_| steady.is_none());
         let down_since = stopped.into_iter().chain(self.down_since.filter(|_| steady.is_none())).reduce(Mark::earliest);

@@ -182,7 +182,12 @@ pub fn is_unplaced(job: &CheckedJob<'_>, group: &str, version: JobVersion<'_>, s
             && !runs.any(|run| job.cluster.state.allocs_of(&run.key).next().is_some());
     }
     let at = version.at();
-    let placed = job.all_allocs(group).iter().filter(|alloc| alloc.version() >= version.number()).count();
+    // The scheduler can give the new version to an allocation that has already failed.
+    let is_placed = |alloc: &&CheckedAlloc<'_>| {
+        alloc.version() >= version.number()
+            && (alloc.row.indexes.create > at.index || alloc.row.client_status != "failed")
+    };
+    let placed = job.all_allocs(group).iter().filter(is_placed).count();
     let is_short = job.is_on_every_node() || job.group(group).is_some_and(|group| (placed as i64) < group.count);
     let is_its_own = |eval: &Eval| {
         ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str())

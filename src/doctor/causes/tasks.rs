@@ -170,7 +170,8 @@ fn variable_write(
     }
     let read = variables_read(&job.row.key, spec, &alloc.row.task_group, &task.name);
     let mut writes = variables::writes(job.cluster, &read, is_suspect);
-    let last = writes.pop()?;
+    let mut last = writes.pop()?;
+    last.alternative = writes.iter().rfind(|other| other.accessor != last.accessor).cloned().map(Arc::new);
     let has_restarted = run.reloaded.is_some_and(|at| at.is_after(last.at()) && at.is_within(REPORT_DELAY, last.at()));
     Some(match has_restarted {
         true => last.proven_if(writes.is_empty()).linked(CauseLink::TemplateRestart),

@@ -23,9 +23,9 @@ impl<'e> CheckedAlloc<'e> {
     /// Whether the task has run steadily in this allocation, at some time up to `by`.
     pub fn has_run_well(self, job: &CheckedJob<'_>, task: &str, by: Mark) -> bool {
         self.task(task).is_some_and(|task| {
-            let is_long = |good: TaskRun| good.lasted.is_none_or(|lasted| lasted >= STEADY_RUN);
             let running = task.running_since.filter(|_| !task.has_failed_here);
-            last_good_run(job, task).is_some_and(|good| good.placed >= self.row.indexes.create && is_long(good))
+            last_good_run(job, task)
+                .is_some_and(|good| good.placed >= self.row.indexes.create && good.may_have_worked())
                 || running.is_some_and(|since| by.elapsed(since) > Some(STEADY_RUN))
         })
     }

@@ -134,7 +134,12 @@ fn is_untried<'e>(
             // A later version added the task.
             return other.version() >= version.number() && other.tracked.has_run;
         };
-        let good = last_good_run(job, task).filter(|good| good.lasted.is_some() || !was_never_healthy);
+        let is_older = (version.number()..alloc.version()).contains(&other.version());
+        if is_older && other.tracked.healthy.is_some() && !task.has_failed_here {
+            return true;
+        }
+        let good = last_good_run(job, task).filter(|good| good.may_have_worked());
+        let good = good.filter(|good| good.lasted.is_some() || !was_never_healthy);
         let running = task.running_since.filter(|_| task.run.is_none() && other.row.indexes.create > at.index);
         good.is_some_and(|good| good.placed > at.index)
             || running.is_some_and(|since| trouble.elapsed(since) > Some(STEADY_RUN))

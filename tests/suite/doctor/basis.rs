@@ -1,8 +1,11 @@
 //! Which acts are proven, which are only suspects, and which are no cause at all.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::{LONG_NIGHT, VAULT_NIGHT, problem, problems, says};
+use crate::support::cases::{self, read_text};
 
 const FLEET: &str = "fleet-operations/raft.tar.zst";
 
@@ -114,4 +117,51 @@ fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
         says(&failure["cause"], "24 nodes came back with nomad.version 1.11.3");
         assert_eq!(failure["repair"], Value::Null);
     }
+}
+
+/// The situations of a night on real clients in which the wrong person could be blamed.
+fn situations() -> serde_json::Map<String, Value> {
+    let truth: Value = serde_json::from_str(&read_text(&cases::fixture("blame").join("truth.json"))).unwrap();
+    let mut situations = truth["situations"].as_object().unwrap().clone();
+    situations.retain(|_, situation| situation["came_about"] == true);
+    situations
+}
+
+/// The causes and suspects of all stages of a situation's problems.
+fn causes_in<'p>(problems: &'p [Value], situation: &Value) -> Vec<&'p Value> {
+    let own = problems.iter().filter(|problem| situation["jobs"].as_array().unwrap().contains(&problem["object"]));
+    let causes = own.flat_map(|problem| problem["stages"].as_array().unwrap()).map(|stage| &stage["cause"]);
+    causes.flat_map(|cause| [cause, &cause["alternative"]]).filter(|cause| !cause.is_null()).collect()
+}
+
+#[test]
+fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
+    for evidence in ["blame/raft.tar.zst", "blame/backup.snap"] {
+        let (all, mut blamed) = (problems(evidence, &["--all"]), BTreeSet::new());
+        for (name, situation) in situations() {
+            let is_innocent = |cause: &&Value| situation["innocent"].as_array().unwrap().contains(&cause["index"]);
+            let innocent = causes_in(&all, &situation).into_iter().filter(is_innocent);
+            blamed.extend(innocent.map(|cause| format!("{name} {}", cause["basis"].as_str().unwrap())));
+        }
+        // Two variables were written before one restart, and the log does not show which of them was bad.
+        assert_eq!(Vec::from_iter(blamed), ["bad-variable suspected"], "{evidence}");
+    }
+}
+
+#[test]
+fn the_log_names_the_guilty_act_or_none() {
+    let (all, mut missed) = (problems("blame/raft.tar.zst", &["--all"]), Vec::new());
+    for (name, situation) in situations() {
+        let guilty = Vec::from_iter(situation["cause"].as_array().into_iter().flatten().map(|act| &act["index"]));
+        let named = causes_in(&all, &situation);
+        let has_act = ["proven", "suspected"].iter().any(|basis| situation["best_basis"] == *basis);
+        let is_right =
+            if has_act { named.iter().any(|cause| guilty.contains(&&cause["index"])) } else { named.is_empty() };
+        if !is_right {
+            missed.push(name);
+        }
+    }
+    missed.sort();
+    // The first has the drain that it also took. The second has the hung runs, but not the update that made them hang.
+    assert_eq!(missed, ["dispatch-burst", "hung-runs"]);
 }

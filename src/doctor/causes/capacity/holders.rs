@@ -175,7 +175,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         if added.iter().filter(is_asked_for).any(is_winner) {
             return Some(ShortageEvidence::Displacement);
         }
-        let unplaced = cluster.health.job(&holder.job.key).unplaced.as_ref().map(|unplaced| unplaced.since);
+        let unplaced = cluster.health.job(&holder.job.key).unplaced.as_ref();
+        let unplaced = unplaced.filter(|unplaced| !unplaced.is_superseded).map(|unplaced| unplaced.since);
         let has_filled_nodes =
             unplaced.is_some_and(|since| since.index > at.index && since.is_within(TIME_TO_PLACE, at));
         if has_filled_nodes || self.job.short_since().is_some_and(|short| at.index > short.index) {

@@ -39,7 +39,7 @@ struct CapacityChange {
 enum ShortageEvidence {
     /// Another job was registered, and everything still fitted afterwards.
     OtherJobFitted,
-    /// Another job grew, and everything still fitted afterwards.
+    /// Another job grew after the group was last placed, and everything still fitted afterwards.
     GrowthFitted,
     /// The change only came before the shortage.
     Earlier,
@@ -119,7 +119,13 @@ impl<'e> CapacitySearch<'_, 'e> {
             first.amount >= second.amount.saturating_mul(CLEAR_LEAD)
                 || (first.evidence == ShortageEvidence::Displacement && second.evidence >= ShortageEvidence::Earlier)
         });
-        Some(first.cause?.proven_if(is_clear && first.evidence >= ShortageEvidence::Substantial))
+        let is_linked = ![ShortageEvidence::OtherJobFitted, ShortageEvidence::Earlier].contains(&first.evidence);
+        let is_enough = first.amount >= asked || first.cause.as_ref().is_some_and(|cause| cause.version.is_some());
+        Some(
+            first
+                .cause?
+                .proven_if(is_clear && is_linked && (is_enough || first.evidence == ShortageEvidence::Displacement)),
+        )
     }
 
     fn capacity_of(&self, node: KnownNode<'_>) -> i64 {
