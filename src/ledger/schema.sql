@@ -254,13 +254,14 @@ CREATE TABLE problem (
     until_time TIMESTAMP,
     lasts BOOLEAN NOT NULL,    -- 1 while it lasts
     text TEXT NOT NULL,        -- what is wrong, for people, in its latest wording
-    cause_idx INTEGER,         -- the act that led to it
+    cause_idx INTEGER,         -- the act that led to it, or a suspect; see cause_basis
     cause_by TEXT,
     cause_text TEXT,
     found_idx INTEGER NOT NULL, -- later than idx if a run found it already under way
     json TEXT NOT NULL,        -- its item in `raftscope doctor --json`
-    closed_idx INTEGER         -- the entry at which raftscope knew that it had ended; later than until_idx if the job
+    closed_idx INTEGER,        -- the entry at which raftscope knew that it had ended; later than until_idx if the job
                                -- first had to run steadily; NULL while it lasts
+    cause_basis TEXT           -- proven, suspected; NULL without a cause, and in a row from before schema 11
 );
 CREATE INDEX problem_by_object ON problem (object, check_name, until_idx);
 CREATE INDEX problem_by_end ON problem (until_idx);

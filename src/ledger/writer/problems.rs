@@ -243,10 +243,11 @@ impl LedgerWriter<'_> {
         let time = since.time.map(time_text);
         conn.run(resumed, params![object, check, namespace, int(since.index.0), time, found, problem.id])?;
         let sql = "INSERT INTO problem (id, check_name, severity, namespace, object, idx, time, until_idx, until_time,
-                                        lasts, text, cause_idx, cause_by, cause_text, found_idx, json, closed_idx)
+                                        lasts, text, cause_idx, cause_by, cause_text, found_idx, json, closed_idx,
+                                        cause_basis)
                    SELECT ?1, p ->> 'check', p ->> 'severity', p ->> 'namespace', p ->> 'object', p ->> '$.since.index', ?2,
                           p ->> '$.until.index', ?3, p ->> 'open', p ->> 'text', p ->> '$.cause.index', p ->> '$.cause.by',
-                          p ->> '$.cause.text', ?4, p, ?6
+                          p ->> '$.cause.text', ?4, p, ?6, p ->> '$.cause.basis'
                      FROM (SELECT ?5 AS p)";
         // Texts and numbers always become JSON.
         let json =

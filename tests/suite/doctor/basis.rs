@@ -162,6 +162,8 @@ fn the_log_names_the_guilty_act_or_none() {
         }
     }
     missed.sort();
-    // The first has the drain that it also took. The second has the hung runs, but not the update that made them hang.
-    assert_eq!(missed, ["dispatch-burst", "hung-runs"]);
+    // The first is blamed on the drain that it also needed, and the second on the hung runs instead of the update that
+    // made them hang. The label of the third has the node's next registration after the one that changed its meta.
+    assert_eq!(missed, ["dispatch-burst", "hung-runs", "meta"]);
+    assert_eq!(of_object(&all, "infer")["cause"]["index"], 1250);
 }
