@@ -278,6 +278,7 @@ fn intervals(lane: &Lane, findings: &[Finding], view: &ChartView) -> Markup {
 /// The places where faults begin, each with what is wrong there.
 fn pins(findings: &[Finding]) -> Vec<(Index, String)> {
     let mut pins: Vec<(Index, String)> = Vec::new();
+    let mut counters_of_pin = Vec::new();
     // What begins before the last finding ended belongs to the same fault.
     let mut healed = Some(Index(0));
     for finding in findings {
@@ -288,8 +289,14 @@ fn pins(findings: &[Finding]) -> Vec<(Index, String)> {
             None => format!("{counter} {}", signed(finding.value.unwrap_or_default())),
         };
         match pins.last_mut() {
-            Some((index, text)) if *index == at && !text.contains(counter) => _ = write!(text, ", {what}"),
-            _ if healed.is_some_and(|healed| at > healed) => pins.push((at, format!("{at}: {what}"))),
+            Some((index, text)) if *index == at && !counters_of_pin.contains(&counter) => {
+                _ = write!(text, ", {what}");
+                counters_of_pin.push(counter);
+            }
+            _ if healed.is_some_and(|healed| at > healed) => {
+                pins.push((at, format!("{at}: {what}")));
+                counters_of_pin = vec![counter];
+            }
             _ => {}
         }
         healed = healed.zip(finding.end()).map(|(healed, end)| healed.max(end));
