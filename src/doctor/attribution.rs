@@ -8,7 +8,7 @@ use crate::words::{capitalized, times};
 
 /// What is known of why a symptom, a problem or an incident came about.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Attribution<'p> {
+pub struct CauseAttribution<'p> {
     finding: CauseFinding<'p>,
     /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes.
     stage: Option<&'p ProblemStage>,
@@ -37,9 +37,9 @@ pub struct AttributionWords {
     pub at: Option<Mark>,
 }
 
-impl<'p> Attribution<'p> {
+impl<'p> CauseAttribution<'p> {
     fn of(finding: CauseFinding<'p>) -> Self {
-        Attribution { finding, stage: None }
+        CauseAttribution { finding, stage: None }
     }
 
     /// The act that the attribution names, whether it is proven or suspected.
@@ -52,11 +52,11 @@ impl<'p> Attribution<'p> {
     }
 
     /// Returns true if a heading that has printed the attributions `known` leaves something for this one to say.
-    pub fn adds_to(&self, known: &[Attribution<'_>]) -> bool {
+    pub fn adds_to(&self, known: &[CauseAttribution<'_>]) -> bool {
         known.iter().all(|known| self.differs_from(known))
     }
 
-    fn differs_from(&self, known: &Attribution<'_>) -> bool {
+    fn differs_from(&self, known: &CauseAttribution<'_>) -> bool {
         match (self.finding, known.finding) {
             _ if self.stage.is_some() => self != known,
             (CauseFinding::Act(own), CauseFinding::Act(known)) => {
@@ -124,7 +124,7 @@ impl ExternalSystem {
 impl Problem {
     /// Returns what is known of the problem's cause. The first item is about its leading symptom, and always exists.
     #[doc(hidden)]
-    pub fn attributions(&self) -> Vec<Attribution<'_>> {
+    pub fn attributions(&self) -> Vec<CauseAttribution<'_>> {
         let never_worked = self.never_worked.then_some(CauseFinding::NeverWorked { is_one_job: true });
         let known = self.cause.as_ref().map(CauseFinding::Act).or(self.outside_log.map(CauseFinding::OutsideLog));
         let finding = known.or(never_worked).unwrap_or(CauseFinding::Unknown);
@@ -139,18 +139,18 @@ impl Problem {
         let mut others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
         let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
         let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
-        let mut all = vec![Attribution { finding, stage }];
+        let mut all = vec![CauseAttribution { finding, stage }];
         let second_suspect = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
-        all.extend(second_suspect.map(|suspect| Attribution { finding: CauseFinding::Act(suspect), stage }));
+        all.extend(second_suspect.map(|suspect| CauseAttribution { finding: CauseFinding::Act(suspect), stage }));
         // Of two stages with one cause, the one that still lasts says more.
         others.sort_by_key(|stage| stage.until.is_some());
         for stage in others {
             let Some(cause) = &stage.cause else { continue };
             if !all.iter().any(|known| has_same_act(known.act(), Some(cause))) {
-                all.push(Attribution { finding: CauseFinding::Act(cause), stage: Some(stage) });
+                all.push(CauseAttribution { finding: CauseFinding::Act(cause), stage: Some(stage) });
             }
         }
-        all.extend(never_worked.filter(|_| known.is_some()).map(Attribution::of));
+        all.extend(never_worked.filter(|_| known.is_some()).map(CauseAttribution::of));
         all
     }
 
@@ -168,16 +168,16 @@ impl<'p> Incident<'p> {
     /// Returns what is known of the cause that the incident's problems share. The first item always exists. An incident
     /// of one object has the attributions of the problem that its text describes.
     #[doc(hidden)]
-    pub fn attributions(&self) -> Vec<Attribution<'p>> {
+    pub fn attributions(&self) -> Vec<CauseAttribution<'p>> {
         let has_cause = |problem: &&&Problem| self.cause.is_none() || has_same_act(problem.cause.as_ref(), self.cause);
         let described = self.problems.iter().find(|problem| self.objects == 1 && self.quoted == Some(&problem.id));
         described.filter(has_cause).map_or_else(|| vec![self.shared_attribution()], |problem| problem.attributions())
     }
 
-    fn shared_attribution(&self) -> Attribution<'p> {
+    fn shared_attribution(&self) -> CauseAttribution<'p> {
         let all = |test: &dyn Fn(&Problem) -> bool| self.problems.iter().all(|problem| test(problem));
         let system = self.problems.iter().find_map(|problem| problem.outside_log);
-        Attribution::of(match (self.cause, system) {
+        CauseAttribution::of(match (self.cause, system) {
             (Some(cause), _) => CauseFinding::Act(cause),
             _ if !all(&|problem| problem.cause.is_none()) => CauseFinding::NotShared,
             (_, Some(system)) if all(&|problem| problem.outside_log.is_none_or(|own| own == system)) => {

@@ -57,7 +57,7 @@ use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
 #[doc(hidden)]
-pub use attribution::{Attribution, AttributionWords};
+pub use attribution::{AttributionWords, CauseAttribution};
 pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
 pub(crate) use checks::wrong_count;
 use episodes::Episodes;

@@ -19,7 +19,6 @@ pub mod constraints;
 pub mod counts;
 pub mod evals;
 pub mod jobs;
-mod mark;
 pub mod needs;
 pub mod nodes;
 pub mod outages;
@@ -40,6 +39,7 @@ use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
+pub use crate::acts::mark::Mark;
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
@@ -50,7 +50,6 @@ use crate::types::{Index, JobKey};
 use acts::RecentActs;
 use allocs::TrackedAlloc;
 use jobs::TrackedJob;
-pub use mark::Mark;
 use nodes::{RemovedNode, TrackedNode};
 use outages::ShortfallQueue;
 use services::Providers;

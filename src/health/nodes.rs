@@ -7,9 +7,10 @@ use super::constraints::resolve;
 use super::resources::{NodeCapacity, ResourceAmounts};
 use super::stored::StoredValues;
 use crate::acts::node_changes::{is_version, shown_meta};
-use crate::acts::{message, short};
-use crate::entry::body::details::{NodeDetails, NodeEventDetails};
-use crate::fsm::row::{Node, NodeEvent};
+pub use crate::acts::node_events::{NodeTurn, NodeTurnKind};
+use crate::acts::{message, node_events, short};
+use crate::entry::body::details::NodeDetails;
+use crate::fsm::row::Node;
 use crate::types::Index;
 
 pub struct TrackedNode {
@@ -56,40 +57,6 @@ pub struct NodeDriver {
     pub updated: Mark,
 }
 
-#[derive(Clone, Copy, Debug)]
-pub struct NodeTurn {
-    pub kind: NodeTurnKind,
-    pub at: Mark,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NodeTurnKind {
-    Joined,
-    MissedHeartbeat,
-    Returned,
-    DrainStarted,
-    DrainChanged,
-    DrainFinished,
-    MadeIneligible,
-    MadeEligible,
-}
-
-impl NodeTurnKind {
-    fn of(message: &str) -> Option<Self> {
-        Some(match message {
-            "Node registered" => NodeTurnKind::Joined,
-            "Node heartbeat missed" => NodeTurnKind::MissedHeartbeat,
-            "Node reregistered by heartbeat" | "Node re-registered" => NodeTurnKind::Returned,
-            "Node drain strategy set" => NodeTurnKind::DrainStarted,
-            "Node drain complete" => NodeTurnKind::DrainFinished,
-            _ if message.starts_with("Node drain") => NodeTurnKind::DrainChanged,
-            _ if message.starts_with("Node marked as ineligible") => NodeTurnKind::MadeIneligible,
-            _ if message.starts_with("Node marked as eligible") => NodeTurnKind::MadeEligible,
-            _ => return None,
-        })
-    }
-}
-
 impl TrackedNode {
     pub(super) fn read(node: &Node, stored: &StoredValues<'_>) -> Self {
         let value = stored.value(node.origin);
@@ -129,7 +96,7 @@ impl TrackedNode {
             network_modes: resources.modes.iter().map(|network| network.mode.to_string()).collect(),
             host_networks: addresses.map(|address| address.alias.to_string()).collect(),
             reserved_ports: reserved.networks.ports.into(),
-            turns: node.events.iter().filter_map(|event| turn(node, event, stored)).collect(),
+            turns: node.events.iter().filter_map(|event| node_events::turn(node, event, stored)).collect(),
         }
     }
 
@@ -224,19 +191,4 @@ fn drivers(written: Index, details: &NodeDetails<'_>) -> Vec<NodeDriver> {
     }));
     drivers.sort_by(|a, b| a.name.cmp(&b.name));
     drivers
-}
-
-pub fn turn(node: &Node, event: &NodeEvent, stored: &StoredValues<'_>) -> Option<NodeTurn> {
-    let (kind, time, index) = match event {
-        NodeEvent::Made { message, timestamp, create_index, .. } => {
-            (NodeTurnKind::of(message.as_str())?, timestamp.unwrap_or_default(), create_index)
-        }
-        NodeEvent::Carried { origin, create_index } => {
-            let value = stored.value(*origin);
-            let event: NodeEventDetails<'_> = value.read();
-            (NodeTurnKind::of(&event.message)?, event.timestamp, create_index)
-        }
-    };
-    // The first event of a node has no index.
-    Some(NodeTurn { kind, at: Mark::of_go_time(node.indexes.create.max(*index), time) })
 }

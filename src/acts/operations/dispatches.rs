@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use jiff::SignedDuration;
 
-use crate::health::Mark;
+use crate::acts::Mark;
 use crate::types::Index;
 
 /// The number of dispatches in a window, and so in the smallest burst.

@@ -9,10 +9,10 @@ use super::dispatches::{BurstProgress, DispatchStream};
 use super::series::{ActSeries, WaitingAct};
 use super::steps::{self, OperationStep, StepObject, StepPattern};
 use super::{Operation, OperationKind, OperationSender};
+use crate::acts::Mark;
 use crate::acts::node_facts::NodeArrival;
 use crate::acts::senders::Sender;
 use crate::acts::{Act, ActStanding, Action, ClusterAction, Effect, JobAction};
-use crate::health::Mark;
 use crate::types::{Index, JobKey};
 
 /// An operation is forgotten this long after its last act.

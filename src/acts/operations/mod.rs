@@ -20,7 +20,7 @@ use super::hidden_values::HiddenSetting;
 use super::job_changes::{JobField, JobMap};
 use super::node_changes::NodeSetting;
 use super::senders::{Sender, workload_name};
-use crate::health::Mark;
+use crate::acts::Mark;
 use crate::types::{Index, JobKey};
 pub(crate) use finder::OperationFinder;
 

@@ -5,8 +5,8 @@ use jiff::SignedDuration;
 
 use super::steps::{StepObject, StepPattern};
 use super::{LONGEST_OPERATION, OperationKind, SharedChange};
+use crate::acts::Mark;
 use crate::acts::job_changes::JobField;
-use crate::health::Mark;
 use crate::types::Index;
 
 /// Acts on this many objects are an operation if their pattern is distinctive, or if they come in quick succession.

@@ -7,6 +7,7 @@ use super::outcomes::EndedWork;
 use super::task_steps::{ReportedTask, TimedAction};
 use super::{ActReader, deployments, object_acts};
 use crate::acts::Subject;
+use crate::acts::node_events::{NodeTurn, NodeTurnKind, turn};
 use crate::acts::object::{ClusterObject, ObjectId, ObjectKind};
 use crate::acts::placement;
 use crate::acts::senders::Sender;
@@ -23,8 +24,6 @@ use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval, Job, Node};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, global};
-use crate::health::nodes::{NodeTurn, NodeTurnKind, turn};
-use crate::health::stored::StoredValues;
 use crate::replay::clock::EntryTime;
 use crate::rows::StateRow;
 use crate::types::{Index, JobKey};
@@ -173,8 +172,8 @@ impl ActReader<'_> {
     /// A node keeps its last ten events, without their senders.
     fn older_node(&mut self, node: &Node) {
         self.older(node.indexes.create, 0, Sender::Client, Action::Node(self.node(&node.id), NodeAction::Joined));
-        let stored = StoredValues::new(self.bodies);
-        for NodeTurn { kind, at } in node.events.iter().filter_map(|event| turn(node, event, &stored)) {
+        let bodies = self.bodies;
+        for NodeTurn { kind, at } in node.events.iter().filter_map(|event| turn(node, event, bodies)) {
             let (sender, action) = match kind {
                 NodeTurnKind::Joined | NodeTurnKind::DrainChanged => continue,
                 NodeTurnKind::MissedHeartbeat => (Sender::Server, NodeAction::MissedHeartbeat),

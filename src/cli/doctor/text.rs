@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use raftscope::doctor::{
-    Attribution, DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity,
+    CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity,
 };
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
@@ -150,14 +150,14 @@ impl<'t> ProblemText<'t> {
     }
 
     /// Prints a problem under a heading that has already printed the attributions `known`.
-    fn member(&mut self, problem: &Problem, known: &[Attribution<'_>]) {
+    fn member(&mut self, problem: &Problem, known: &[CauseAttribution<'_>]) {
         self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
         for attribution in problem.attributions().iter().filter(|own| own.adds_to(known)) {
             self.attribution(4, attribution);
         }
     }
 
-    fn attribution(&mut self, indent: usize, attribution: &Attribution<'_>) {
+    fn attribution(&mut self, indent: usize, attribution: &CauseAttribution<'_>) {
         let words = attribution.words(self.reference);
         let at = words.at.map(|at| format!(" ({})", self.mark(at))).unwrap_or_default();
         self.line(indent, &format!("{}{at}.", words.sentence));

@@ -14,6 +14,7 @@ use crate::doctor::{Mark, ProblemCause};
 use crate::fsm::table::RowKey;
 use crate::health::services::Provider;
 use crate::health::stored::named;
+use crate::health::thresholds::REPORT_DELAY;
 use crate::rows::Row;
 
 /// Jobs can depend on each other in a circle.
@@ -32,10 +33,13 @@ pub fn services_read(spec: &Row, group: &str, task: &str) -> Vec<String> {
 }
 
 /// What took down the last of these services that was down at the start of the trouble, since a suspect time.
+/// `reloaded` is the restart by a template right after which the task failed. Without it, the log shows that the task reads
+/// the service, but not that the task fails for lack of it.
 pub fn outage(
     job: &CheckedJob<'_>,
     services: &[String],
     trouble: Mark,
+    reloaded: Option<Mark>,
     is_suspect: impl Fn(Mark) -> bool,
 ) -> Option<ProblemCause> {
     let cluster = job.cluster;
@@ -52,9 +56,10 @@ pub fn outage(
         cluster.chain_length.set(cluster.chain_length.get() - 1);
         let cause = cause.filter(|cause| cause.index <= trouble.index)?;
         let link = CauseLink::ServiceDown { service: name.clone(), reader: job_name(&job.row.key) };
-        // The log shows that the task reads the service, but not that the task fails without it.
+        let has_restarted = reloaded.is_some_and(|at| at.index > cause.index && at.is_within(REPORT_DELAY, since));
+        let is_proven = cause.is_proven() && has_restarted;
         let cause = ProblemCause { version: None, through: Some(job_name(&provider.job)), alternative: None, ..cause };
-        Some(cause.suspected().linked(link))
+        Some(cause.proven_if(is_proven).linked(link))
     };
     services.iter().filter_map(of_service).max_by_key(|cause| cause.index)
 }

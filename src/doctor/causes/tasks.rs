@@ -102,8 +102,11 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> Option<
         nodes::last_change(node, is_read).filter(|cause| is_suspect(cause.at())).map(ProblemCause::suspected)
     });
     let services = services::services_read(&spec, group, &task.name);
-    let service = services::outage(job, &services, run.first, |down| could_miss(good, down, run.first));
     let variable = variable_write(job, failing, &spec, is_suspect);
+    let reloaded = run.reloaded.filter(|_| variable.is_none());
+    let service = services::outage(job, &services, run.first, reloaded, |down| could_miss(good, down, run.first));
+    // Either of the two can have made the template restart the task.
+    let variable = variable.map(|write| if service.is_some() { write.suspected() } else { write });
     let dependency = [variable, service, property].into_iter().flatten().max_by_key(|cause| (cause.basis, cause.index));
     let signal = run.signalled.map(|at| {
         let change = ActChange::Signalled { task: task.name.to_string() };
@@ -253,7 +256,7 @@ pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) 
     let read =
         Vec::from_iter(tasks.iter().flat_map(|task| services::services_read(&spec, &alloc.row.task_group, &task.name)));
     let good = tasks.iter().filter_map(|task| task.good).max_by_key(|good| good.started.index);
-    let service = services::outage(job, &read, since, |down| could_miss(good, down, since));
+    let service = services::outage(job, &read, since, None, |down| could_miss(good, down, since));
     let pending = tasks.iter().find(|task| task.pending.is_some());
     // A task can wait for a prestart task, so whatever decides what tasks do bears on a slow start.
     let kind = if pending.is_some() { TroubleKind::Crash } else { TroubleKind::Unhealthy };

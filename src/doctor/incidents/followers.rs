@@ -3,7 +3,7 @@
 
 use foldhash::HashMap;
 
-use super::members::{CauseKey, Member};
+use super::members::{CauseKey, IncidentMember};
 use super::prominence;
 use crate::doctor::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
@@ -15,10 +15,10 @@ const MAX_CANDIDATES: usize = 64;
 const MAX_CHAIN: usize = 64;
 
 /// Returns for each member the one at the start of its chain, which is the member itself if it follows from no other.
-pub(super) fn origins<'m>(members: &'m [Member<'m>]) -> Vec<&'m Member<'m>> {
+pub(super) fn origins<'m>(members: &'m [IncidentMember<'m>]) -> Vec<&'m IncidentMember<'m>> {
     let search = LeaderSearch::new(members);
     let leaders = Vec::from_iter(members.iter().map(|member| search.leader(member)));
-    let origin = |member: &'m Member<'m>| {
+    let origin = |member: &'m IncidentMember<'m>| {
         let chain = std::iter::successors(Some(member), |member| *leaders.get(member.position)?);
         chain.take(MAX_CHAIN).last().unwrap_or(member)
     };
@@ -27,13 +27,13 @@ pub(super) fn origins<'m>(members: &'m [Member<'m>]) -> Vec<&'m Member<'m>> {
 
 struct LeaderSearch<'m> {
     /// The problems of each object, by start.
-    of_object: HashMap<(ProblemObject, String), Vec<&'m Member<'m>>>,
+    of_object: HashMap<(ProblemObject, String), Vec<&'m IncidentMember<'m>>>,
     /// The problem of a dead node, by the missed heartbeat that is its cause.
-    dead_nodes: HashMap<CauseKey, &'m Member<'m>>,
+    dead_nodes: HashMap<CauseKey, &'m IncidentMember<'m>>,
 }
 
 impl<'m> LeaderSearch<'m> {
-    fn new(members: &'m [Member<'m>]) -> Self {
+    fn new(members: &'m [IncidentMember<'m>]) -> Self {
         let mut search = LeaderSearch { of_object: HashMap::default(), dead_nodes: HashMap::default() };
         for member in members {
             let problem = member.problem;
@@ -48,7 +48,7 @@ impl<'m> LeaderSearch<'m> {
         search
     }
 
-    fn leader(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+    fn leader(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         self.provider(member)
             .or_else(|| self.needed_object(member))
             .or_else(|| self.own_fault(member))
@@ -58,17 +58,17 @@ impl<'m> LeaderSearch<'m> {
     /// The problems of an object that overlap with `member` in time.
     fn candidates(
         &self,
-        member: &Member<'_>,
+        member: &IncidentMember<'_>,
         kind: ProblemObject,
         name: String,
-    ) -> impl Iterator<Item = &'m Member<'m>> {
+    ) -> impl Iterator<Item = &'m IncidentMember<'m>> {
         let list = self.of_object.get(&(kind, name)).map(Vec::as_slice).unwrap_or_default();
         let begun = list.partition_point(|other| other.problem.since.index <= member.end());
         list.iter().take(begun).rev().take(MAX_CANDIDATES).copied().filter(|other| member.overlaps(other))
     }
 
     /// The outage of the job that passed the effect on, such as that of a database.
-    fn provider(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+    fn provider(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let job = member.problem.cause.as_ref()?.through.clone()?;
         self.candidates(member, ProblemObject::Job, job)
             .filter(|other| member.problem.since.is_after(other.problem.since))
@@ -77,7 +77,7 @@ impl<'m> LeaderSearch<'m> {
     }
 
     /// The problem of a node, a volume or the like that the object needs.
-    fn needed_object(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+    fn needed_object(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let problem = member.problem;
         let needed = problem.links.needs.as_ref().filter(|_| member.explanation.is_none())?;
         let blocks = |check: CheckId| check.info().blocks_others || check.info().role != CheckRole::Other;
@@ -88,8 +88,8 @@ impl<'m> LeaderSearch<'m> {
     }
 
     /// A problem of the same object that is closer to the fault.
-    fn own_fault(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
-        let has_same_cause = |other: &Member<'_>| member.cause.is_some() && member.cause == other.cause;
+    fn own_fault(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
+        let has_same_cause = |other: &IncidentMember<'_>| member.cause.is_some() && member.cause == other.cause;
         self.candidates(member, member.problem.object_kind, member.problem.object_name())
             .filter(|other| other.rank < member.rank && (has_same_cause(other) || results_from(member, other)))
             .min_by_key(|other| {
@@ -98,18 +98,18 @@ impl<'m> LeaderSearch<'m> {
     }
 
     /// The node whose silence is the cause. Through it, the jobs that a flapping node hurts reach that node's incident.
-    fn dead_node(&self, member: &Member<'_>) -> Option<&'m Member<'m>> {
+    fn dead_node(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
         let node = *self.dead_nodes.get(&member.explanation?)?;
         (!member.is_node() && member.overlaps(node)).then_some(node)
     }
 }
 
-fn has_same_error(a: &Member<'_>, b: &Member<'_>) -> bool {
+fn has_same_error(a: &IncidentMember<'_>, b: &IncidentMember<'_>) -> bool {
     a.error().zip(b.error()).is_some_and(|(a, b)| a.signature() == b.signature())
 }
 
 /// Both are problems of one object, and `other` has the earlier rank.
-fn results_from(member: &Member<'_>, other: &Member<'_>) -> bool {
+fn results_from(member: &IncidentMember<'_>, other: &IncidentMember<'_>) -> bool {
     let (problem, fault) = (member.problem, other.problem);
     let was_there = (fault.since.index..=other.end()).contains(&problem.since.index)
         || fault.since.elapsed(problem.since).is_some_and(|delay| !delay.is_negative() && delay < REPORT_DELAY);

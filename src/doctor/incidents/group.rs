@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::can_be_continued;
-use super::members::{CauseKey, Member};
+use super::members::{CauseKey, IncidentMember};
 use super::nodes::SharedPlace;
 use crate::acts::operations::Operation;
 use crate::doctor::{Mark, Problem};
@@ -23,11 +23,11 @@ pub(super) enum Commonality {
 }
 
 pub(super) struct Group<'m> {
-    pub members: Vec<&'m Member<'m>>,
+    pub members: Vec<&'m IncidentMember<'m>>,
     /// The members that have the commonality. The others follow from them.
-    pub leads: Vec<&'m Member<'m>>,
+    pub leads: Vec<&'m IncidentMember<'m>>,
     /// The one of `leads` that stands for the group.
-    pub lead: &'m Member<'m>,
+    pub lead: &'m IncidentMember<'m>,
     pub commonality: Commonality,
     /// The problem from which the incident takes its ID.
     pub founder: &'m Problem,
@@ -48,7 +48,7 @@ pub(super) enum Timing {
 
 impl<'m> Group<'m> {
     /// `members` has `lead`, and the problems that follow from it.
-    pub fn new(lead: &'m Member<'m>, members: Vec<&'m Member<'m>>) -> Self {
+    pub fn new(lead: &'m IncidentMember<'m>, members: Vec<&'m IncidentMember<'m>>) -> Self {
         let problems = || members.iter().map(|member| member.problem);
         let since = problems().map(|problem| problem.since).fold(lead.problem.since, first);
         let until = problems().map(|problem| problem.until).fold(lead.problem.until, last);
@@ -62,7 +62,7 @@ impl<'m> Group<'m> {
     }
 
     /// The problems that are compared with those of other groups. The leads of a plain group can be of any kind.
-    pub fn subjects(&self) -> &[&'m Member<'m>] {
+    pub fn subjects(&self) -> &[&'m IncidentMember<'m>] {
         if self.is_plain() { std::slice::from_ref(&self.lead) } else { &self.leads }
     }
 
@@ -125,7 +125,7 @@ fn last(a: Option<Mark>, b: Option<Mark>) -> Option<Mark> {
 }
 
 /// Returns the cause that more than half of these members have.
-pub(super) fn majority_cause(members: &[&Member<'_>]) -> Option<CauseKey> {
+pub(super) fn majority_cause(members: &[&IncidentMember<'_>]) -> Option<CauseKey> {
     let mut counts = BTreeMap::<CauseKey, usize>::new();
     for cause in members.iter().filter_map(|member| member.likely_cause()) {
         *counts.entry(cause).or_default() += 1;

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use super::group::{Commonality, Group, Timing, join, majority_cause};
-use super::members::Member;
+use super::members::IncidentMember;
 use super::{count_objects, followers, nodes, operations};
 use crate::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
 use crate::doctor::checks::CheckId;
@@ -25,7 +25,7 @@ const MANY_REFUSALS: usize = 4;
 /// Fewer jobs or nodes than this can fail at the same time by chance.
 const FEWEST_AT_ONSET: usize = 3;
 
-pub(super) fn group<'m>(members: &'m [Member<'m>]) -> Vec<Group<'m>> {
+pub(super) fn group<'m>(members: &'m [IncidentMember<'m>]) -> Vec<Group<'m>> {
     let mut chains = BTreeMap::new();
     for (member, origin) in members.iter().zip(followers::origins(members)) {
         chains.entry(origin.position).or_insert((origin, Vec::new())).1.push(member);

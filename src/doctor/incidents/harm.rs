@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::members::Member;
+use super::members::IncidentMember;
 use super::{count_objects, object_of};
 use crate::words::Tense;
 
@@ -11,7 +11,7 @@ const MAX_NAMED: usize = 3;
 
 pub(super) struct JobHarm<'m> {
     /// The most prominent problem of each job.
-    jobs: Vec<&'m Member<'m>>,
+    jobs: Vec<&'m IncidentMember<'m>>,
     /// The names of the jobs that have nothing running.
     down: Vec<String>,
     /// One of those jobs has allocations that run between two crashes.
@@ -20,7 +20,7 @@ pub(super) struct JobHarm<'m> {
 
 impl<'m> JobHarm<'m> {
     /// The `members` are in order of prominence. Those that are not about jobs are ignored.
-    pub fn of<'a>(members: impl Iterator<Item = &'a &'m Member<'m>>) -> Self
+    pub fn of<'a>(members: impl Iterator<Item = &'a &'m IncidentMember<'m>>) -> Self
     where
         'm: 'a,
     {
@@ -78,17 +78,17 @@ impl<'m> JobHarm<'m> {
     }
 }
 
-fn runs_between_crashes(job: &Member<'_>) -> bool {
+fn runs_between_crashes(job: &IncidentMember<'_>) -> bool {
     let supply = job.problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
     job.first_failure().is_some() && supply.is_none_or(|supply| supply.running > 0)
 }
 
 /// Returns the most precise phrase that is true of all these problems, such as `are crash-looping`.
-pub(super) fn state(members: &[&Member<'_>], tense: Tense) -> String {
+pub(super) fn state(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let count = count_objects(members);
     let check = members.first().and_then(|first| first.check);
     let check = check.filter(|check| count > 1 && members.iter().all(|member| member.check == Some(*check)));
-    let fails = |member: &&Member<'_>| member.first_failure().is_some() && member.error().is_some();
+    let fails = |member: &&IncidentMember<'_>| member.first_failure().is_some() && member.error().is_some();
     match check.and_then(|check| check.info().plural_words(tense)) {
         Some(phrase) => phrase.to_owned(),
         None if count > 1 && members.iter().all(fails) => tense.pick("fail", "failed").to_owned(),
@@ -97,7 +97,7 @@ pub(super) fn state(members: &[&Member<'_>], tense: Tense) -> String {
 }
 
 /// Returns the error of all these problems, with `…` for the words in which they differ.
-pub(super) fn shared_error<'p>(members: &[&Member<'p>]) -> Option<&'p str> {
+pub(super) fn shared_error<'p>(members: &[&IncidentMember<'p>]) -> Option<&'p str> {
     let errors = members.iter().map(|member| member.error()).collect::<Option<Vec<_>>>()?;
     let first = errors.first()?;
     if errors.iter().all(|error| error.text == first.text) {
@@ -107,7 +107,7 @@ pub(super) fn shared_error<'p>(members: &[&Member<'p>]) -> Option<&'p str> {
 }
 
 /// Returns the name of each object once, sorted by kind and name.
-pub(super) fn names(members: &[&Member<'_>]) -> Vec<String> {
+pub(super) fn names(members: &[&IncidentMember<'_>]) -> Vec<String> {
     let objects = members.iter().map(|member| (member.problem.object_kind, member.problem.object_name()));
     BTreeSet::from_iter(objects).into_iter().map(|(_, name)| name).collect()
 }

@@ -18,7 +18,7 @@ pub(super) enum LossLevel {
 
 /// The greatest loss sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Loss {
+pub(super) struct IncidentLoss {
     level: LossLevel,
     jobs_down: Reverse<usize>,
     missing_allocations: Reverse<i64>,
@@ -36,7 +36,7 @@ impl LossLevel {
     }
 }
 
-impl Loss {
+impl IncidentLoss {
     /// Returns `None` if no problem is open. A job with several problems counts once.
     pub fn of<'p>(problems: impl Iterator<Item = &'p Problem>) -> Option<Self> {
         let mut objects = BTreeMap::new();
@@ -48,7 +48,7 @@ impl Loss {
         let level = objects.values().map(|(level, _)| *level).min()?;
         // What never worked adds nothing to the loss of what did.
         let lost = objects.values().filter(|(own, _)| *own == level || *own != LossLevel::NeverWorked);
-        Some(Loss {
+        Some(IncidentLoss {
             level,
             jobs_down: Reverse(objects.values().filter(|(own, _)| *own == LossLevel::Down).count()),
             missing_allocations: Reverse(lost.map(|(_, missing)| missing.0).fold(0, i64::saturating_add)),

@@ -21,7 +21,7 @@ const MAX_CANDIDATES: usize = 64;
 pub(super) struct CauseKey(usize);
 
 /// A problem, with what the grouping asks about it again and again.
-pub(super) struct Member<'p> {
+pub(super) struct IncidentMember<'p> {
     pub problem: &'p Problem,
     /// The position in the list of all problems.
     pub position: usize,
@@ -42,7 +42,7 @@ pub(super) struct Member<'p> {
 ///   allocation that kept working beside the new one, but it fails as the other 29 do.
 /// - That problem began to have the same error while an act outside the jobs had that effect, and it has no suspect or
 ///   lacks the same resource. If a burst of runs has filled a pool, it has filled it for every job.
-pub(super) fn of(problems: &[Problem]) -> Vec<Member<'_>> {
+pub(super) fn of(problems: &[Problem]) -> Vec<IncidentMember<'_>> {
     let operations = KnownOperations::of(problems);
     let mut keys = HashMap::default();
     let mut members = Vec::with_capacity(problems.len());
@@ -56,7 +56,15 @@ pub(super) fn of(problems: &[Problem]) -> Vec<Member<'_>> {
         let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));
         let explanation = cause.filter(|_| problem.cause.as_ref().is_some_and(is_conclusive));
         let check = CheckId::named(&problem.check);
-        members.push(Member { problem, position, check, rank: rank(problem, check), cause, operation, explanation });
+        members.push(IncidentMember {
+            problem,
+            position,
+            check,
+            rank: rank(problem, check),
+            cause,
+            operation,
+            explanation,
+        });
     }
     let proven = proven_causes(&members);
     for member in members.iter_mut().filter(|member| member.explanation.is_none() && !member.problem.never_worked) {
@@ -92,7 +100,7 @@ struct ProvenCauses {
     far_reaching: BTreeMap<(Index, CauseKey), Index>,
 }
 
-fn proven_causes<'p>(members: &[Member<'p>]) -> HashMap<ErrorSignature<'p>, ProvenCauses> {
+fn proven_causes<'p>(members: &[IncidentMember<'p>]) -> HashMap<ErrorSignature<'p>, ProvenCauses> {
     let mut by_error = HashMap::<_, ProvenCauses>::default();
     for member in members.iter().filter(|member| member.is_job()) {
         let proven = member.problem.cause.as_ref().filter(|cause| cause.is_proven());
@@ -117,7 +125,7 @@ impl ProvenCauses {
     }
 }
 
-impl<'p> Member<'p> {
+impl<'p> IncidentMember<'p> {
     pub fn is_job(&self) -> bool {
         self.problem.object_kind == ProblemObject::Job
     }
@@ -165,7 +173,7 @@ impl<'p> Member<'p> {
         self.problem.until.map_or(Index(u64::MAX), |until| until.index)
     }
 
-    pub fn overlaps(&self, other: &Member<'_>) -> bool {
+    pub fn overlaps(&self, other: &IncidentMember<'_>) -> bool {
         self.problem.since.index <= other.end() && other.problem.since.index <= self.end()
     }
 }

@@ -21,7 +21,7 @@ use foldhash::HashMap;
 use super::checks::{CheckId, CheckRank};
 use super::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
 use loss::LossLevel;
-use members::Member;
+use members::IncidentMember;
 pub(super) use summary::IncidentSummary;
 
 /// Problems that share a cause, an error, a place or the way in which they began; or one problem alone.
@@ -78,7 +78,7 @@ fn object_of(problem: &Problem) -> ObjectKey<'_> {
     (problem.object_kind, problem.namespace.as_deref(), &problem.object)
 }
 
-fn count_objects(members: &[&Member<'_>]) -> usize {
+fn count_objects(members: &[&IncidentMember<'_>]) -> usize {
     BTreeSet::from_iter(members.iter().map(|member| object_of(member.problem))).len()
 }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::count_objects;
-use super::members::Member;
+use super::members::IncidentMember;
 use crate::doctor::checks::CheckId;
 use crate::doctor::links::Place;
 use crate::health::thresholds::JOINT_ONSET;
@@ -35,7 +35,7 @@ pub(super) struct TraitSpread {
 }
 
 impl TraitSpread {
-    fn of(members: &[&Member<'_>], text: &str) -> Self {
+    fn of(members: &[&IncidentMember<'_>], text: &str) -> Self {
         let affected = BTreeSet::from_iter(members.iter().flat_map(|member| member.nodes())).len();
         let traits = places(members).flat_map(|place| &place.traits).filter(|own| own.text == text);
         let nodes = traits.map(|own| own.nodes).fold(affected, usize::max);
@@ -57,35 +57,36 @@ impl TraitSpread {
     }
 }
 
-fn places<'p>(members: &[&Member<'p>]) -> impl Iterator<Item = &'p Place> {
+fn places<'p>(members: &[&IncidentMember<'p>]) -> impl Iterator<Item = &'p Place> {
     members.iter().filter_map(|member| member.place())
 }
 
 /// Returns the traits that all members have, in the order of the first.
-fn common_traits<'p>(members: &[&Member<'p>]) -> Vec<&'p str> {
-    let texts = |member: &Member<'p>| member.place().into_iter().flat_map(|place| &place.traits).map(|own| &*own.text);
+fn common_traits<'p>(members: &[&IncidentMember<'p>]) -> Vec<&'p str> {
+    let texts =
+        |member: &IncidentMember<'p>| member.place().into_iter().flat_map(|place| &place.traits).map(|own| &*own.text);
     let Some((first, others)) = members.split_first() else { return Vec::new() };
     texts(first).filter(|text| others.iter().all(|other| texts(other).any(|own| own == *text))).collect()
 }
 
-fn common_node<'p>(members: &[&Member<'p>]) -> Option<&'p str> {
-    let node = |member: &Member<'p>| member.place()?.node.as_deref();
+fn common_node<'p>(members: &[&IncidentMember<'p>]) -> Option<&'p str> {
+    let node = |member: &IncidentMember<'p>| member.place()?.node.as_deref();
     node(members.first()?).filter(|first| members.iter().all(|member| node(member) == Some(first)))
 }
 
 /// Counts the jobs that work on other nodes.
-fn count_working_elsewhere(members: &[&Member<'_>]) -> usize {
+fn count_working_elsewhere(members: &[&IncidentMember<'_>]) -> usize {
     let working = members.iter().filter(|member| member.place().is_some_and(|place| place.works_elsewhere));
     count_objects(&Vec::from_iter(working.copied()))
 }
 
 /// In a small cluster, unrelated jobs often fail on one node, so that alone does not blame the node.
-fn is_node_at_fault(members: &[&Member<'_>]) -> bool {
+fn is_node_at_fault(members: &[&IncidentMember<'_>]) -> bool {
     count_working_elsewhere(members) >= 2
         || (count_objects(members) > 2 && places(members).any(|place| place.is_node_failing && place.cluster_size > 1))
 }
 
-fn is_trait_at_fault(members: &[&Member<'_>], spread: TraitSpread) -> bool {
+fn is_trait_at_fault(members: &[&IncidentMember<'_>], spread: TraitSpread) -> bool {
     if spread.affected < 2 {
         return false;
     }
@@ -103,7 +104,7 @@ fn is_trait_at_fault(members: &[&Member<'_>], spread: TraitSpread) -> bool {
 }
 
 /// Returns the place that all these problems share, if the evidence blames it.
-pub(super) fn shared(members: &[&Member<'_>]) -> Option<SharedPlace> {
+pub(super) fn shared(members: &[&IncidentMember<'_>]) -> Option<SharedPlace> {
     if let Some(node) = common_node(members).filter(|_| places(members).any(|place| place.cluster_size > 1)) {
         return Some(SharedPlace::Node(node.to_owned()));
     }
@@ -124,7 +125,7 @@ enum Candidate<'p> {
 
 /// Returns the places that explain several of these groups, each with the positions of its groups. A group is a list of
 /// problems, and goes to the best place that all of them share.
-pub(super) fn explain(groups: &[&[&Member<'_>]]) -> Vec<(SharedPlace, Vec<usize>)> {
+pub(super) fn explain(groups: &[&[&IncidentMember<'_>]]) -> Vec<(SharedPlace, Vec<usize>)> {
     let mut candidates = BTreeMap::<Candidate<'_>, Vec<usize>>::new();
     for (position, group) in groups.iter().enumerate() {
         let traits = common_traits(group).into_iter().map(Candidate::Trait);
@@ -154,13 +155,13 @@ pub(super) fn explain(groups: &[&[&Member<'_>]]) -> Vec<(SharedPlace, Vec<usize>
     found
 }
 
-fn members_at<'m>(groups: &[&[&'m Member<'m>]], positions: &[usize]) -> Vec<&'m Member<'m>> {
+fn members_at<'m>(groups: &[&[&'m IncidentMember<'m>]], positions: &[usize]) -> Vec<&'m IncidentMember<'m>> {
     positions.iter().filter_map(|position| groups.get(*position)).flat_map(|group| group.iter().copied()).collect()
 }
 
 /// Leaves out the nodes that were already dead when most of the others went silent together, and returns nothing if
 /// there was no such moment. `positions` are in order of time.
-fn without_old_losses(groups: &[&[&Member<'_>]], positions: &[usize]) -> Vec<usize> {
+fn without_old_losses(groups: &[&[&IncidentMember<'_>]], positions: &[usize]) -> Vec<usize> {
     let silence = |position: &usize| {
         groups.get(*position)?.first().filter(|lead| lead.is_silence()).map(|lead| lead.problem.since)
     };
@@ -171,7 +172,7 @@ fn without_old_losses(groups: &[&[&Member<'_>]], positions: &[usize]) -> Vec<usi
 }
 
 impl Candidate<'_> {
-    fn explains(self, groups: &[&[&Member<'_>]], positions: &[usize]) -> bool {
+    fn explains(self, groups: &[&[&IncidentMember<'_>]], positions: &[usize]) -> bool {
         let members = members_at(groups, positions);
         positions.len() > 1
             && count_objects(&members) > 1
@@ -181,12 +182,12 @@ impl Candidate<'_> {
             }
     }
 
-    fn has_no_healthy_node(self, members: &[&Member<'_>]) -> bool {
+    fn has_no_healthy_node(self, members: &[&IncidentMember<'_>]) -> bool {
         matches!(self, Candidate::Trait(text) if TraitSpread::of(members, text).is_all())
     }
 
     /// The better place has the greater merit. A trait is better than a single node.
-    fn merit(self, members: &[&Member<'_>]) -> impl Ord + use<> {
+    fn merit(self, members: &[&IncidentMember<'_>]) -> impl Ord + use<> {
         let Candidate::Trait(text) = self else { return (false, false, members.len(), Reverse(0)) };
         let spread = TraitSpread::of(members, text);
         // Jobs fail for many reasons, so for them a trait that no healthy node has is best. But a datacenter that lost

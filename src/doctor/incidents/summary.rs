@@ -4,8 +4,8 @@ use foldhash::HashMap;
 use serde::Serialize;
 
 use super::group::{Group, majority_cause};
-use super::loss::Loss;
-use super::members::Member;
+use super::loss::IncidentLoss;
+use super::members::IncidentMember;
 use super::words::{Headline, Story};
 use super::{Incident, count_objects, operations, prominence};
 use crate::doctor::identity::short_hash;
@@ -24,7 +24,7 @@ pub(in crate::doctor) struct IncidentSummary {
     pub cause: Option<ProblemCause>,
     /// `None` if the incident has ended.
     #[serde(skip)]
-    pub(super) loss: Option<Loss>,
+    pub(super) loss: Option<IncidentLoss>,
     #[serde(skip)]
     described: Described,
     /// The command that shows the operation, if the cause is one.
@@ -65,7 +65,7 @@ impl IncidentSummary {
             since: first.since,
             until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
             cause,
-            loss: Loss::of(problems()),
+            loss: IncidentLoss::of(problems()),
             described: Described {
                 problems: current.len(),
                 objects: count_objects(&current),
@@ -102,23 +102,31 @@ impl IncidentSummary {
 
 /// Returns the cause that most of the `leads` have. It is proven only if it explains every one of them: a wave of drains
 /// is the proven cause of its own warnings, but that proves nothing about the jobs that fail on the new nodes.
-fn cause_of<'m>(group: &Group<'m>, leads: &[&'m Member<'m>], current: &[&Member<'_>]) -> Option<ProblemCause> {
+fn cause_of<'m>(
+    group: &Group<'m>,
+    leads: &[&'m IncidentMember<'m>],
+    current: &[&'m IncidentMember<'m>],
+) -> Option<ProblemCause> {
     let Some(key) = majority_cause(leads) else {
         // What remains of an incident without a cause can have a cause of its own.
         return current.first().filter(|_| group.is_plain() && count_objects(current) == 1)?.problem.cause.clone();
     };
-    let with_cause = |members: &[&'m Member<'m>]| {
+    let with_cause = |members: &[&'m IncidentMember<'m>]| {
         let own = members.iter().filter(|member| member.cause == Some(key));
         Vec::from_iter(own.filter_map(|member| member.problem.cause.as_ref()))
     };
-    if count_objects(&group.members) == 1
-        && let Some(own) = with_cause(leads).first()
+    // The headline of one object is its own problem, so that problem's cause belongs under it.
+    if count_objects(current) == 1
+        && let Some(own) = with_cause(current).first()
     {
         return Some((*own).clone());
     }
     let causes = with_cause(&group.members);
-    let is_proven =
-        causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(|lead| lead.explanation == Some(key));
+    // A job that reads the service of another follows from it, even if it lost an allocation first.
+    let is_dependent = |lead: &IncidentMember<'_>| lead.problem.cause.as_ref().is_some_and(|own| own.through.is_some());
+    let is_explained =
+        |lead: &&IncidentMember<'_>| lead.explanation == Some(key) || (lead.cause == Some(key) && is_dependent(lead));
+    let is_proven = causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(is_explained);
     let cause = match group.members.iter().find(|member| member.cause == Some(key))?.operation {
         Some(operation) => operations::as_cause(operation),
         None => {

@@ -9,7 +9,7 @@ use foldhash::HashMap;
 
 use super::group::{Commonality, Group};
 use super::harm::{self, JobHarm, shared_error};
-use super::members::Member;
+use super::members::IncidentMember;
 use super::nodes::{self, SharedPlace};
 use super::{count_objects, object_of};
 use crate::acts::job_name;
@@ -24,9 +24,9 @@ use crate::words::{Tense, counted, first_of, time_span};
 pub(super) struct Story<'a> {
     pub group: &'a Group<'a>,
     /// The open problems, or all if none is open. The most prominent is first.
-    pub current: &'a [&'a Member<'a>],
+    pub current: &'a [&'a IncidentMember<'a>],
     /// The leading problems among `current`.
-    pub current_leads: &'a [&'a Member<'a>],
+    pub current_leads: &'a [&'a IncidentMember<'a>],
     pub cause: Option<&'a ProblemCause>,
     /// How many problems of each check are open in the whole cluster.
     pub open_checks: &'a HashMap<&'a str, usize>,
@@ -92,7 +92,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn of_one_object(&self, first: &Member<'_>) -> Headline {
+    fn of_one_object(&self, first: &IncidentMember<'_>) -> Headline {
         let mut text = first.problem.text.clone();
         if let Some(place @ SharedPlace::Trait { .. }) = nodes::shared(&[first]) {
             text += &format!("; {}", self.place(&place, first));
@@ -103,7 +103,8 @@ impl<'a> Story<'a> {
 
     /// `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing running`.
     fn of_cause(&self, cause: &ProblemCause) -> Headline {
-        let (jobs, others): (Vec<&Member<'_>>, Vec<_>) = self.current.iter().partition(|member| member.is_job());
+        let (jobs, others): (Vec<&IncidentMember<'_>>, Vec<_>) =
+            self.current.iter().partition(|member| member.is_job());
         let mut text = cause.text.clone();
         if jobs.is_empty() {
             // That the nodes of a wave of drains were draining goes without saying.
@@ -125,7 +126,7 @@ impl<'a> Story<'a> {
     }
 
     /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
-    fn of_many_objects(&self, leads: &[&'a Member<'a>]) -> Headline {
+    fn of_many_objects(&self, leads: &[&'a IncidentMember<'a>]) -> Headline {
         let objects = BTreeSet::from_iter(leads.iter().map(|lead| object_of(lead.problem)));
         // A drain gives way to ineligibility, so an object can remain with another problem than the one that led.
         let mut remaining = BTreeMap::new();
@@ -152,7 +153,7 @@ impl<'a> Story<'a> {
     }
 
     /// ` (5 are down now)`, for nodes that are flapping.
-    fn down_now(&self, nodes: &[&Member<'_>]) -> Option<String> {
+    fn down_now(&self, nodes: &[&IncidentMember<'_>]) -> Option<String> {
         let down = self.current.iter().filter(|one| one.problem.open && one.check == Some(CheckId::NodeDown)).count();
         let is_flapping = nodes.iter().any(|node| node.check == Some(CheckId::NodeFlapping));
         (down > 0 && is_flapping).then(|| format!(" ({down} {} down now)", harm::are(down, Tense::Present)))
@@ -164,7 +165,7 @@ impl<'a> Story<'a> {
     }
 
     /// Counts the `subjects`, and says what they have in common. `now` follows the count, and says how they stand now.
-    fn commonality(&self, subjects: &[&Member<'_>], tense: Tense, now: &str) -> String {
+    fn commonality(&self, subjects: &[&IncidentMember<'_>], tense: Tense, now: &str) -> String {
         let count = several(subjects, tense) + &sudden_loss(subjects) + now;
         let example = self.current_leads.iter().find(|lead| lead.is_job()).or(self.current_leads.first());
         let example = example.copied().unwrap_or(self.group.lead);
@@ -189,7 +190,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn place(&self, place: &SharedPlace, example: &Member<'_>) -> String {
+    fn place(&self, place: &SharedPlace, example: &IncidentMember<'_>) -> String {
         let (traits, spread) = match place {
             SharedPlace::Node(name) => return format!("only on node {name}"),
             SharedPlace::Trait { texts, spread } => (first_of(texts, 3), *spread),
@@ -206,7 +207,7 @@ impl<'a> Story<'a> {
     }
 
     /// Whether all leading nodes have an open problem like `example`, and no other node has.
-    fn has_every_such_problem(&self, example: &Member<'_>) -> bool {
+    fn has_every_such_problem(&self, example: &IncidentMember<'_>) -> bool {
         let check = &*example.problem.check;
         let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == check).count();
         alike == count_objects(&self.group.leads) && self.open_checks.get(check) == Some(&alike)
@@ -214,7 +215,7 @@ impl<'a> Story<'a> {
 }
 
 /// Whether a headline may begin with this cause, which makes it the cause in every reader's mind.
-fn can_lead(cause: &ProblemCause, lead: &Member<'_>) -> bool {
+fn can_lead(cause: &ProblemCause, lead: &IncidentMember<'_>) -> bool {
     // The symptom of one updated job, or of a volume, says more than the act does.
     let is_plain_act = cause.through.is_none()
         && cause.version.is_none()
@@ -223,7 +224,7 @@ fn can_lead(cause: &ProblemCause, lead: &Member<'_>) -> bool {
 }
 
 /// Whether the job is one of those that an operation updated or stopped.
-fn was_changed(job: &Member<'_>) -> bool {
+fn was_changed(job: &IncidentMember<'_>) -> bool {
     let Some((operation, act)) = job.operation.zip(job.problem.cause.as_ref().and_then(|cause| cause.act.as_ref()))
     else {
         return false;
@@ -244,7 +245,7 @@ fn noun(kind: ProblemObject) -> &'static str {
 }
 
 /// `20 jobs cannot start`.
-fn several(members: &[&Member<'_>], tense: Tense) -> String {
+fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let count = count_objects(members);
     let kinds = BTreeSet::from_iter(members.iter().map(|member| noun(member.problem.object_kind)));
     let objects = counted(count, kinds.first().filter(|_| kinds.len() == 1).unwrap_or(&"object"));
@@ -258,7 +259,7 @@ fn several(members: &[&Member<'_>], tense: Tense) -> String {
 }
 
 /// ` (9 are still down)`.
-fn still_affected(remaining: &[&Member<'_>]) -> String {
+fn still_affected(remaining: &[&IncidentMember<'_>]) -> String {
     let all_have = |check| remaining.iter().all(|member| member.check == Some(check));
     let state = match remaining.len() {
         0 => return " (none is still affected)".to_owned(),
@@ -270,7 +271,7 @@ fn still_affected(remaining: &[&Member<'_>]) -> String {
 }
 
 /// Says how quickly nodes went down, if that is what happened to them all.
-fn sudden_loss(members: &[&Member<'_>]) -> String {
+fn sudden_loss(members: &[&IncidentMember<'_>]) -> String {
     match members.iter().all(|member| member.check == Some(CheckId::NodeDown)) {
         true => within(members.iter().map(|member| member.problem.since)),
         false => String::new(),

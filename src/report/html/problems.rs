@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::text::{Moments, counted, more, visible};
-use crate::doctor::{Attribution, Incident, Problem, ProblemSeverity};
+use crate::doctor::{CauseAttribution, Incident, Problem, ProblemSeverity};
 use crate::report::fit::Allowance;
 use crate::report::postmortem::PostMortem;
 
@@ -105,7 +105,7 @@ fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance
 }
 
 /// The attributions `shared` are printed beside the problem's incident.
-fn problem(problem: &Problem, shared: &[Attribution<'_>], moments: &Moments<'_>) -> Markup {
+fn problem(problem: &Problem, shared: &[CauseAttribution<'_>], moments: &Moments<'_>) -> Markup {
     let look = look(problem);
     let repair = problem.repair.as_ref().map(|repair| &repair.command);
     html! {

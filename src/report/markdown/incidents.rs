@@ -2,7 +2,7 @@
 
 use super::NumberedIncident;
 use super::text::{ReportClock, command, plain};
-use crate::doctor::{Attribution, Incident, Mark, Problem, ProblemSeverity};
+use crate::doctor::{CauseAttribution, Incident, Mark, Problem, ProblemSeverity};
 use crate::report::fit::Allowance;
 use crate::words::{counted, time_span};
 
@@ -77,7 +77,7 @@ pub(super) fn end(incident: &Incident<'_>) -> Option<Mark> {
 }
 
 /// The incident's own lines have already printed the attributions `known`.
-fn problem(problem: &Problem, known: &[Attribution<'_>], clock: ReportClock) -> String {
+fn problem(problem: &Problem, known: &[CauseAttribution<'_>], clock: ReportClock) -> String {
     let when = match problem.until {
         Some(until) => format!("{} to {}", clock.time(problem.since), clock.time(until)),
         None => format!("since {}", clock.time(problem.since)),

@@ -34,7 +34,7 @@ fn a_log_and_its_ledger_take_the_same_forms() {
             assert_eq!(column(&format!("doctor {form} {path}"), "object"), ["cart"], "{form} {path}");
         }
         assert!(column(&format!("doctor --namespace default {path}"), "object").is_empty());
-        assert_eq!(column(&format!("doctor --by gitlab-ci {path}"), "object"), ["search"]);
+        assert_eq!(column(&format!("doctor --by alice@example.com {path}"), "object"), ["cart"]);
         for form in ["worker-b", "--filter node=worker-b", "--filter 'node=Work*'"] {
             let checks = column(&format!("doctor --all {form} {path}"), "check");
             assert!(checks.contains(&"drain_unfinished".into()), "{form} {path}: {checks:?}");

@@ -29,15 +29,15 @@ fn a_proven_cause_is_called_the_cause() {
 
 #[test]
 fn a_suspect_is_only_what_came_before() {
-    let all = outputs("shop/orders", VAULT_NIGHT);
+    let all = outputs("payments/refunds", VAULT_NIGHT);
     for output in &all {
-        assert!(output.contains("What came before: tomas stopped shop/inventory"), "{output}");
+        assert!(output.contains("What came before: tomas reverted payments/refunds"), "{output}");
         assert!(!output.contains("Cause: "), "{output}");
     }
     let [_, markdown, html, metrics] = all;
-    assert!(markdown.contains("| 1255 | came before |") && !markdown.contains("| cause |"), "{markdown}");
+    assert!(markdown.contains("| 1332 | came before |") && !markdown.contains("| cause |"), "{markdown}");
     assert!(!html.contains("<circle class=\"led\""));
-    assert!(metrics.contains("suspect=\"tomas stopped"), "{metrics}");
+    assert!(metrics.contains("suspect=\"tomas reverted"), "{metrics}");
     assert!(!metrics.contains("cause=\"") && !metrics.contains("sender=\""), "{metrics}");
 }
 

@@ -32,12 +32,12 @@ fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
         // A template restarted the task.
         ("kafka-bridge", json!([620, "priya", "proven"])),
         ("flag-proxy", json!([884, "flag-sync", "proven"])),
+        ("orders", json!([1255, "tomas", "proven"])),
         // The scaling of another job took the port. The job's own later update changed only a variable.
         ("grafana", json!([1231, "ines", "proven"])),
         // No old version runs beside these, and an exit code names nothing.
         ("storefront", json!([1170, "ci-deploy", "suspected"])),
         ("refunds", json!([1332, "tomas", "suspected"])),
-        ("orders", json!([1255, "tomas", "suspected"])),
     ] {
         assert_eq!(blame(&of_object(&all, object)["cause"]), expected, "{object}");
     }
