@@ -49,7 +49,7 @@ pub(crate) enum DriverState {
     Undetected,
 }
 
-/// A field of a node with a value that is no secret.
+/// A field of a node with a value that is not secret.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct NodeSetting {
     pub field: NodeField,

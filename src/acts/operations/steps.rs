@@ -159,7 +159,7 @@ impl NodeSetting {
     }
 }
 
-/// A version that appears for the first time is no upgrade, since a client finds some software only after its start.
+/// A version that appears for the first time is not an upgrade, since a client finds some software only after its start.
 fn new_setting(change: &NodeChange) -> Option<NodeSetting> {
     let NodeChange::Value { field, from, to: NodeValue::Text(value) } = change else { return None };
     let is_rolled_out = match field {

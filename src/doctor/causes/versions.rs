@@ -158,7 +158,7 @@ impl<'v> JobVersion<'v> {
         fields.filter(|field| !is_same(field.old, field.new)).collect()
     }
 
-    /// The act as a suspect for a problem of its own job. A job's first registration is no cause.
+    /// The act as a suspect for a problem of its own job. A job's first registration is never a cause.
     pub fn suspect(self) -> Option<ProblemCause> {
         (self.number() > 0).then(|| ProblemCause { version: Some(self.number()), ..self.act().suspected() })
     }

@@ -62,7 +62,7 @@ impl Episode {
         };
     }
 
-    /// An operation is recognised only after its first acts, which may already have taken the room that a group lacks.
+    /// An operation is recognised only after its first acts, which may already have taken the capacity that a group lacks.
     /// Returns whether the cause of such a shortage must be looked for again.
     pub fn reconsider(&mut self, operation: &Operation) -> bool {
         let shortage = self.stages.iter_mut().find(|stage| {

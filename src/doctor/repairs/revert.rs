@@ -90,7 +90,7 @@ fn has_run_steadily(job: &CheckedJob<'_>, version: &Job) -> bool {
         && wanted.all(|group| job.all_allocs(&group.name).iter().any(was_steady))
 }
 
-/// A version that worked once is no way out if its own tasks have failed during the problem.
+/// A revert to a version that once worked does not help if its own tasks have failed during the problem.
 fn has_failed_during(job: &CheckedJob<'_>, version: &Job, problem: &Problem) -> bool {
     let mut failures = job.unsettled.iter().flat_map(|alloc| alloc.failures());
     failures.any(|failing| failing.run.version == version.version && failing.run.first.index >= problem.since.index)

@@ -72,7 +72,7 @@ fn unrelated_faults_on_one_node_stay_apart() {
     let (truth, report) = (truth("dependencies"), report(DEPENDENCIES, &[]));
     assert_eq!(list(&report["incidents"]).len(), list(&truth["open_incidents"]).len());
     for label in list(&truth["open_incidents"]) {
-        // The labels of two jobs name the sender of their first registration, which is no cause.
+        // The labels of two jobs name the sender of their first registration, which is never a cause.
         let sender = if ["plain", "pg-copy"].iter().any(|job| label["objects"][0] == *job) {
             &Value::Null
         } else {

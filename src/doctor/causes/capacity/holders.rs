@@ -163,7 +163,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         added: &[CheckedAlloc<'_>],
     ) -> Option<ShortageEvidence> {
         let (cluster, at) = (self.job.cluster, version.at());
-        // An allocation that was moved off a node would have needed the room in any version.
+        // An allocation that was moved off a node would have needed the capacity in any version.
         let is_asked_for = |alloc: &&CheckedAlloc<'_>| {
             cluster.state.alloc(&alloc.row.previous).is_none_or(|previous| {
                 previous.indexes.create < at.index

@@ -28,7 +28,7 @@ const CLEAR_LEAD: i64 = 2;
 
 /// An act or operation that left less of the resource free.
 struct CapacityChange {
-    /// `None` for the job's own registration, which is no cause.
+    /// `None` for the job's own registration, which is never a cause.
     cause: Option<ProblemCause>,
     amount: i64,
     evidence: ShortageEvidence,
@@ -43,7 +43,7 @@ enum ShortageEvidence {
     GrowthFitted,
     /// The change only came before the shortage.
     Earlier,
-    /// The change is a large part of the capacity, or left something without room at once.
+    /// The change is a large part of the capacity, or left a job unplaced at once.
     Substantial,
     /// The change took an allocation from the group.
     Displacement,

@@ -7,7 +7,7 @@ use super::planner::{DEFAULT_POOL, Planner};
 use super::{Action, Change, Condition, Exposure, Failure, Harm, Step};
 use crate::fleet::truth::{Fault, FaultKind, FaultNumber};
 
-/// An act that is no part of any fault. Each scene allows only those that a reader of the log can rule out.
+/// An act that is not part of any fault. Each scene allows only those that a reader of the log can rule out.
 #[derive(Clone, Copy)]
 pub enum Decoy {
     NewImage,
