@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use sha2::{Digest, Sha256};
 
-use super::Problem;
 use super::checks::CheckId;
+use super::{Problem, ProblemCause};
 use crate::health::capacity::LowestCapacity;
 use crate::types::{Index, JobKey};
 
@@ -82,8 +82,14 @@ impl Problem {
     /// see the cause, so the known one stays for as long as the symptom does.
     pub(crate) fn continued(&self, later: &Problem) -> Problem {
         let has_same_symptom = self.check == later.check || self.links.error == later.links.error;
+        // An older release did not check that its cause bears on the symptom, so any better answer replaces that.
+        let is_explained_anew = later.cause.is_some() || later.outside_log.is_some();
+        let is_outdated = |cause: &ProblemCause| {
+            cause.act.is_none() && later.links.facts.is_some() && (cause.version == Some(0) || is_explained_anew)
+        };
+        let known = self.cause.clone().filter(|cause| !is_outdated(cause));
         let cause = match has_same_symptom {
-            true => self.cause.clone().or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index)),
+            true => known.or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index)),
             false => later.cause.clone(),
         };
         let outside_log = later.outside_log.filter(|_| cause.is_none());
@@ -128,4 +134,35 @@ fn drop_stored_preludes(problems: &mut Vec<Problem>) {
 /// Twelve hexadecimal digits.
 pub(super) fn short_hash(parts: &[&str]) -> String {
     Sha256::digest(parts.join("\0")).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn problem(cause: Value, links: Value) -> Problem {
+        let problem = json!({
+            "check": "unplaceable", "severity": "error", "open": true, "namespace": "default", "object": "web",
+            "object_kind": "job", "since": {"index": 100, "time": null}, "until": null, "seconds": null, "outage": true,
+            "cause": cause, "next": "", "evidence": {}, "links": links,
+        });
+        serde_json::from_value(problem).unwrap()
+    }
+
+    /// The entry of the cause after a problem from an older ledger, which blames this version, is continued.
+    fn continued_cause(version: u64, found: Value) -> Option<u64> {
+        let old = json!({"index": 99, "time": null, "by": "ci", "accessor": null, "text": "", "version": version});
+        let later = problem(found, json!({"facts": {"subject": "web", "stages": [], "described": []}}));
+        problem(old, json!({})).continued(&later).cause.map(|cause| cause.index.0)
+    }
+
+    #[test]
+    fn the_cause_in_an_older_ledger_stays_only_for_lack_of_a_better_one() {
+        let holder = json!({"index": 80, "time": null, "by": "ops", "accessor": null, "text": "", "basis": "proven"});
+        assert_eq!(continued_cause(4, holder), Some(80));
+        assert_eq!(continued_cause(4, Value::Null), Some(99));
+        assert_eq!(continued_cause(0, Value::Null), None);
+    }
 }
