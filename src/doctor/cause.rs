@@ -302,6 +302,13 @@ impl ProblemCause {
         self.proven_if(false)
     }
 
+    /// Names the sender of an operation as the sender of this cause.
+    pub(super) fn with_sender_of(self, operation: &Operation) -> Self {
+        let sender = operation.sender.as_ref();
+        let accessor = sender.and_then(|sender| sender.accessor.clone());
+        ProblemCause { by: sender.map(|sender| sender.name.clone()), accessor, ..self }
+    }
+
     /// Adds the next step towards the symptom.
     pub(super) fn linked(mut self, link: CauseLink) -> Self {
         self.text += &link.words();

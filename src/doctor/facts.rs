@@ -79,6 +79,11 @@ impl ProblemFacts {
 }
 
 impl Problem {
+    /// The facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
+    pub(super) fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
+        self.links.facts.iter().flat_map(|facts| &facts.stages)
+    }
+
     /// Returns the two parts of `text`, if the problem has facts.
     pub(crate) fn subject_and_predicate(&self) -> Option<(&str, String)> {
         self.links.facts.as_ref().map(|facts| (&*facts.subject, facts.predicate(self.open)))

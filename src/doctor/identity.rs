@@ -43,7 +43,7 @@ impl Problem {
 
     /// Whether the problem has, or has had, the symptom of this check.
     fn has_stage(&self, check: &str) -> bool {
-        self.links.facts.iter().flat_map(|facts| &facts.stages).any(|stage| stage.symptom.check().name() == check)
+        self.stage_facts().any(|stage| stage.symptom.check().name() == check)
     }
 
     /// Whether the other problem is about the same object, and has a symptom that is a stage of this one.

@@ -8,7 +8,7 @@ use super::resources::{NodeCapacity, ResourceAmounts};
 use super::stored::StoredValues;
 use crate::acts::node_changes::{is_version, shown_meta};
 pub use crate::acts::node_events::{NodeTurn, NodeTurnKind};
-use crate::acts::{message, node_events, short};
+use crate::acts::{is_lost, message, node_events, short};
 use crate::entry::body::details::NodeDetails;
 use crate::fsm::row::Node;
 use crate::types::Index;
@@ -84,7 +84,7 @@ impl TrackedNode {
             datacenter: datacenter.into(),
             pool: node.node_pool.clone(),
             takes_work: node.status == "ready" && node.eligibility != "ineligible" && node.drain.is_none(),
-            is_down: node.status == "down" || node.status == "disconnected",
+            is_down: is_lost(node.status.as_str()),
             is_ineligible: node.eligibility == "ineligible",
             capacity: value.read::<NodeCapacity>().0,
             properties,

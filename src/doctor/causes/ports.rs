@@ -10,9 +10,9 @@ use crate::health::thresholds::RECENT_CHANGE;
 /// These fields decide whether a job asks for a port on one more node.
 const PORT_DEMAND: Aspect = Aspect { group: &["Count", "Constraints", "Networks"], ..NODE_CHOICE };
 
-/// The act behind the last allocation of another job that took the port on a node which fits the group. It is proven if
-/// the job has not been placed since. A port that was taken before the job existed has not changed anything, and no
-/// holder is to blame if the group asks for more nodes than fit it.
+/// Returns the act by which another job last took the port on a suitable node. The act is proven if this job has not
+/// been placed since. A holder is not blamed if it took the port before this job existed, or if the group asks for more
+/// nodes than fit it.
 pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) -> Option<ProblemCause> {
     let (cluster, needs) = (job.cluster, job.needs());
     let needs = needs.group(group)?;

@@ -138,7 +138,7 @@ fn by_onset<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
         Some(OnsetKind::Failure { pool, pattern: &lead.error()?.pattern })
     };
     join(groups, Timing::SameOnset, key, |series| {
-        // Three jobs that fail after three deploys are no surprise, but two nodes that flap in step are.
+        // Jobs that were just deployed can each have their own fault, so they do not count. Two flapping nodes are enough.
         let surprising = Vec::from_iter(series.iter().map(|group| group.lead).filter(|lead| !lead.has_submission()));
         let flapping = surprising.iter().filter(|lead| lead.check == Some(CheckId::NodeFlapping)).count();
         match count_objects(&surprising) >= FEWEST_AT_ONSET || flapping > 1 {

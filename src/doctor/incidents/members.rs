@@ -81,7 +81,7 @@ pub(super) fn of(problems: &[Problem]) -> Vec<IncidentMember<'_>> {
 
 /// An outage keeps the rank of its fault when a failed deployment becomes its leading symptom.
 fn rank(problem: &Problem, check: Option<CheckId>) -> CheckRank {
-    let stages = problem.links.facts.iter().flat_map(|facts| &facts.stages);
+    let stages = problem.stage_facts();
     let own = check.map_or(CheckRank::Fault, |check| check.info().rank);
     stages.map(|stage| stage.symptom.check().info().rank).fold(own, CheckRank::min)
 }
@@ -164,7 +164,7 @@ impl<'p> IncidentMember<'p> {
 
     /// When a task first failed, if one has. An outage can begin earlier, with another symptom.
     pub fn first_failure(&self) -> Option<Mark> {
-        let stages = self.problem.links.facts.iter().flat_map(|facts| &facts.stages);
+        let stages = self.problem.stage_facts();
         stages.filter(|stage| stage.symptom.scope().is_some()).map(|stage| stage.since).min_by_key(|since| since.index)
     }
 

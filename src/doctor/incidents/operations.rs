@@ -17,13 +17,8 @@ const MAX_CANDIDATES: usize = 16;
 
 /// Returns a suspected cause that stands for all acts of the operation.
 pub(super) fn as_cause(operation: &Arc<Operation>) -> ProblemCause {
-    let sender = operation.sender.as_ref();
-    ProblemCause {
-        by: sender.map(|sender| sender.name.clone()),
-        accessor: sender.and_then(|sender| sender.accessor.clone()),
-        operation: Some(operation.clone()),
-        ..ProblemCause::of_text(operation.first, operation.words(), CauseBasis::Suspected)
-    }
+    let cause = ProblemCause::of_text(operation.first, operation.words(), CauseBasis::Suspected);
+    ProblemCause { operation: Some(operation.clone()), ..cause.with_sender_of(operation) }
 }
 
 /// The operations that the causes of some problems are part of.

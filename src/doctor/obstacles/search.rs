@@ -17,6 +17,7 @@ use crate::fsm::table::{TableName, global};
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::needs::{GroupNeeds, Objection};
 use crate::health::nodes::NodeTurnKind;
+use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;
 use crate::rows::Row;
 use crate::words::counted;
@@ -101,20 +102,18 @@ impl<'e> ClusterSearch<'_, 'e> {
         }
     }
 
-    /// The sum of one of the `Resources` of the group's tasks.
-    fn total(&self, resource: &str) -> i64 {
-        let tasks = named(self.spec, "TaskGroups", &self.needs.name).list("Tasks");
-        tasks.iter().map(|task| task["Resources"].int(resource)).fold(0, i64::saturating_add)
+    /// What one allocation of the group asks for.
+    fn asked(&self, resource: Resource) -> i64 {
+        ResourceAmounts::of_group(named(self.spec, "TaskGroups", &self.needs.name)).of(resource)
     }
 
     fn demand(&self, resource: &str) -> Option<String> {
-        let group = named(self.spec, "TaskGroups", &self.needs.name);
+        let resource = Resource::named(resource)?;
+        let amount = self.asked(resource);
         match resource {
-            "memory" => Some(format!("{} MB", self.total("MemoryMB"))),
-            "cpu" if self.total("Cores") == 0 => Some(format!("{} MHz", self.total("CPU"))),
-            "cores" => Some(counted(self.total("Cores"), "core")),
-            "disk" => Some(format!("{} MB", group["EphemeralDisk"].int("SizeMB"))),
-            _ => None,
+            Resource::Memory | Resource::Disk => Some(format!("{amount} MB")),
+            Resource::Cpu => (self.asked(Resource::Cores) == 0).then(|| format!("{amount} MHz")),
+            Resource::Cores => Some(counted(amount, "core")),
         }
     }
 
@@ -123,8 +122,8 @@ impl<'e> ClusterSearch<'_, 'e> {
         let has_less = |property: &str, needed: i64| {
             node.tracked.property(property).and_then(|value| value.parse::<i64>().ok()).is_some_and(|own| own < needed)
         };
-        has_less("attr.cpu.numcores", self.total("Cores"))
-            || has_less("attr.memory.totalbytes", self.total("MemoryMB").saturating_mul(1 << 20))
+        has_less("attr.cpu.numcores", self.asked(Resource::Cores))
+            || has_less("attr.memory.totalbytes", self.asked(Resource::Memory).saturating_mul(1 << 20))
     }
 
     /// A node on which a port is given out twice takes no allocation, not even one without ports.

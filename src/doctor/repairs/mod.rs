@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 use super::checked_job::CheckedJob;
 use super::checks::Symptom;
 use super::commands::NomadCommand;
-use super::facts::StageFacts;
 use super::targets::CheckTarget;
 use super::view::ClusterView;
 use super::{Incident, Problem};
@@ -117,10 +116,6 @@ impl Problem {
     pub(super) fn repair_dependency(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> Option<CheckTarget> {
         let (CheckTarget::Job(key), Some(_)) = (target, &self.cause) else { return None };
         Some(LostInput::of(&CheckedJob::new(cluster, cluster.state.job(key)?), self)?.target())
-    }
-
-    fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
-        self.links.facts.iter().flat_map(|facts| &facts.stages)
     }
 
     fn current_symptoms(&self) -> impl Iterator<Item = &Symptom> {

@@ -98,11 +98,7 @@ impl<'e> CapacitySearch<'_, 'e> {
     /// The first dispatch of a burst.
     fn burst(&self, holder: &CapacityHolder<'_>, first: Index) -> Option<ProblemCause> {
         let burst = self.job.cluster.tracker.operations.of(first)?;
-        Some(ProblemCause {
-            by: burst.sender.as_ref().map(|sender| sender.name.clone()),
-            accessor: burst.sender.as_ref().and_then(|sender| sender.accessor.clone()),
-            ..self.job.cluster.event(burst.first, holder.object(), ActChange::Dispatched)
-        })
+        Some(self.job.cluster.event(burst.first, holder.object(), ActChange::Dispatched).with_sender_of(burst))
     }
 
     /// Keeps the allocations that are overdue, and returns their placement. Whoever dispatched them is not to blame.

@@ -78,8 +78,8 @@ pub fn shortage<'e>(
     CapacitySearch { job, needs, resource, since, nodes, displaced }.cause()
 }
 
-/// Returns what made it necessary to preempt an allocation. The scarce resource is taken to be the one of which the
-/// winner asks for the largest part of its node.
+/// Returns what made it necessary to preempt an allocation. The log does not name the scarce resource, so this
+/// uses the one for which the winner needs the largest share of its node.
 pub fn preemption<'e>(job: &'e CheckedJob<'e>, evicted: CheckedAlloc<'e>) -> Option<ProblemCause> {
     let winner = job.cluster.alloc(&evicted.row.preempted_by)?;
     let asked = demand(&*job.spec_of(winner)?, &winner.row.task_group);

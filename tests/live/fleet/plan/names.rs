@@ -20,7 +20,7 @@ pub fn shuffled<T: Clone>(items: &[T], dice: &mut Dice) -> Vec<T> {
     items
 }
 
-/// Shuffled words, each of which is drawn only once.
+/// A shuffled list of words. Each word is drawn only once.
 pub struct Deck(Vec<String>);
 
 impl Deck {
