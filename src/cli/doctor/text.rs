@@ -17,7 +17,7 @@ const LONGEST: usize = 110;
 /// instead.
 const PER_INCIDENT: usize = 4;
 const NAMES: usize = 3;
-/// If the terminal is too short, at least `IN_FULL` incidents keep their causes, and up to `HEADLINES` more get a
+/// If the terminal is too short for any layout, `IN_FULL` incidents keep their causes. Up to `HEADLINES` more get a
 /// headline.
 const IN_FULL: usize = 3;
 const HEADLINES: usize = 12;
@@ -57,7 +57,8 @@ impl<'t> ProblemText<'t> {
         let start = self.text.len();
         let fits = |text: &str| height.is_none_or(|height| text.lines().count() + TOTALS_AND_PROMPT <= height);
         incidents.iter().for_each(|incident| self.incident(incident, if all { Detail::All } else { Detail::Usual }));
-        for in_full in (IN_FULL.min(incidents.len())..=incidents.len().min(height.unwrap_or(0))).rev() {
+        let most = incidents.len().min(height.unwrap_or(0));
+        for in_full in (1..=most).rev().chain([IN_FULL.min(incidents.len())]) {
             if fits(&self.text) {
                 break;
             }
