@@ -70,7 +70,7 @@ impl Follower {
     fn recorder(dir: &Path) -> Self {
         let address = std::env::var("RAFTSCOPE_BENCH_METRICS").ok().map(|port| format!("127.0.0.1:{port}"));
         let flags = Vec::from_iter(address.iter().map(|address| format!("--metrics-listen={address}")));
-        let (follower, sender) = Follower::start("audit --follow --db ledger", &flags, dir);
+        let (follower, sender) = Follower::start("record ledger", &flags, dir);
         if let Some(address) = address {
             spawn(move || scrape(&address));
         }

@@ -60,7 +60,7 @@ job "raftscope-record" {
       # Clients allow this capability by default, unlike dac_read_search.
       config {
         image           = var.image
-        args            = ["audit", "--follow", "--db", "/var/lib/raftscope/ledger.db", "/raft"]
+        args            = ["record", "/var/lib/raftscope/ledger.db", "/raft"]
         network_mode    = "none"
         readonly_rootfs = true
         cap_drop        = ["all"]

@@ -235,7 +235,7 @@ impl ReplayFlags {
     }
 }
 
-#[derive(Args, Clone, Copy, Debug)]
+#[derive(Args, Clone, Copy, Debug, Default)]
 #[command(next_help_heading = "Range")]
 pub struct RangeFlags {
     /// Start at this entry: an index, -3 (the third last), 15:30, "2026-11-30 15:30", 10m or yesterday (both
@@ -370,7 +370,7 @@ impl Query {
     }
 }
 
-#[derive(Args)]
+#[derive(Args, Default)]
 #[command(next_help_heading = "Output")]
 struct OutputFlags {
     /// The output format.
@@ -534,6 +534,26 @@ impl Output {
         } else {
             Box::new(BufWriter::with_capacity(BUFFER, Out))
         }
+    }
+}
+
+#[derive(Args)]
+struct LineOutputFlags {
+    /// How to print wrong counts and other findings.
+    #[arg(long, value_name = "FORMAT", ignore_case = true, hide_short_help = true)]
+    #[arg(value_parser = formats(|format| matches!(format, Format::Table | Format::Ndjson)))]
+    format: Option<FormatChoice>,
+}
+
+/// The output of a command that never ends, and so cannot print a document.
+#[derive(Debug)]
+pub struct LineOutput(pub Output);
+
+group!(LineOutputFlags => LineOutput);
+
+impl LineOutput {
+    fn from_flags(flags: LineOutputFlags, matches: &ArgMatches) -> Result<Self, String> {
+        Output::from_flags(OutputFlags { format: flags.format, ..OutputFlags::default() }, matches).map(LineOutput)
     }
 }
 

@@ -5,6 +5,8 @@
 
 mod ledger;
 
+use std::path::PathBuf;
+
 use clap::Parser;
 use raftscope::audit::report::{AuditPlan, AuditReport, AuditVerdict, FailOn};
 use raftscope::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
@@ -51,8 +53,12 @@ struct FrontDocument<'d, I> {
 }
 
 impl FrontPage {
+    pub fn path(&self) -> Result<PathBuf, Error> {
+        self.path.one("raftscope")
+    }
+
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("raftscope")?;
+        let path = self.path()?;
         self.query.replay.backups.check(&path).map_err(Error::Usage)?;
         if let Some(ledger) = LedgerFile::open(&path)? {
             return self.of_ledger(&ledger, &path, reporter);

@@ -9,6 +9,7 @@ use clap::{Arg, ArgAction, Command};
 const GROUPS: &[(&str, &[&str])] = &[
     ("Find out what is wrong", &["doctor", "audit", "report"]),
     ("Find out who did what", &["history", "why", "restarts"]),
+    ("Keep the history", &["record"]),
     ("Go back in time", &["ui", "at", "spec", "state", "diff"]),
     ("Examine the log", &["info", "logs", "timeline", "find", "compare", "export"]),
 ];

@@ -8,7 +8,7 @@
 
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -45,6 +45,7 @@ mod operands;
 mod pager;
 mod pipe;
 mod progress;
+mod record;
 mod report;
 mod restarts;
 mod retry;
@@ -108,6 +109,7 @@ macro_rules! commands {
 commands! {
     Doctor(doctor::DoctorCommand),
     Audit(audit::AuditCommand),
+    Record(record::RecordCommand),
     History(history::HistoryCommand),
     Why(why::WhyCommand),
     Spec(spec::SpecCommand),
@@ -189,7 +191,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             });
             finished(&reporter, result)
         }
-        Err(e) if usage::lone_path(&e).is_some_and(|path| is_log_or_ledger(&path)) => {
+        Err(e) if front_page_path(&e, &args).is_some_and(|path| is_log_or_ledger(&path)) => {
             match front::FrontPage::try_parse_from(&args) {
                 Ok(page) => {
                     let reporter = Reporter::new(&page.messages);
@@ -206,6 +208,15 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
         }
         Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
     }
+}
+
+/// The PATH of `raftscope PATH`. Before `record` became a command, that word could name a log. It still does if it is
+/// the only operand, because the command needs two more.
+fn front_page_path(error: &clap::Error, args: &[OsString]) -> Option<PathBuf> {
+    usage::lone_path(error).or_else(|| {
+        let path = front::FrontPage::try_parse_from(args).ok()?.path().ok()?;
+        (path.as_os_str() == "record").then_some(path)
+    })
 }
 
 /// A ledger that cannot be opened gets its own error.

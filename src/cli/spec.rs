@@ -37,7 +37,7 @@ use tags::VersionTags;
   raftscope spec web --version 1 server/raft
   raftscope spec web --until 200 server/raft
   raftscope spec --all -o jobs backup.snap         every job, in a folder for each namespace
-  raftscope spec web --until '2026-11-30 15:30' ledger.db   from what `audit --keep-specs --db` has kept",
+  raftscope spec web --until '2026-11-30 15:30' ledger.db   from what `record --keep-specs` has kept",
     after_help = "Prints the submitted file if running it gives this job again, otherwise JSON for `nomad job run -json`.
 Secrets in the job are printed as they are, because a job without them does not run. Tokens of the submitter are left out."
 )]

@@ -36,7 +36,12 @@ pub fn message(error: &clap::Error, command: &clap::Command, typed: &[OsString])
         }
         ErrorKind::MissingRequiredArgument => {
             let called = called(command, subcommand);
-            format!("{} is missing; see `{called} --help`", invalid(error, ContextKind::InvalidArg))
+            let missing = invalid(error, ContextKind::InvalidArg).replace("...", "");
+            let subject = match missing.rsplit_once(", ") {
+                Some((others, last)) => format!("{others} and {last} are"),
+                None => format!("{missing} is"),
+            };
+            format!("{subject} missing; see `{called} --help`")
         }
         _ => first_line(error),
     }

@@ -20,7 +20,7 @@ pub enum LedgerProblem {
     #[error(transparent)]
     Io(#[from] io::Error),
     #[error(
-        "another process is using this ledger, which takes one writer at a time; stop it, try again later, or name another --db file"
+        "another process is using this ledger, which takes one writer at a time; stop it, try again later, or name another file"
     )]
     Busy,
     #[error("not a ledger of raftscope ({0}); name another file")]
@@ -37,7 +37,7 @@ pub enum LedgerProblem {
          those that the log still has"
     )]
     WithoutSpecs,
-    #[error("the ledger belongs to another cluster: {0}; name another --db file")]
+    #[error("the ledger belongs to another cluster: {0}; name another file")]
     OtherCluster(String),
 }
 

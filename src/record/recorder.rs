@@ -63,7 +63,7 @@ impl<'b> Recorder<'b> {
     ) -> Result<Self, Error> {
         // A replay that starts from nothing would leave wrong counts in the ledger for good.
         if matches!(replay.base, Base::Nothing(_)) && ledger.is_kept() {
-            return Err(Error::Usage("--db needs a state to start from; copy the log's snapshots as well".into()));
+            return Err(Error::Usage("a ledger needs a state to start from; copy the log's snapshots as well".into()));
         }
         let mut writer = ledger.writer_for(replay, bodies, types.clone())?;
         if let Some(retention) = options.retention {

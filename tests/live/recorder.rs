@@ -1,4 +1,4 @@
-//! `audit --follow --db` beside one of three real servers, through compactions, a killed leader, a restore, and ten
+//! `record` beside one of three real servers, through compactions, a killed leader, a restore, and ten
 //! `kill -9` of the recorder. `RAFTSCOPE_LONG=1` performs 2,000 acts in place of 400.
 
 mod acts;
@@ -32,7 +32,7 @@ struct Recorder(Child);
 impl Recorder {
     fn start(cluster: &Cluster, server: usize) -> Self {
         let log = File::options().create(true).append(true).open(cluster.dir().join("recorder.log")).unwrap();
-        let mut command = raftscope(cluster, &format!("audit --follow --keep-specs --db ledger.db s{server}"));
+        let mut command = raftscope(cluster, &format!("record --keep-specs ledger.db s{server}"));
         Recorder(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap())
     }
 

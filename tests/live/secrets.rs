@@ -116,9 +116,9 @@ impl Evidence {
             "report" => [log, backup].map(|path| format!("-o OUT/report.html {path}")).into(),
             "export" if format == "parquet" => vec![format!("--cluster c --server s -o OUT/export {log}")],
             "export" => vec![format!("-o OUT/export {log}")],
-            // `spec` shows secrets on purpose, `at` has lines of its own, `ui` serves the same API, `watch` is
-            // `audit --follow`, and the others read no evidence.
-            "spec" | "at" | "ui" | "watch" | "rules" | "completions" | "man" => Vec::new(),
+            // `spec` shows secrets on purpose, `at` has lines of its own, `ui` serves the same API, `watch` and
+            // `record` are `audit --follow`, and the others read no evidence.
+            "spec" | "at" | "ui" | "watch" | "record" | "rules" | "completions" | "man" => Vec::new(),
             other => panic!("say how `{other}` is run, so that its output is searched too"),
         }
     }

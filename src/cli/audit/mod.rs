@@ -62,7 +62,7 @@ pub struct AuditCommand {
     /// the group's count.
     #[arg(long, value_name = "N|P%", hide_short_help = true)]
     min_running: Option<Amount>,
-    /// Keep reading a running server's log, and print new faults until Ctrl-C. With --db, record continuously.
+    /// Keep reading a running server's log, and print new faults until Ctrl-C. With --db, it is `record`.
     #[arg(long, conflicts_with_all = ["prove", "limit"])]
     follow: bool,
     /// Exit with 0 even if something is wrong.
@@ -110,6 +110,18 @@ impl AuditCommand {
             output,
             metrics: MetricsFlags::default(),
         }
+    }
+
+    /// Adds `--db` and the options that depend on it.
+    pub(super) fn recording(
+        self,
+        ledger: PathBuf,
+        options: LedgerOptions,
+        min_running: Option<Amount>,
+        metrics: MetricsFlags,
+    ) -> Self {
+        let LedgerOptions { keep_specs, retention } = options;
+        AuditCommand { db: Some(ledger), keep_specs, retention, min_running, metrics, ..self }
     }
 
     pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {

@@ -5,7 +5,7 @@ use raftscope::replay::range::LogMoment;
 
 use crate::cli::flags::nomads_index;
 
-#[derive(Args, Clone, Copy, Debug)]
+#[derive(Args, Clone, Copy, Debug, Default)]
 pub struct FromIndexFlag {
     /// Start at this entry, given as for --last-index.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = from_index)]

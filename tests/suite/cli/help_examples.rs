@@ -118,7 +118,7 @@ fn the_examples_of_every_command_work() {
         for line in lines.into_iter().take(if crate::support::full() { usize::MAX } else { 1 }) {
             // It ends on Ctrl-C only; its own tests run it.
             if line.contains("--follow")
-                || ["watch", "ui"].contains(&command)
+                || ["record", "watch", "ui"].contains(&command)
                 || command == "export" && !cfg!(feature = "parquet")
             {
                 continue;

@@ -11,5 +11,6 @@ mod options;
 mod output_safety;
 mod outputs;
 #[cfg(unix)]
+mod record;
 mod terminal;
 mod usage;

@@ -124,6 +124,7 @@ outputs! {
     #[cfg(feature = "parquet")]
     export: ["export -o OUT/fleet real-2.0.5/s1"],
     ui: ["ui 1609 horizontal_hey", "ui --help | head"],
+    record: ["record -h | head", "record horizontal_hey OUT/ledger.db"],
     rules: ["rules | head"],
     completions: ["completions fish | head"],
     man: ["man | head"],

@@ -177,7 +177,7 @@ fn every_deployment_mounts_the_evidence_read_only() {
 
 #[test]
 fn both_recorders_follow_into_the_one_folder_that_they_can_write() {
-    let line = "audit --follow --db /var/lib/raftscope/ledger.db";
+    let line = "record /var/lib/raftscope/ledger.db";
     let job: Value = hcl::from_str(&read("nomad/raftscope-record.nomad.hcl")).unwrap();
     let task = &job["job"]["raftscope-record"]["group"]["record"]["task"]["record"];
     assert_eq!(texts(&task["config"]["args"]).join(" "), format!("{line} /raft"));

@@ -93,6 +93,7 @@ fn operands(command: &str, scene: &Scene) -> (Vec<Line>, bool) {
         "info" | "logs" | "state" | "audit" | "doctor" | "timeline" | "restarts" | "watch" => (vec![vec![]], true),
         // `at::answers` checks what it serves.
         "at" => (vec![words("24")], true),
+        "record" => (vec![words("OUT/kept")], true),
         "blame" => (vec![words("invoice_mailer")], true),
         "diff" => ((1..=29).map(|at| vec![(at - 1).to_string(), at.to_string()]).collect(), true),
         "why" => ((1..=29).map(|at: u64| vec![at.to_string()]).collect(), true),
@@ -300,7 +301,7 @@ impl Said {
         let files = [out.path().join(".stdout"), out.path().join(".stderr")];
         let [stdout, stderr] = files.each_ref().map(|path| fs::File::create(path).unwrap());
         let mut child = command.stdin(Stdio::null()).stdout(stdout).stderr(stderr).spawn().unwrap();
-        let follows = line.iter().any(|word| word == "--follow" || word == "watch");
+        let follows = line.iter().any(|word| ["--follow", "watch", "record"].contains(&word.as_str()));
         let is_quiet = line.iter().any(|word| word == "-q" || word == "--quiet");
         // A follower says when it has caught up. A quiet one does not, but it finishes its read before it obeys a signal.
         let can_be_stopped = || match is_quiet {
