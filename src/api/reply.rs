@@ -36,27 +36,35 @@ pub(super) enum ApiError {
     /// In Nomad's words, which clients look for.
     #[error("{0} not found")]
     NotFound(&'static str),
-    #[error("raftscope: {0}")]
+    #[error("{0}")]
     BadRequest(String),
-    #[error("raftscope: {0}")]
+    #[error("{0}")]
     Forbidden(&'static str),
-    #[error("raftscope: {0}")]
+    #[error("{0}")]
     Internal(String),
-    #[error("raftscope: this is a read-only view of the past; nothing can be changed or planned")]
+    #[error("this is a read-only view of the past; nothing can be changed or planned")]
     ReadOnly,
-    #[error("raftscope: a raft log does not hold {0}")]
+    #[error("a raft log does not hold {0}")]
     NotRecorded(&'static str),
-    #[error("raftscope: variables are encrypted; `nomad var list` shows their paths and times")]
+    #[error("variables are encrypted; `nomad var list` shows their paths and times")]
     Encrypted,
-    #[error("raftscope: {0} is not served; `raftscope state` prints every table")]
+    #[error("{0} is not served; `raftscope state` prints every table")]
     NotServed(String),
-    #[error("raftscope: the state is fixed at entry {0}, so there is nothing to wait for")]
+    #[error("the state is fixed at entry {0}, so there is nothing to wait for")]
     Frozen(Index),
-    #[error("raftscope: {0}")]
+    #[error("{0}")]
     Unreadable(#[from] RowError),
 }
 
 impl ApiError {
+    /// The body of the response. Clients print it, so it says which refusals are not Nomad's.
+    pub fn body(&self) -> String {
+        match self {
+            ApiError::NotFound(_) => self.to_string(),
+            _ => format!("raftscope: {self}"),
+        }
+    }
+
     pub fn status(&self) -> StatusCode {
         match self {
             ApiError::NotFound(_) => StatusCode::NOT_FOUND,

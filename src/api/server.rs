@@ -10,6 +10,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Request, Response};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::task::LocalSet;
 use tokio::time::sleep;
 
@@ -98,7 +99,11 @@ pub(super) fn content(media_type: &'static str, body: impl Into<Bytes>) -> HttpR
 }
 
 pub(super) fn refusal(error: &ApiError) -> HttpResponse {
-    let mut response = content("text/plain; charset=utf-8", error.to_string());
+    let mut response = content("text/plain; charset=utf-8", error.body());
+    // The time bar shows the reason without the program's name.
+    if let Ok(reason) = HeaderValue::try_from(utf8_percent_encode(&error.to_string(), NON_ALPHANUMERIC).to_string()) {
+        response.headers_mut().insert("x-raftscope-reason", reason);
+    }
     *response.status_mut() = error.status();
     response
 }

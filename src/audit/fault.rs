@@ -216,6 +216,13 @@ impl Fault {
         negatives.filter(move |finding| seen.insert(finding.counter) && Some(finding.at.index) > start)
     }
 
+    /// The entries that play a part in it. A ledger can add some that its findings lack.
+    pub(crate) fn entries(&self) -> BTreeSet<Index> {
+        let dated = self.leader_change.iter().chain([&self.since]).map(|entry| entry.at.index);
+        let causes = self.causes.iter().map(|cause| cause.first.at.index);
+        self.findings.iter().flat_map(Finding::entries).chain(dated).chain(causes).collect()
+    }
+
     pub fn key(&self) -> JobKey {
         JobKey::new(self.namespace.clone(), self.parent.clone())
     }

@@ -295,6 +295,12 @@ impl Finding {
         }
     }
 
+    /// The entries that play a part in it: its symptom, its causes, and the election before it.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = Index> {
+        let causes = self.cause.iter().chain(self.worsened.iter().map(|(cause, _)| cause));
+        causes.map(|cause| &cause.at).chain([&self.at]).chain(&self.leader_change).map(|at| at.index)
+    }
+
     /// Notes a later entry that moved the count further away.
     pub(super) fn worsen(&mut self, cause: &Cause, index: Index) {
         match self.worsened.iter_mut().find(|(known, _)| known.mechanism() == cause.mechanism()) {

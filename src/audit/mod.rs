@@ -11,6 +11,7 @@
 pub mod fault;
 pub mod finding;
 pub mod mechanism;
+pub(crate) mod prose;
 pub mod prove;
 pub mod remedy;
 pub mod report;

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use super::fault::{DatedEntry, Fault, FaultCause, FaultEnd, WrongCount};
 use super::finding::{Cause, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
+use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
 use super::report::{AuditReport, NothingChecked};
 use super::restore;
@@ -30,7 +31,7 @@ pub struct FaultWords {
 impl FaultWords {
     /// `like` is a job whose fault has the same cause and was explained already.
     pub fn of(fault: &Fault, like: Option<&str>) -> Self {
-        let (headline, since) = (headline(fault), since(fault));
+        let (headline, since) = (headline(fault), since(fault).to_string());
         if let Some(like) = like {
             let same = if fault.wrong_now { "cause and the repair are" } else { "cause is" };
             let explanation = vec![format!("{} The {same} the same as for {like}.", in_short(fault))];
@@ -112,31 +113,31 @@ pub(crate) fn wrong_counts(fault: &Fault) -> String {
 }
 
 /// `about 2021-01-18 03:35:18, entry 1609 (term 3, JobRegister)`
-fn dated(entry: &DatedEntry) -> String {
-    let time = entry.time.map(|at| format!("{}, ", times::of_entry(at)));
+fn dated(entry: &DatedEntry) -> Prose {
+    let time = Prose::from(entry.time.map(|at| format!("{}, ", times::of_entry(at))).unwrap_or_default());
     let at = &entry.at;
-    let entry = match &*at.entry {
-        "snapshot" => format!("the snapshot at entry {}", at.index),
-        restore::NAME => format!("the snapshot restore at index {}", at.index),
-        "" => format!("entry {}", at.index),
-        name if name.parse::<u8>().is_ok() => format!("entry {} (term {}, type {name})", at.index, at.term),
-        name => format!("entry {} (term {}, {})", at.index, at.term, short(name)),
+    let kind = match &*at.entry {
+        "snapshot" => return time.then("the snapshot at entry ").entry(at.index),
+        restore::NAME => return time.then(format!("the snapshot restore at index {}", at.index)),
+        "" => String::new(),
+        name if name.parse::<u8>().is_ok() => format!(" (term {}, type {name})", at.term),
+        name => format!(" (term {}, {})", at.term, short(name)),
     };
-    time.unwrap_or_default() + &entry
+    time.then("entry ").entry(at.index).then(kind)
 }
 
 /// When the count went wrong, when that showed as a negative number, and whether a restore ended it.
-fn since(fault: &Fault) -> String {
+pub(crate) fn since(fault: &Fault) -> Prose {
     let preposition = match &fault.until {
         Some(FaultEnd::Entry(until)) if fault.since.time.is_some() && until.time.is_some() => "from ",
         Some(FaultEnd::Entry(_)) => "",
         Some(FaultEnd::Between { .. }) | None => "since ",
     };
-    format!("{preposition}{}", period(fault))
+    Prose::from(preposition).then(period(fault))
 }
 
 /// The words of [`FaultWords::since`] for a column whose heading stands for the preposition.
-pub(crate) fn period(fault: &Fault) -> String {
+pub(crate) fn period(fault: &Fault) -> Prose {
     let mut words = stretch(fault);
     // A ledger can know an earlier part of the fault than this log shows.
     let is_whole = fault.findings.first().is_some_and(|first| first.at.index == fault.since.at.index);
@@ -146,25 +147,26 @@ pub(crate) fn period(fault: &Fault) -> String {
             _ if is_whole => "first went negative at",
             _ => "went negative at",
         };
-        words += &format!("; {} {became} {}", finding.counter.unwrap_or_default(), dated(&(&finding.at).into()));
+        let counter = finding.counter.unwrap_or_default();
+        words = words.then(format!("; {counter} {became} ")).then(dated(&(&finding.at).into()));
     }
     if matches!(&fault.until, Some(FaultEnd::Entry(until)) if restore::is_at(&until.at)) {
-        words += "; the snapshot restore ended it";
+        words = words.then("; the snapshot restore ended it");
     }
     words
 }
 
 /// An entry and its time; for a healed fault both ends.
-fn stretch(fault: &Fault) -> String {
+fn stretch(fault: &Fault) -> Prose {
     let undated = if fault.since.time.is_none() { "; the log does not say when" } else { "" };
     let until = match &fault.until {
         Some(FaultEnd::Entry(until)) => until,
         Some(FaultEnd::Between { between: (last, next) }) => {
-            return format!("{}; healed between entries {last} and {next}{undated}", dated(&fault.since));
+            return dated(&fault.since).then(format!("; healed between entries {last} and {next}{undated}"));
         }
         None => {
             let earlier = if *fault.since.at.entry == *"snapshot" { ", or earlier" } else { "" };
-            return format!("{}{earlier}{undated}", dated(&fault.since));
+            return dated(&fault.since).then(earlier).then(undated);
         }
     };
     let ends = fault.since.time.zip(until.time);
@@ -173,7 +175,7 @@ fn stretch(fault: &Fault) -> String {
         "" => at.index.to_string(),
         name => format!("{} ({name})", at.index),
     };
-    format!("{}entries {} to {}{undated}", times.unwrap_or_default(), named(&fault.since.at), named(&until.at))
+    format!("{}entries {} to {}{undated}", times.unwrap_or_default(), named(&fault.since.at), named(&until.at)).into()
 }
 
 /// What the guilty entry did, and who sent it.
@@ -343,9 +345,17 @@ pub fn heading(kind: FindingKind) -> &'static str {
 
 /// One finding: where, what, and the cause.
 pub fn finding(finding: &Finding) -> String {
+    finding_prose(finding).to_string()
+}
+
+pub(crate) fn finding_prose(finding: &Finding) -> Prose {
+    // The detail of a gap with a known end already says which entries are missing.
+    if let (FindingKind::Gap, Some(_), Some(detail)) = (finding.kind, finding.last_index, &finding.detail) {
+        return detail.as_str().into();
+    }
     let place = match (finding.last_index, finding.end()) {
-        (Some(last), _) if last != finding.at.index => format!("entries {} to {last}", finding.at.index),
-        (_, Some(until)) => format!("{} until {until}", dated(&(&finding.at).into())),
+        (Some(last), _) if last != finding.at.index => format!("entries {} to {last}", finding.at.index).into(),
+        (_, Some(until)) => dated(&(&finding.at).into()).then(format!(" until {until}")),
         _ => dated(&(&finding.at).into()),
     };
     let job = finding.job.as_ref().or(finding.parent.as_ref()).zip(finding.namespace.as_ref());
@@ -358,10 +368,8 @@ pub fn finding(finding: &Finding) -> String {
         (None, _, None) => finding.kind.name().replace('_', " "),
     };
     let cause = finding.cause.iter().map(|cause| format!(". {}", cause.detail)).collect::<String>();
-    if what.starts_with(&place) {
-        return what;
-    }
-    format!("{place}: {}{what}{cause}", job.unwrap_or_default())
+    let place = place.then(format!(": {}{what}", job.unwrap_or_default()));
+    place.then(Prose::mentioning(&cause, &finding.entries().collect()))
 }
 
 /// `1 job is counted wrong now. 3,045 entries, replayed as Nomad 1.0.5.`

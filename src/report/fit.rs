@@ -30,7 +30,7 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     // A parent with findings has two charts.
     let charts = 2 * found.len() + others.len() + 1;
     let marks = (room(400) / found.len().max(1)).max(2);
-    let mut is_simpler = full.left_out.iter().any(|sentence| sentence == SIMPLIFIED);
+    let mut is_simpler = false;
     let mut fitted = |chart: &Chart, most: usize| fitted_chart(chart, log.range.0, most, marks, &mut is_simpler);
     let most = (room(8_000) / (found.len() + 1)).clamp(8, room(4_000));
     let found: Vec<Chart> = found.iter().map(|chart| fitted(chart, most)).collect();
@@ -41,6 +41,11 @@ pub fn fitted(full: &ReportPage, parts: usize) -> ReportPage {
     let events: Vec<_> = log.events.iter().take((room(600) / charts).max(2)).copied().collect();
     if is_simpler || bands.len() < log.terms.len() || events.len() < log.events.len() {
         left_out.push(SIMPLIFIED.into());
+    }
+    for earlier in &full.left_out {
+        if !left_out.contains(earlier) {
+            left_out.push(earlier.clone());
+        }
     }
     let log = LogView {
         found,

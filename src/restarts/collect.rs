@@ -144,16 +144,24 @@ impl Collector {
     }
 
     fn notes(&self) -> Vec<String> {
+        let (unreadable, untraced, too_old) = (self.unreadable, self.rings.lost, self.rings.too_old);
         let lost = [
-            (self.unreadable, "the task states of {} reports cannot be decoded; restarts that only they show"),
-            (self.rings.lost, "clients keep the last ten events of a task, and {} restarts of tasks left none; they"),
             (
-                self.rings.too_old,
-                "{} restarts of tasks are older than the log and only show in what clients sent again; they",
+                unreadable,
+                format!("the task states of {unreadable} reports cannot be decoded; restarts that only they show"),
+            ),
+            (
+                untraced,
+                format!("clients keep the last ten events of a task, and {untraced} restarts of tasks left none; they"),
+            ),
+            (
+                too_old,
+                format!(
+                    "{too_old} restarts of tasks are older than the log and only show in what clients sent again; they"
+                ),
             ),
         ];
-        let lost = lost.into_iter().filter(|(n, _)| *n > 0);
-        let lost = lost.map(|(n, what)| what.replace("{}", &n.to_string()) + " are not in the answer");
+        let lost = lost.into_iter().filter(|(n, _)| *n > 0).map(|(_, what)| what + " are not in the answer");
         let strangers = Some(self.strangers.len()).filter(|n| *n > 0).map(|n| {
             format!(
                 "clients report restarts of {n} allocations that the state does not know; whose they are cannot be told"

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::text::{EntrySet, folding, sentence, visible};
+use super::text::{folding, visible, with_code};
 use crate::audit::report::NothingChecked;
 use crate::render::text::brief;
 use crate::report::{ExplainedEntry, ReportPage};
@@ -78,7 +78,7 @@ pub fn about(page: &ReportPage) -> Markup {
             }
             @if !page.left_out.is_empty() {
                 p { "Left out to keep the page small:" }
-                ul { @for text in &page.left_out { li { (sentence(text, &EntrySet::new())) } } }
+                ul { @for text in &page.left_out { li { (with_code(text)) } } }
             }
         }
     }

@@ -6,6 +6,7 @@ use super::text::{EntrySet, LISTED, folding, sentence, signed, visible};
 use super::{chart, data};
 use crate::audit::fault::{Fault, WrongCount};
 use crate::audit::finding::Finding;
+use crate::audit::prose::Prose;
 use crate::audit::words::{self, FaultWords, job_name};
 use crate::report::{Chart, LogView, ReportPage};
 use crate::types::{Index, IndexSpan};
@@ -169,9 +170,12 @@ fn close_up(log: &LogView, chart: &Chart, fault: &Fault) -> IndexSpan {
 /// One fault. One that healed is folded, unless it is the only one.
 fn card(fault: &Fault, words: &FaultWords, is_only: bool, explained: &EntrySet) -> Markup {
     let title = &words::wrong_counts(fault);
+    let entries = fault.entries();
     let text = html! {
-        p.quiet { (sentence(&words.since, explained)) }
-        @for text in words.explanation.iter().chain(&words.remedy) { p { (sentence(text, explained)) } }
+        p.quiet { (sentence(&words::since(fault), explained)) }
+        @for text in words.explanation.iter().chain(&words.remedy) {
+            p { (sentence(&Prose::mentioning(text, &entries), explained)) }
+        }
     };
     html! {
         @if fault.wrong_now {
@@ -189,7 +193,7 @@ fn findings(mut findings: Vec<&Finding>, explained: &EntrySet) -> Markup {
     html! {
         @for findings in findings.chunk_by(|a, b| heading(a) == heading(b)) {
             (folding(findings.len(), findings.first().map_or("", heading), html! {
-                ul { @for finding in findings { li { (sentence(&words::finding(finding), explained)) } } }
+                ul { @for finding in findings { li { (sentence(&words::finding_prose(finding), explained)) } } }
             }))
         }
     }

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use jiff::Timestamp;
 use maud::{Markup, html};
 
+use crate::audit::prose::{Prose, ProsePart};
 use crate::doctor::Mark;
 use crate::render;
 use crate::types::Index;
@@ -31,21 +32,29 @@ pub fn signed(n: i64) -> String {
 }
 
 /// A sentence of the audit, with links to the entries that the page explains.
-pub fn sentence(text: &str, explained: &EntrySet) -> Markup {
-    let text = visible(text);
-    let is_explained = |index: &str| index.parse().is_ok_and(|index| explained.contains(&Index(index)));
+pub fn sentence(prose: &Prose, explained: &EntrySet) -> Markup {
     html! {
-        @for (i, part) in text.split('`').enumerate() {
-            @if i % 2 == 1 { code { (part) } } @else {
-                @for (i, part) in part.split("ntry ").enumerate() {
-                    @let (index, rest) = part.split_at(part.find(|c: char| !c.is_ascii_digit()).unwrap_or(part.len()));
-                    @if i > 0 { "ntry " }
-                    @if i > 0 && is_explained(index) { a href=(format!("#entry-{index}")) { (index) } } @else { (index) }
-                    (rest)
-                }
+        @for part in prose.parts() {
+            @match part {
+                ProsePart::Text(text) => (with_code(text)),
+                ProsePart::Entry(index) => (entry_number(*index, explained)),
             }
         }
     }
+}
+
+/// Text in which backticks enclose code.
+pub fn with_code(text: &str) -> Markup {
+    html! {
+        @for (i, part) in visible(text).split('`').enumerate() {
+            @if i % 2 == 1 { code { (part) } } @else { (part) }
+        }
+    }
+}
+
+/// The number of an entry, as a link if the page explains the entry.
+fn entry_number(index: Index, explained: &EntrySet) -> Markup {
+    html! { @if explained.contains(&index) { a href=(format!("#entry-{index}")) { (index) } } @else { (index) } }
 }
 
 /// A list that is folded if it is long.
@@ -76,9 +85,7 @@ impl Moments<'_> {
                 (times::beside(time, self.today)) ", "
             }
             "entry "
-            @if self.explained.contains(&mark.index) {
-                a href=(format!("#entry-{}", mark.index)) { (mark.index) }
-            } @else { (mark.index) }
+            (entry_number(mark.index, self.explained))
             @if mark.or_earlier { " or earlier" }
         }
     }

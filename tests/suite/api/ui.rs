@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -189,4 +190,12 @@ fn nothing_outlives_kill_9() {
     assert_eq!((files(), ui.children().len()), (2, 2));
     ui.kill_and_await_children();
     assert_eq!(files(), 1);
+}
+
+#[test]
+fn a_refusal_gives_the_time_bar_its_reason_without_the_name_of_the_program() {
+    let answer = Site::start(MONDAY, &[]).get("caf%C3%A9", "/raftscope/bar");
+    let reason = percent_decode_str(answer.header("x-raftscope-reason").unwrap()).decode_utf8().unwrap();
+    assert!(reason.contains("café"), "{reason}");
+    assert_eq!(answer.body, format!("raftscope: {reason}"));
 }

@@ -29,7 +29,7 @@ const fetchPart = async (name, at) => {
   try {
     const response = await nativeFetch(`/raftscope/${name}`, { headers: headersFor(at) });
     if (response.ok) return await response.json();
-    showNotice(await response.text());
+    showNotice(refusalReason((name) => response.headers.get(name)));
   } catch {
     showNotice('no answer; raftscope has probably ended');
   }

@@ -20,7 +20,13 @@ const element = (tag, properties, ...children) => {
 };
 
 /** @type {(text: string) => string} */
-const sentence = (text) => `${text.replace(/^raftscope: /, '').replace(/^\w(?=\w* )/, (first) => first.toUpperCase())}.`;
+const sentence = (text) => `${text.replace(/^\w(?=\w* )/, (first) => first.toUpperCase())}.`;
+
+/**
+ * @param {(name: string) => string | null} header Reads a header of a response that refuses a request.
+ * @returns {string}
+ */
+const refusalReason = (header) => decodeURIComponent(header('X-Raftscope-Reason') ?? 'the request failed');
 
 /** @type {Set<string>} The notices since the last click or key. They may be about the page that it leads to. */
 const recentNotices = new Set();

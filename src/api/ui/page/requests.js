@@ -42,16 +42,15 @@ const waitsForChange = (url) => Number(url.searchParams.get('index')) >= answere
  * @param {URL} url
  * @param {number} status
  * @param {(name: string) => string | null} header
- * @param {() => Promise<string>} text
  */
-const noteAnswer = async (url, status, header, text) => {
+const noteAnswer = (url, status, header) => {
   if (status === 200) answeredIndexes.set(url.pathname, Number(header('X-Nomad-Index')));
   const [, kind, id] = decodeURIComponent(url.pathname).match(/^\/v1\/(job|allocation|node)\/(.+)$/) ?? [];
   // Only for the page's own object: related ones are often gone.
   if (status === 404 && id && decodeURIComponent(location.pathname).split(/\/ui\/\w+\//)[1]?.startsWith(id)) {
     showNotice(`the ${kind} ${id} does not exist at this moment`);
   }
-  const reason = status >= 400 && status !== 404 ? await text() : header('X-Raftscope-Caveat');
+  const reason = status >= 400 && status !== 404 ? refusalReason(header) : header('X-Raftscope-Caveat');
   if (reason) noteReason(url.pathname, reason);
 };
 
@@ -67,7 +66,7 @@ window.fetch = async (resource, options) => {
   }
   headersFor(moment).forEach(([name, value]) => request.headers.set(name, value));
   const response = await nativeFetch(request);
-  noteAnswer(url, response.status, (name) => response.headers.get(name), () => response.clone().text());
+  noteAnswer(url, response.status, (name) => response.headers.get(name));
   return response;
 };
 
@@ -85,8 +84,7 @@ window.XMLHttpRequest = class extends XMLHttpRequest {
   send(body) {
     if (waitsForChange(this.#url)) return;
     headersFor(moment).forEach(([name, value]) => this.setRequestHeader(name, value));
-    const text = () => new Response(this.response).text();
-    this.addEventListener('load', () => noteAnswer(this.#url, this.status, (name) => this.getResponseHeader(name), text));
+    this.addEventListener('load', () => noteAnswer(this.#url, this.status, (name) => this.getResponseHeader(name)));
     super.send(body);
   }
 };
