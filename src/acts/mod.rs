@@ -24,6 +24,7 @@ pub(crate) mod node_facts;
 pub(crate) mod object;
 pub(crate) mod object_changes;
 pub(crate) mod operations;
+pub(crate) mod pairs;
 pub(crate) mod placement;
 mod read;
 pub(crate) mod released;

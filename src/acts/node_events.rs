@@ -1,5 +1,7 @@
 //! Reads the last ten events that the state keeps of a node.
 
+use serde::{Deserialize, Serialize};
+
 use super::Mark;
 use crate::entry::body::details::NodeEventDetails;
 use crate::entry::wire::Wire;
@@ -7,13 +9,13 @@ use crate::evidence::msgpack::Reader;
 use crate::fsm::row::{Node, NodeEvent};
 use crate::rows::Bodies;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct NodeTurn {
     pub kind: NodeTurnKind,
     pub at: Mark,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeTurnKind {
     Joined,
     MissedHeartbeat,

@@ -6,7 +6,7 @@ use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::{job_key, job_name, short};
 use crate::entry::body::acl::{NamedToken, TokenNames};
@@ -24,7 +24,7 @@ use crate::types::JobKey;
 pub(crate) const RESERVED: [&str; 3] = ["server", "client", "unknown token"];
 
 /// An ACL token, without its secret.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenOwner {
     pub accessor: String,
     /// Can be empty.
@@ -38,7 +38,7 @@ impl TokenOwner {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Sender {
     Token(TokenOwner),
     Workload {

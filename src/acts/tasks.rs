@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::entry::body::task_events::{TaskEvent, TaskState};
 use crate::entry::redact::{Redactor, Secrecy, SecretCollector, secret_part_of_command};
@@ -12,7 +12,7 @@ use crate::types::text::cut;
 /// The type of the event with which each restart of a running task begins.
 pub(crate) const RESTART_SIGNAL: &str = "Restart Signaled";
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TaskFailure {
     Exit {
         code: i64,
@@ -54,8 +54,32 @@ impl TaskFailure {
 }
 
 /// The text of a task event, which can quote the secrets of its job.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct ClientMessage(String);
+#[derive(Clone, Eq, Deserialize)]
+#[serde(from = "String")]
+pub(crate) struct ClientMessage {
+    text: String,
+    /// The text without secrets, once a checkpoint has needed it.
+    redacted: Option<Box<str>>,
+}
+
+impl PartialEq for ClientMessage {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+/// Only the text without secrets is ever serialized. It is empty if [`ClientMessage::redact`] has not made it.
+impl Serialize for ClientMessage {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.redacted.as_deref().unwrap_or_default())
+    }
+}
+
+impl From<String> for ClientMessage {
+    fn from(redacted: String) -> Self {
+        ClientMessage { redacted: Some((*redacted).into()), text: redacted }
+    }
+}
 
 impl fmt::Debug for ClientMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -66,7 +90,7 @@ impl fmt::Debug for ClientMessage {
 impl ClientMessage {
     fn of(event: &TaskEvent<'_>) -> Self {
         const RPC_PREFIX: &str = "rpc error: code = Unknown desc = ";
-        ClientMessage(event.message.replace(RPC_PREFIX, ""))
+        ClientMessage { text: event.message.replace(RPC_PREFIX, ""), redacted: None }
     }
 
     /// `None` unless the event says why a task does not start.
@@ -77,7 +101,14 @@ impl ClientMessage {
 
     /// For matching, not for output.
     pub fn unredacted(&self) -> &str {
-        &self.0
+        &self.text
+    }
+
+    /// Keeps the text without secrets that `hide` returns, unless the message has one already.
+    pub fn redact(&mut self, hide: impl FnOnce(&Self) -> Option<String>) {
+        if self.redacted.is_none() {
+            self.redacted = hide(self).map(Into::into);
+        }
     }
 
     /// One line. A short file name of a task's program stays, since most driver errors are about it.
@@ -86,7 +117,7 @@ impl ClientMessage {
         let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
         collect_quotable(job, Secrecy::ROW, &mut secrets);
         redactor.enter_record(secrets.finish());
-        let line = redactor.without_credentials(&self.0).split_whitespace().collect::<Vec<_>>().join(" ");
+        let line = redactor.without_credentials(&self.text).split_whitespace().collect::<Vec<_>>().join(" ");
         cut(&line, LONGEST).into_owned()
     }
 }
@@ -184,7 +215,7 @@ impl RestartReason {
 }
 
 /// What a pending task waits for, by its last event.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum TaskWait {
     /// The client has not begun with the task.
     Turn,
@@ -226,7 +257,7 @@ pub(crate) struct TaskNews {
 }
 
 /// Follows one task through the reports of its client, each of which repeats the last ten events.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TaskReader {
     last_event: Option<i64>,
     /// Unknown until an event shows it.

@@ -1,5 +1,7 @@
 //! What a check answers.
 
+use serde::{Deserialize, Serialize};
+
 use super::causes::errors::ExternalError;
 use super::checks::Symptom;
 use super::commands::{NextCommand, NomadCommand};
@@ -21,7 +23,7 @@ pub(super) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
 }
 
 /// What a cause explains. Another reason needs another cause, and so does a failure that spreads to an older version.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct CauseScope {
     /// The error or the obstacle; `None` if the evidence does not have it, or no longer does.
     pub reason: Option<String>,

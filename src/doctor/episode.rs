@@ -1,12 +1,15 @@
 //! One open problem: its start, its stages, and how bad it has been.
 
 mod causes;
+mod recorded;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use super::checks::{CheckId, CheckRole};
+use serde::{Deserialize, Serialize};
+
+use super::checks::{CheckId, CheckRole, Symptom};
 use super::facts::{OtherTargets, ProblemFacts, StageFacts};
 use super::results::Description;
 use super::targets::CheckTarget;
@@ -17,11 +20,13 @@ use crate::health::outages::Outage;
 use crate::health::supply::Supply;
 use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::types::Index;
+use recorded::ProblemAlias;
 
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Episode {
     pub id: String,
     pub since: Mark,
+    aliases: Vec<ProblemAlias>,
     /// Only an outage has more than one stage.
     stages: Vec<Stage>,
     /// How much of the job runs now.
@@ -41,7 +46,7 @@ pub(super) struct Episode {
 }
 
 /// The time in which one check found its symptom. If the symptom returns, the same stage goes on.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Stage {
     since: Mark,
     until: Option<Mark>,
@@ -54,8 +59,10 @@ struct Stage {
 }
 
 /// The outages in the record that a problem covers. It covers several if a crash loop has long runs.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct CoveredOutages {
+    /// What an earlier replay saw of the same problem.
+    recorded: Option<LowestCapacity>,
     earlier: Option<LowestCapacity>,
     current: Option<LowestCapacity>,
     current_start: Index,
@@ -105,19 +112,7 @@ impl Episode {
     ) -> Option<Self> {
         let first = found.iter().min_by_key(|one| (one.problem.since.index, one.symptom.check()))?;
         let since = outage.map_or(first.problem.since, |outage| start_of(outage, first.problem.since));
-        let mut episode = Episode {
-            id: String::new(),
-            since,
-            stages: Vec::new(),
-            supply: None,
-            fewest_running: None,
-            outages: is_outage.then(CoveredOutages::default),
-            was_down: false,
-            targets: Rc::new(BTreeSet::from([target.clone()])),
-            example: Some(target.clone()),
-            first_subject: first.subject.clone(),
-            collected: None,
-        };
+        let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
         episode.update(found, since);
         episode.id = episode.open_problem()?.own_id();
         Some(episode)
@@ -180,7 +175,8 @@ impl Episode {
                 });
                 continue;
             };
-            let badness = |one: &Description| (one.problem.is_open_error(), one.extent);
+            let has_facts = |one: &Description| !matches!(one.symptom, Symptom::Older(_));
+            let badness = |one: &Description| (one.problem.is_open_error(), one.extent, has_facts(one));
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
             } else if !description.cause_scope.has_other_reason(&stage.worst.cause_scope) {
@@ -273,7 +269,7 @@ impl Episode {
         if self.was_error() {
             problem.severity = ProblemSeverity::Error;
         }
-        problem.links.is_in_past_tense = true;
+        problem.links.is_in_past_tense = !matches!(lead.worst.symptom, Symptom::Older(_));
         problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.ended(until));
         Some(problem)
@@ -311,6 +307,7 @@ impl Episode {
 
 impl CoveredOutages {
     fn lowest(&self) -> Option<LowestCapacity> {
-        self.earlier.into_iter().chain(self.current).reduce(LowestCapacity::and_then)
+        let own = self.earlier.into_iter().chain(self.current).reduce(LowestCapacity::and_then);
+        LowestCapacity::continued(self.recorded, own)
     }
 }

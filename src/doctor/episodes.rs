@@ -3,11 +3,14 @@
 //! All symptoms of a job's own allocations belong to one problem, and so does a deployment that fails meanwhile. The
 //! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
 
+mod adoption;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 
 use super::cause::{ActChange, ChangedObject};
 use super::checked_job::CheckedJob;
@@ -18,6 +21,7 @@ use super::results::{CheckResult, Description, OpenProblems, run_checks};
 use super::revisions::{ProblemRevision, Revisions};
 use super::targets::CheckTarget;
 use super::tracker::Tracker;
+use super::tracker::voters::WITHOUT_RESERVE;
 use super::view::{ClusterView, Occasion};
 use super::{Mark, Problem};
 use crate::fsm::table::RowKey;
@@ -26,27 +30,31 @@ use crate::health::supply::{Supply, SupplyMeasure};
 use crate::health::thresholds::UNRELATED_FAILURES;
 use crate::types::Index;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Episodes {
+    #[serde(with = "crate::acts::pairs")]
     open: BTreeMap<EpisodeKey, Episode>,
     /// The open episodes of each target that has any.
+    #[serde(with = "crate::acts::pairs")]
     of_target: HashMap<CheckTarget, Vec<EpisodeKey>>,
     /// The outages that ended a short time ago. Another crash can show that one of them had not ended after all.
+    #[serde(with = "crate::acts::pairs")]
     recent: HashMap<RowKey, EndedEpisode>,
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<CheckTarget>,
+    #[serde(skip)]
     resolved: Vec<Problem>,
     /// Only for a ledger.
     revisions: Option<Revisions>,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 struct EndedEpisode {
     episode: Episode,
     until: Mark,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct EpisodeKey {
     topic: ProblemTopic,
     object: RowKey,
@@ -226,9 +234,7 @@ impl Episodes {
     /// A problem that comes back with the same start had not ended after all.
     fn withdraw_ending(&mut self, episode: &Episode) {
         let later = self.resolved.partition_point(|old| old.closed() < Some(episode.since.index));
-        if let Some(position) = self.resolved.iter().skip(later).position(|old| old.id == episode.id) {
-            self.resolved.remove(later + position);
-        }
+        self.resolved.extract_if(later.., |old| episode.has_id(&old.id)).for_each(drop);
     }
 
     /// Whether an error stays open although its symptom is gone, because only garbage collection removed it.
@@ -250,6 +256,10 @@ impl Episodes {
                         && row.job_modify_index < collected
                         && (job.short_since().is_some() || is_down || key.has_role(CheckRole::Deployment))
                 })
+            }
+            CheckTarget::Servers => {
+                key.topic == ProblemTopic::Check(CheckId::VoterLost)
+                    && cluster.tracker.voters.count() <= WITHOUT_RESERVE
             }
             _ => false,
         }
@@ -291,13 +301,14 @@ impl Episodes {
         }
         let Some(episode) = self.open.remove(key) else { return };
         let Some(problem) = episode.ended_problem(now) else { return };
-        if key.topic == ProblemTopic::Outage {
-            self.recent.insert(key.object.clone(), EndedEpisode { episode, until: problem.until.unwrap_or(now) });
-        }
+        let until = problem.until.unwrap_or(now);
         if let Some(revisions) = &mut self.revisions {
             revisions.close(key, now.index, problem.clone());
         }
-        self.resolved.push(problem);
+        self.resolved.extend(episode.with_aliases(problem));
+        if key.topic == ProblemTopic::Outage {
+            self.recent.insert(key.object.clone(), EndedEpisode { episode, until });
+        }
     }
 
     /// Forgets the outages that no later failure can continue.
@@ -326,7 +337,9 @@ impl Episodes {
             outstanding.iter().for_each(|target| current.examine(target, cluster));
             return current.problems(cluster, &BTreeSet::new());
         }
-        let open = self.open.iter().filter_map(|(key, episode)| self.describe(key, episode, cluster));
+        let described =
+            |(key, episode): (_, &Episode)| Some(episode.with_aliases(self.describe(key, episode, cluster)?));
+        let open = self.open.iter().filter_map(described).flatten();
         let mut problems = Vec::from_iter(self.resolved.iter().cloned().chain(open).map(Problem::worded));
         problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
         problems

@@ -1,5 +1,7 @@
 //! The facts of a problem, and the sentences that are made from them. Ledgers store the facts.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
 use super::checks::Symptom;
@@ -82,6 +84,11 @@ impl Problem {
     /// The facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
     pub(super) fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
         self.links.facts.iter().flat_map(|facts| &facts.stages)
+    }
+
+    /// Returns the facts of the problem. Those of an older release's problem are made from its sentence.
+    pub(super) fn facts_or_older(&self) -> Option<Arc<ProblemFacts>> {
+        self.links.facts.clone().or_else(|| ProblemFacts::of_sentence(self).map(Arc::new))
     }
 
     /// Returns the two parts of `text`, if the problem has facts.

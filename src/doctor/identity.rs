@@ -3,8 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::cause::ActChange;
 use super::checks::CheckId;
 use super::{Problem, ProblemCause};
 use crate::health::capacity::LowestCapacity;
@@ -23,32 +25,36 @@ pub(crate) struct ProblemKey {
 }
 
 /// The topic of a problem while the doctor follows it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum ProblemTopic {
     Outage,
     Check(CheckId),
 }
 
 impl Problem {
-    pub(crate) fn topic(&self) -> &str {
-        let is_outage = match &self.links.facts {
+    /// Whether the problem is about a job's own allocations.
+    pub(super) fn is_outage(&self) -> bool {
+        match &self.links.facts {
             Some(facts) => facts.is_outage,
             None => {
                 self.evidence.jobs.is_empty()
                     && CheckId::named(&self.check).is_some_and(|check| check.info().role.is_about_allocations())
             }
-        };
-        if is_outage { OUTAGE } else { &self.check }
+        }
+    }
+
+    pub(crate) fn topic(&self) -> &str {
+        if self.is_outage() { OUTAGE } else { &self.check }
+    }
+
+    /// The namespace and the name under which the problem is listed.
+    pub(super) fn object_key(&self) -> JobKey {
+        JobKey::new(self.namespace.as_deref().unwrap_or_default(), &*self.object)
     }
 
     /// Whether the problem has, or has had, the symptom of this check.
     fn has_stage(&self, check: &str) -> bool {
         self.stage_facts().any(|stage| stage.symptom.check().name() == check)
-    }
-
-    /// Whether the other problem is about the same object, and has a symptom that is a stage of this one.
-    pub(crate) fn includes(&self, other: &Problem) -> bool {
-        (&self.object, &self.namespace) == (&other.object, &other.namespace) && self.has_stage(&other.check)
     }
 
     /// The checks that an older ledger can have for a problem with this topic.
@@ -78,24 +84,52 @@ impl Problem {
         short_hash(&[topic, &self.object_name(), &self.since.index.to_string()])
     }
 
-    /// Keeps the problem's ID and start, and takes all else from what a later replay says of it. That replay may not
-    /// see the cause, so the known one stays for as long as the symptom does.
-    pub(crate) fn continued(&self, later: &Problem) -> Problem {
-        let has_same_symptom = self.check == later.check || self.links.error == later.links.error;
+    /// Gives a wrong count, or a problem of an older ledger, the ID that is printed for it.
+    pub(crate) fn identified(mut self) -> Self {
+        if self.id.is_empty() {
+            self.id = self.own_id();
+        }
+        self
+    }
+
+    /// In a gap, a problem can have ended and come back for another reason. A restore brings back only what was before.
+    pub(crate) fn has_cause_after(&self, entry: Index) -> bool {
+        self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore())
+    }
+
+    /// Returns the cause of a problem that a later replay describes anew. That replay may not see the cause, so the
+    /// known one stays for as long as the symptom does.
+    pub(super) fn lasting_cause(&self, later: &Problem) -> Option<ProblemCause> {
+        let found = later.cause.clone().filter(|cause| !cause.is_restore() || cause.index <= self.since.index);
+        if self.check != later.check && self.links.error != later.links.error {
+            return found;
+        }
         // An older release did not check that its cause bears on the symptom, so any better answer replaces that.
-        let is_explained_anew = later.cause.is_some() || later.outside_log.is_some();
-        let is_outdated = |cause: &ProblemCause| {
-            cause.act.is_none() && later.links.facts.is_some() && (cause.version == Some(0) || is_explained_anew)
-        };
-        let known = self.cause.clone().filter(|cause| !is_outdated(cause));
-        let cause = match has_same_symptom {
-            true => known.or_else(|| later.cause.clone().filter(|cause| cause.index <= self.since.index)),
-            false => later.cause.clone(),
-        };
+        let has_better_answer =
+            found.as_ref().is_some_and(|cause| cause.act.is_some()) || later.links.external.is_some();
+        let is_outdated = |cause: &ProblemCause| cause.act.is_none() && has_better_answer;
+        let known = self.cause.clone().filter(|cause| !is_outdated(cause) && !cause.is_first_registration());
+        known.or(found.filter(|cause| cause.index <= self.since.index))
+    }
+
+    /// Keeps the problem's ID and start, and takes all else from what a later replay says of it.
+    pub(crate) fn continued(&self, later: &Problem) -> Problem {
+        let cause = self.lasting_cause(later);
         let outside_log = later.outside_log.filter(|_| cause.is_none());
         let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
         problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
         problem
+    }
+}
+
+impl ProblemCause {
+    /// Older releases blamed a job's first registration, which is no cause.
+    pub(super) fn is_first_registration(&self) -> bool {
+        self.act.is_none() && self.version == Some(0)
+    }
+
+    fn is_restore(&self) -> bool {
+        self.act.as_ref().is_some_and(|act| act.change == ActChange::Restored)
     }
 }
 
@@ -118,13 +152,12 @@ pub(super) fn assign_ids(problems: &mut Vec<Problem>) {
 /// Ledgers before schema 11 store the first failure of a crash loop as a problem of its own, which was never listed.
 fn drop_stored_preludes(problems: &mut Vec<Problem>) {
     let is_vague = |problem: &Problem| CheckId::named(&problem.check).is_some_and(|check| check.info().is_vague);
-    let job = |problem: &Problem| JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
     let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
     for problem in problems.iter().filter(|problem| !is_vague(problem)) {
-        starts.entry(job(problem)).or_default().insert(problem.since.index);
+        starts.entry(problem.object_key()).or_default().insert(problem.since.index);
     }
     problems.retain(|problem| {
-        let next = || starts.get(&job(problem))?.range(problem.since.index..).next();
+        let next = || starts.get(&problem.object_key())?.range(problem.since.index..).next();
         problem.links.facts.is_some()
             || !is_vague(problem)
             || problem.until.zip(next()).is_none_or(|(until, next)| *next > until.index)
@@ -160,7 +193,8 @@ mod tests {
 
     #[test]
     fn the_cause_in_an_older_ledger_stays_only_for_lack_of_a_better_one() {
-        let holder = json!({"index": 80, "time": null, "by": "ops", "accessor": null, "text": "", "basis": "proven"});
+        let holder = json!({"index": 80, "time": null, "by": "ops", "accessor": null, "text": "", "basis": "proven",
+            "act": {"object": {"kind": "cluster"}, "change": {"kind": "created"}}});
         assert_eq!(continued_cause(4, holder), Some(80));
         assert_eq!(continued_cause(4, Value::Null), Some(99));
         assert_eq!(continued_cause(0, Value::Null), None);

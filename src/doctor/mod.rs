@@ -3,7 +3,8 @@
 //! [`Doctor`] subscribes to a replay. It keeps the record of each job's health, and notes in `tracker/` what else the
 //! state forgets. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
 //! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
-//! problems. A [`DoctorReport`] groups the problems into `incidents/`.
+//! problems. A [`DoctorReport`] groups the problems into `incidents/`. `continuation.rs` lets a doctor go on where an
+//! earlier one stopped.
 
 mod attribution;
 mod cause;
@@ -11,6 +12,7 @@ mod causes;
 mod checked_job;
 mod checks;
 mod commands;
+mod continuation;
 mod diagnosis;
 mod episode;
 mod episodes;
@@ -23,6 +25,7 @@ mod links;
 mod manual;
 mod name_list;
 mod obstacles;
+mod older;
 mod places;
 mod problem;
 mod quiet;
@@ -60,6 +63,7 @@ use crate::types::{Index, JobKey, Term};
 pub use attribution::{AttributionWords, CauseAttribution};
 pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
 pub(crate) use checks::wrong_count;
+pub(crate) use continuation::RecordedProblems;
 use episodes::Episodes;
 pub(crate) use identity::ProblemKey;
 pub use incidents::Incident;
@@ -222,7 +226,7 @@ impl<'b> Doctor<'b> {
         self.episodes.revise(&ClusterView { occasion: Occasion::Entry, ..cluster }, &due);
     }
 
-    fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion) {
+    fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion, is_restored: bool) {
         let heard = self.tracker.health.now();
         let snapshot = self.snapshots.iter().find(|snapshot| snapshot.index == index);
         let taken = snapshot.and_then(clock::taken_at).map(|at| at.time);
@@ -236,7 +240,7 @@ impl<'b> Doctor<'b> {
         if let Some(snapshot) = snapshot {
             self.tracker.voters.load(snapshot);
         }
-        self.tracker.restored = (occasion == Occasion::Restore).then_some(self.now).or(self.tracker.restored);
+        self.tracker.restored = is_restored.then_some(self.now).or(self.tracker.restored);
         let mut due = targets::all(state, &self.tracker);
         due.extend(self.episodes.targets());
         if let Some(standings) = &self.standings {
@@ -285,18 +289,20 @@ impl Subscriber for Doctor<'_> {
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.reader.base(state, index, term);
         if !std::mem::replace(&mut self.has_base, true) {
-            self.examine_all(state, index, Occasion::Snapshot);
+            self.examine_all(state, index, Occasion::Snapshot, false);
         }
     }
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.reader.rebase(rebased);
-        self.examine_all(rebased.state, rebased.index, Occasion::Snapshot);
+        self.examine_all(rebased.state, rebased.index, Occasion::Snapshot, false);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
         self.reader.restore(restored);
-        self.examine_all(restored.state, restored.index, Occasion::Restore);
+        // A cluster without jobs is being rebuilt. Whatever is wrong in its backup was wrong before.
+        let occasion = if restored.before.jobs().next().is_none() { Occasion::Snapshot } else { Occasion::Restore };
+        self.examine_all(restored.state, restored.index, occasion, true);
         let brought_back = restored.state.nodes().filter(|node| restored.before.node(&node.id).is_none());
         self.tracker.restored_nodes = brought_back.map(|node| node.id.clone()).collect();
     }

@@ -2,6 +2,8 @@
 
 use std::sync::LazyLock;
 
+use serde::{Deserialize, Serialize};
+
 use super::causes::track_record::has_never_worked;
 use super::checked_job::CheckedJob;
 use super::checks::{CheckId, CheckRole, Symptom};
@@ -44,8 +46,9 @@ pub(super) struct CheckResult<'e> {
 }
 
 /// One symptom, and the problem that it would be on its own. That problem has no facts and no text.
-#[derive(Clone)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Description {
+    #[serde(serialize_with = "Problem::serialize_stored")]
     pub problem: Problem,
     /// `web`, `node birch`.
     pub subject: String,

@@ -18,17 +18,20 @@ pub(crate) struct ProblemRevision {
     pub problem: Problem,
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Revisions {
+    #[serde(skip)]
     list: Vec<ProblemRevision>,
     /// The last revision of each open episode.
-    latest: BTreeMap<EpisodeKey, Problem>,
+    #[serde(with = "crate::acts::pairs")]
+    latest: BTreeMap<EpisodeKey, ProblemRevision>,
     /// The episodes that were examined since the last revision.
     pub examined: BTreeSet<EpisodeKey>,
     /// The episodes that quote nodes which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
     is_scheduler_paused: bool,
     /// For each object, the episodes of other objects whose repairs depend on it.
+    #[serde(with = "crate::acts::pairs")]
     dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,
 }
 
@@ -49,10 +52,16 @@ impl Revisions {
     }
 
     pub fn note(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
-        if self.latest.get(key) != Some(&problem) {
-            self.list.push(ProblemRevision { at, problem: problem.clone() });
-            self.latest.insert(key.clone(), problem);
+        if self.latest.get(key).is_none_or(|latest| latest.problem != problem) {
+            let revision = ProblemRevision { at, problem };
+            self.list.push(revision.clone());
+            self.latest.insert(key.clone(), revision);
         }
+    }
+
+    /// Drops the revisions of a problem that turns out to have another ID, unless they have been taken already.
+    pub fn withdraw(&mut self, id: &str) {
+        self.list.retain(|revision| revision.problem.id != id);
     }
 
     pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {

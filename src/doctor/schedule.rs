@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::targets::CheckTarget;
@@ -17,13 +18,15 @@ const FEW: usize = 100;
 const STEPS_PER_CHANGE: usize = 8;
 const LONGEST_WAIT: SignedDuration = SignedDuration::from_secs(5);
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Schedule {
     /// What to examine again when the log's time has passed this time.
     rechecks: BTreeSet<(Timestamp, CheckTarget)>,
+    #[serde(with = "crate::acts::pairs")]
     postponed: BTreeMap<JobKey, Postponement>,
 }
 
+#[derive(Serialize, Deserialize)]
 struct Postponement {
     since: Mark,
     changes: usize,

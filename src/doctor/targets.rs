@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::ProblemObject;
 use super::tracker::Tracker;
 use crate::fsm::id::Id;
@@ -11,13 +13,13 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::types::JobKey;
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(super) enum CheckTarget {
     Scheduler,
     Node(Id),
     Job(JobKey),
     /// A row of one of the [`TABLES`].
-    Row(TableName, RowKey),
+    Row(#[serde(with = "table_name")] TableName, RowKey),
     /// By its accessor.
     Token(Arc<str>),
     Servers,
@@ -32,6 +34,23 @@ const TABLES: [TableName; 6] = [
     TableName::CsiVolumes,
     TableName::CsiPlugins,
 ];
+
+/// Stores one of the [`TABLES`] by its name.
+mod table_name {
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::{TABLES, TableName};
+
+    pub fn serialize<S: Serializer>(table: &TableName, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(table.name())
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TableName, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        TABLES.into_iter().find(|table| table.name() == name).ok_or_else(|| D::Error::custom("unknown table"))
+    }
+}
 
 impl CheckTarget {
     pub fn kind(&self) -> ProblemObject {

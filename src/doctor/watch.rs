@@ -1,7 +1,7 @@
 //! The diagnosis of a log that is being followed.
 //!
 //! A doctor forgets the problems that have ended, and a new replay begins later than the last one did. Either would
-//! give an open incident another ID, so the watch remembers what they lose.
+//! give an open incident another ID. So the watch remembers the ended problems, and has each new doctor adopt the open ones.
 //!
 //! Between entries, it examines what has become due on a copy of the open problems. The doctor itself moves only with
 //! entries, so a ledger does not depend on when its log was read.
@@ -11,8 +11,9 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use super::checks::wrong_count;
+use super::identity::assign_ids;
 use super::quiet::{QuietClock, QuietTime};
-use super::{Doctor, DoctorReport, Problem, incidents};
+use super::{Doctor, DoctorReport, Problem, ProblemKey, RecordedProblems, incidents};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
 use crate::health::thresholds::DECISION_MEMORY;
@@ -26,11 +27,12 @@ pub struct IncidentWatch {
     earlier: BTreeMap<String, Problem>,
     /// The open problems of the last report.
     open: Vec<Problem>,
-    /// Those that began before the base of this replay, until its first report.
-    inherited: Vec<Problem>,
-    /// The same, by the ID under which this replay knows them.
-    continued: HashMap<String, Problem>,
-    base: Index,
+    /// The open problems of the last replay, until the doctor of this one has adopted them.
+    recorded: Option<RecordedProblems>,
+    /// The wrong counts that were open when the last replay ended. An audit from a later snapshot lacks their starts.
+    wrong_counts: HashMap<ProblemKey, Problem>,
+    /// The entry of the last report.
+    reported: Index,
     clock: Option<QuietClock>,
 }
 
@@ -40,32 +42,42 @@ impl IncidentWatch {
             path,
             earlier: BTreeMap::new(),
             open: Vec::new(),
-            inherited: Vec::new(),
-            continued: HashMap::new(),
-            base: Index(0),
+            recorded: None,
+            wrong_counts: HashMap::new(),
+            reported: Index(0),
             clock: None,
         }
     }
 
+    /// Prepares for the doctor of a new replay.
     pub fn start_over(&mut self, cause: StartCause, replay: &Replay) {
-        let known = std::mem::take(&mut self.earlier).into_values().chain(self.open.drain(..)).collect();
-        self.base = replay.base.index();
-        self.inherit(if cause == StartCause::Replaced { Vec::new() } else { known });
+        let known_through = match cause {
+            StartCause::Replaced => Index(0),
+            StartCause::Overwritten(first) => self.reported.min(first.prev()),
+            _ => self.reported,
+        };
+        let mut open = self.recorded.take().map_or_else(|| std::mem::take(&mut self.open), |waiting| waiting.problems);
+        open.retain(|problem| problem.since.index <= known_through);
+        self.earlier.retain(|_, problem| problem.closed().is_some_and(|closed| closed <= known_through));
+        let (wrong_counts, problems): (Vec<_>, _) = open.into_iter().partition(|one| one.check == Problem::WRONG_COUNT);
+        self.wrong_counts = wrong_counts.into_iter().map(|problem| (problem.key(), problem)).collect();
+        let handed_over = known_through.max(replay.base.index());
+        self.recorded = Some(RecordedProblems { problems, known_through, handed_over });
     }
 
-    /// Takes what is known of the time before the replay, in place of what the watch remembers of it.
-    pub(crate) fn inherit(&mut self, mut known: Vec<Problem>) {
-        known.retain(|problem| problem.since.index <= self.base);
-        let had_ended = |problem: &Problem| problem.closed().is_some_and(|closed| closed <= self.base);
-        // Wrong counts, and the problems of an older ledger, have no ID yet.
-        known.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
-        let (ended, inherited): (Vec<_>, _) = known.into_iter().partition(had_ended);
-        (self.earlier, self.inherited) = (ended.into_iter().map(by_id).collect(), inherited);
-        self.continued.clear();
+    /// Takes the ended problems of a ledger, in place of all that the watch remembers of earlier replays.
+    pub(crate) fn inherit(&mut self, mut ended: Vec<Problem>) {
+        assign_ids(&mut ended);
+        self.earlier = ended.into_iter().map(by_id).collect();
+        self.recorded = None;
+        self.wrong_counts.clear();
     }
 
     /// Makes the doctor forget its resolved problems.
     pub fn diagnose(&mut self, doctor: &mut Doctor<'_>, faults: &[Fault], replay: &Replay) -> DoctorReport {
+        if let Some(recorded) = self.recorded.take().filter(|recorded| recorded.known_through > Index(0)) {
+            doctor.adopt(recorded, replay.state());
+        }
         let report = self.report(doctor, None, faults.iter().map(wrong_count::problem), replay);
         doctor.forget_resolved();
         report
@@ -92,8 +104,11 @@ impl IncidentWatch {
             problems.retain(|problem| !problem.open);
             problems.extend(doctor.problems_after(quiet.known, replay.state()));
         }
-        problems.extend(wrong_counts.map(|problem| Problem { id: problem.own_id(), ..problem }));
-        self.continue_inherited(&mut problems);
+        problems.extend(wrong_counts.map(|problem| match self.wrong_counts.get(&problem.key()) {
+            Some(known) if problem.since.or_earlier => known.continued(&problem),
+            _ => problem.identified(),
+        }));
+        self.reported = doctor.now().index;
         let ended;
         (self.open, ended) = problems.into_iter().partition(|problem| problem.open);
         self.earlier.extend(ended.into_iter().map(by_id));
@@ -109,24 +124,6 @@ impl IncidentWatch {
         let needed: HashSet<_> = needed.map(|problem| &problem.id).collect();
         self.earlier.retain(|id, _| needed.contains(id));
         report.suggesting_backups(&replay.evidence)
-    }
-
-    /// Gives each problem whose start this replay lacks the ID, start and cause that were known before.
-    fn continue_inherited(&mut self, problems: &mut [Problem]) {
-        // An older ledger can have several problems for one outage. The oldest of them goes on.
-        self.inherited.sort_by_key(|known| std::cmp::Reverse(known.since.index));
-        let mut inherited: HashMap<_, _> = self.inherited.drain(..).map(|known| (known.key(), known)).collect();
-        for problem in problems {
-            if !inherited.is_empty()
-                && (problem.since.index <= self.base || problem.since.or_earlier)
-                && let Some(known) = inherited.remove(&problem.key())
-            {
-                self.continued.insert(problem.id.clone(), known);
-            }
-            if let Some(known) = self.continued.get(&problem.id) {
-                *problem = known.continued(problem);
-            }
-        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! The last few acts on each job, node, variable, key and volume.
 
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use crate::acts::node_changes::NodeChange;
@@ -16,7 +17,7 @@ const PER_TARGET: usize = 10;
 /// Beyond this many targets, the half that was left alone longest is forgotten.
 const TARGETS: usize = 50_000;
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ActTarget {
     Job(JobKey),
     Deployment(Id),
@@ -32,7 +33,7 @@ pub enum ActTarget {
     NamedVolume(RowKey),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecentAct {
     pub at: Mark,
     pub by: Option<Sender>,
@@ -43,7 +44,7 @@ pub struct RecentAct {
 }
 
 /// What the entry says beside the act.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum ActReason {
     Message(String),
     PlansRejected,
@@ -69,8 +70,8 @@ impl RecentAct {
     }
 }
 
-#[derive(Default)]
-pub struct RecentActs(HashMap<ActTarget, Vec<RecentAct>>);
+#[derive(Default, Serialize, Deserialize)]
+pub struct RecentActs(#[serde(with = "crate::acts::pairs")] HashMap<ActTarget, Vec<RecentAct>>);
 
 impl RecentActs {
     /// Oldest first.

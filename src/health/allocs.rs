@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::counts::AllocPhase;
@@ -22,7 +23,7 @@ use crate::fsm::row::{Alloc, Origin, Source};
 use crate::fsm::state::State;
 use crate::types::{Index, JobKey};
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TrackedAlloc {
     pub name: Arc<str>,
     /// At index 0 until a plan or a snapshot shows it.
@@ -47,10 +48,11 @@ pub struct TrackedAlloc {
     status: Word,
     version: u64,
     /// For reports without a state.
-    job: Option<Origin>,
+    #[serde(skip)]
+    pub(super) job: Option<Origin>,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct HeldPort {
     pub number: i64,
     pub address: Box<str>,

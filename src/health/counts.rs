@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::allocs::TrackedAlloc;
@@ -18,7 +19,7 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
 use crate::types::Index;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllocPhase {
     Pending,
     /// Nomad calls it running, but one of its tasks has yet to start.
@@ -54,9 +55,10 @@ impl AllocPhase {
 }
 
 /// The allocations of one job, without those of a purged job of the same name.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct JobAllocs {
     pub groups: Vec<GroupTally>,
+    #[serde(with = "crate::acts::pairs")]
     slots: HashMap<SlotKey, Slot>,
     /// Those that a check may have something to say about. The others work, or were replaced.
     pub unsettled: HashSet<Id>,
@@ -91,7 +93,7 @@ pub struct JobAllocs {
     has_started: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct DeploymentFailure {
     pub deployment: Id,
     pub alloc: Id,
@@ -100,7 +102,7 @@ pub struct DeploymentFailure {
     pub facts: FailedTaskFacts,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct GroupTally {
     pub name: Arc<str>,
     pub count: PhaseCounts,
@@ -114,7 +116,7 @@ pub struct GroupTally {
     pub lacking: BTreeMap<Id, Mark>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PhaseCounts {
     pub pending: i64,
     /// As Nomad counts them, without those that were told to stop.
@@ -137,14 +139,14 @@ impl PhaseCounts {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Downtime {
     pub from: Mark,
     pub until: Option<Mark>,
 }
 
 /// The place that an allocation fills, and its replacement after it. Nomad does not always link the two.
-#[derive(Debug, PartialEq, Eq, Hash)]
+#[derive(Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 enum SlotKey {
     Name(Arc<str>),
     /// All allocations of a system job's group have one name.
@@ -154,7 +156,7 @@ enum SlotKey {
     },
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Slot {
     /// Oldest first.
     pub allocs: Vec<Id>,

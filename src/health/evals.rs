@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use serde::{Deserialize, Serialize};
+
 use super::HealthRecord;
 use super::Mark;
 use super::jobs::TrackedJob;
@@ -18,7 +20,7 @@ use crate::fsm::state::State;
 const FLOOD: usize = 50;
 
 /// Evaluations that the scheduler gave up, without a complete one after them.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct FailedEvals {
     pub since: Mark,
     pub latest: Id,
@@ -26,7 +28,7 @@ pub struct FailedEvals {
 }
 
 /// Evaluations that could not place everything, without a successful one between them.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Unplaced {
     pub since: Mark,
     pub last: Mark,
@@ -37,7 +39,7 @@ pub struct Unplaced {
     pub is_superseded: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct EvalRate {
     /// When those of the last minute were made, up to [`FLOOD`] of them.
     pub recent: VecDeque<Mark>,
@@ -46,7 +48,7 @@ pub struct EvalRate {
     pub flood: Option<Flood>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Flood {
     pub since: Mark,
     pub count: usize,

@@ -2,6 +2,8 @@
 
 use std::rc::Rc;
 
+use serde::{Deserialize, Serialize};
+
 use super::counts::JobAllocs;
 use super::evals::{EvalRate, FailedEvals, Unplaced};
 use super::needs::JobNeeds;
@@ -15,10 +17,11 @@ use crate::fsm::state::State;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TrackedJob {
     pub allocs: JobAllocs,
     /// Only for a service or a system job.
+    #[serde(skip)]
     pub needs: Option<Rc<JobNeeds>>,
     /// When the job got its current version.
     pub submitted: Mark,

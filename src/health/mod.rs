@@ -9,12 +9,13 @@
 //! - `runs.rs` says how the runs of batch jobs ended.
 //!
 //! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
-//! snapshot shows of the past.
+//! snapshot shows of the past. A ledger stores the record in its checkpoints, within the limits of `checkpoint.rs`.
 
 pub mod acts;
 pub mod allocs;
 mod backdating;
 pub mod capacity;
+mod checkpoint;
 pub mod constraints;
 pub mod counts;
 pub mod evals;
@@ -40,6 +41,8 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 
 pub use crate::acts::mark::Mark;
+use serde::{Deserialize, Serialize};
+
 use crate::entry::message::Message;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
@@ -56,13 +59,15 @@ use services::Providers;
 use stored::StoredValues;
 use thresholds::RECENT_CHANGE;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct HealthRecord {
     allocs: HashMap<Id, TrackedAlloc>,
+    #[serde(with = "crate::acts::pairs")]
     jobs: HashMap<JobKey, Box<TrackedJob>>,
     /// The system jobs that are not stopped.
     system_jobs: HashSet<JobKey>,
     /// The allocations of each job that were told to stop, and that their clients still call running.
+    #[serde(with = "crate::acts::pairs")]
     stopping: HashMap<JobKey, BTreeSet<Id>>,
     pub nodes: HashMap<Id, TrackedNode>,
     /// The nodes that were purged or collected a short time ago.
@@ -73,16 +78,22 @@ pub struct HealthRecord {
     pub traits: HashMap<Arc<str>, usize>,
     /// The last entry that changed how many nodes have a trait.
     pub traits_changed: Index,
+    #[serde(with = "crate::acts::pairs")]
     pub providers: Providers,
     pub acts: RecentActs,
     /// Every change of the state after this entry was seen.
     pub replayed_from: Mark,
+    #[serde(skip)]
     pub changes: HealthChanges,
     /// Gets each shortfall whenever it begins, deepens or ends.
+    #[serde(skip)]
     pub listener: Option<ShortfallQueue>,
+    #[serde(skip)]
     coverage: RecordCoverage,
     now: Mark,
+    #[serde(skip)]
     blank_alloc: TrackedAlloc,
+    #[serde(skip)]
     blank_job: TrackedJob,
 }
 
@@ -232,7 +243,7 @@ impl HealthRecord {
         let before = self.nodes.remove(id);
         let old = before.as_ref().map(|old| old.traits.clone()).unwrap_or_default();
         match before.filter(|_| node.is_none()) {
-            Some(tracked) => self.removed_nodes.insert(id.clone(), RemovedNode { tracked, at: self.now }),
+            Some(tracked) => self.removed_nodes.insert(id.clone(), RemovedNode::new(tracked, self.now)),
             None => self.removed_nodes.remove(id),
         };
         let new = node.as_ref().map(|node| &node.traits[..]).unwrap_or_default();

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize, Serializer};
+
 use super::Mark;
 use super::constraints::resolve;
 use super::resources::{NodeCapacity, ResourceAmounts};
@@ -13,6 +15,7 @@ use crate::entry::body::details::NodeDetails;
 use crate::fsm::row::Node;
 use crate::types::Index;
 
+#[derive(Serialize, Deserialize)]
 pub struct TrackedNode {
     pub name: String,
     pub datacenter: String,
@@ -22,8 +25,8 @@ pub struct TrackedNode {
     pub is_down: bool,
     pub is_ineligible: bool,
     pub capacity: ResourceAmounts,
-    /// By their names in constraints, such as `meta.rack`; sorted. Values can be secret.
-    properties: Vec<(Box<str>, Box<str>)>,
+    #[serde(default, skip_serializing_if = "NodeProperties::is_in_state")]
+    pub(super) properties: NodeProperties,
     /// What it can have in common with other nodes, such as `meta.rack = r7`. None is secret.
     pub traits: Vec<Arc<str>>,
     /// The last so many traits are versions.
@@ -42,11 +45,39 @@ pub struct TrackedNode {
     pub turns: Vec<NodeTurn>,
 }
 
+/// A node's properties by their names in constraints, such as `meta.rack`.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct NodeProperties {
+    /// The names are sorted. A value can be secret, and is then left out of a checkpoint.
+    #[serde(serialize_with = "serialize_without_secrets")]
+    values: Vec<(Box<str>, Box<str>)>,
+    is_node_removed: bool,
+}
+
+impl NodeProperties {
+    fn is_in_state(&self) -> bool {
+        !self.is_node_removed
+    }
+}
+
+fn serialize_without_secrets<S: Serializer>(values: &[(Box<str>, Box<str>)], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(values.iter().filter(|(name, value)| shown_meta(name, value).is_some()))
+}
+
+#[derive(Serialize, Deserialize)]
 pub struct RemovedNode {
     pub tracked: TrackedNode,
     pub at: Mark,
 }
 
+impl RemovedNode {
+    pub(super) fn new(mut tracked: TrackedNode, at: Mark) -> Self {
+        tracked.properties.is_node_removed = true;
+        RemovedNode { tracked, at }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
 pub struct NodeDriver {
     pub name: String,
     pub is_detected: bool,
@@ -87,7 +118,7 @@ impl TrackedNode {
             is_down: is_lost(node.status.as_str()),
             is_ineligible: node.eligibility == "ineligible",
             capacity: value.read::<NodeCapacity>().0,
-            properties,
+            properties: NodeProperties { values: properties, is_node_removed: false },
             traits,
             version_count,
             drivers,
@@ -101,8 +132,8 @@ impl TrackedNode {
     }
 
     pub fn property(&self, name: &str) -> Option<&str> {
-        let at = self.properties.binary_search_by(|(key, _)| (**key).cmp(name)).ok()?;
-        self.properties.get(at).map(|(_, value)| &**value)
+        let at = self.properties.values.binary_search_by(|(key, _)| (**key).cmp(name)).ok()?;
+        self.properties.values.get(at).map(|(_, value)| &**value)
     }
 
     /// The value of a text such as `${meta.rack}` on this node. Other text stands for itself.

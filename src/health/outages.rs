@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
 
 use super::capacity::{Capacity, LowestCapacity};
 use super::counts::AllocPhase;
@@ -18,7 +19,7 @@ use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
 use crate::types::JobKey;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Outage {
     pub since: Mark,
     /// True if the outage began because a working allocation was lost, rather than because the job asked for more.
@@ -33,7 +34,7 @@ pub struct Outage {
 }
 
 /// Everything that the job wants has worked since `at`.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Recovery {
     pub at: Mark,
     /// The outage is over when this much time has passed since `at` without another loss.
@@ -41,7 +42,7 @@ pub struct Recovery {
 }
 
 /// An unbroken time in which too few allocations worked.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Shortfall {
     pub from: Mark,
     /// `None` while it lasts.
@@ -54,14 +55,14 @@ pub struct Shortfall {
     pub loss: Option<Loss>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Loss {
     pub kind: LossKind,
     /// The node for a drain or a lost node, and otherwise the allocation.
     pub object: Id,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LossKind {
     Drain,
     /// Somebody stopped the allocation.

@@ -16,7 +16,7 @@ pub enum Resource {
 }
 
 /// Memory and disk are in MB, and CPU is in MHz.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct ResourceAmounts {
     memory: i64,
     cpu: i64,

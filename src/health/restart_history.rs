@@ -21,24 +21,24 @@ pub struct RestartTrigger {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     trouble: Option<Trouble>,
     /// The failure continues a crash loop.
-    #[serde(skip)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_repeated_failure: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CompletedRestart {
     pub trigger: RestartTrigger,
     pub started: Mark,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RestartHistory {
     pub last: CompletedRestart,
     pub unrequested: Option<UnrequestedRestarts>,
 }
 
 /// The latest series of restarts that nobody asked for.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UnrequestedRestarts {
     pub series: EventSeries,
     pub last: RestartTrigger,
@@ -50,7 +50,7 @@ pub struct UnrequestedRestarts {
 }
 
 /// The sum of several series of restarts that overlap, in the tasks and allocations of one job.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct RestartTally {
     pub count: usize,
     pub first: Mark,

@@ -1,11 +1,13 @@
 //! When a job's deployments last came closer to their end, and how often they were rolled back.
 
+use serde::{Deserialize, Serialize};
+
 use super::Mark;
 use super::series::EventSeries;
 use super::thresholds::ROLLBACKS;
 use crate::fsm::row::{Deployment, DeploymentGroup};
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Rollout {
     /// When the newest deployment began, or was resumed.
     pub started: Mark,
@@ -17,7 +19,7 @@ pub struct Rollout {
     pub rollbacks: Option<Box<Rollbacks>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Rollbacks {
     pub series: EventSeries,
     /// The last version that failed and was rolled back.

@@ -1,5 +1,7 @@
 //! How the runs of batch jobs ended, and what the runs of a periodic or parameterized job have shown.
 
+use std::sync::Arc;
+
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +51,7 @@ pub enum KillReason {
 }
 
 /// The children of a job that did not succeed.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct FailedRuns {
     pub since: Mark,
     pub first_launch: Index,
@@ -57,7 +59,7 @@ pub struct FailedRuns {
     pub last: ChildRun,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChildRun {
     pub child: JobKey,
     pub launch: Index,
@@ -66,7 +68,7 @@ pub struct ChildRun {
 }
 
 /// What the runs of a periodic or parameterized job have shown.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ParentRuns {
     /// The newest children, if none of them succeeded.
     pub failing: Option<FailedRuns>,
@@ -245,6 +247,28 @@ impl HealthRecord {
                 }
             }
             None => runs.failing = Some(FailedRuns { since: run.end.at, first_launch: launch, count: 1, last: run }),
+        }
+    }
+
+    /// Adds the failed runs that an earlier replay had counted by the entry `known_through`, unless one has succeeded since.
+    pub fn recall_failed_runs(&mut self, parent: &JobKey, recorded: FailedRuns, known_through: Index, state: &State) {
+        if state.job(parent).is_none_or(|job| job.indexes.create > known_through) {
+            return;
+        }
+        let has_ended_since = |child: &&Arc<Job>| {
+            self.run_end(child, state)
+                .is_some_and(|end| end.at.index > known_through && child.key != recorded.last.child)
+        };
+        let later = state.children(parent).filter(has_ended_since).count();
+        let runs = self.job_mut(parent).runs.get_or_insert_default();
+        match &mut runs.failing {
+            _ if runs.last_success > recorded.since.index => {}
+            Some(own) => {
+                own.since = recorded.since;
+                own.first_launch = own.first_launch.min(recorded.first_launch);
+                own.count = own.count.max(recorded.count + later);
+            }
+            None => runs.failing = Some(recorded),
         }
     }
 

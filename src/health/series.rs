@@ -1,11 +1,12 @@
 //! Events of one kind that follow each other closely, such as restarts, rollbacks or elections.
 
 use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::thresholds::SeriesLimits;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct EventSeries {
     pub first: Mark,
     pub last: Mark,

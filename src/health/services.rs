@@ -1,5 +1,7 @@
 //! Which jobs provide each service.
 
+use serde::{Deserialize, Serialize};
+
 use super::HealthRecord;
 use super::Mark;
 use super::needs::JobNeeds;
@@ -10,7 +12,7 @@ use crate::types::JobKey;
 /// The jobs that provide each service, by its namespace and name.
 pub type Providers = foldhash::HashMap<RowKey, Vec<Provider>>;
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Provider {
     pub job: JobKey,
     pub group: String,

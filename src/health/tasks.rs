@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
@@ -17,7 +18,7 @@ use crate::entry::body::task_events::TaskState;
 use crate::rows::Row;
 use crate::types::Index;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct TrackedTask {
     pub name: Box<str>,
     /// In this allocation, for any reason.
@@ -49,20 +50,20 @@ pub struct TrackedTask {
     reloaded: Option<Box<Mark>>,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Signal {
     reported: Mark,
     /// By the client's clock.
     sent: i64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TemplateWait {
     pub since: Mark,
     pub message: ClientMessage,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct TaskRun {
     pub started: Mark,
     /// The entry that placed its allocation.
@@ -85,7 +86,7 @@ impl TaskRun {
 }
 
 /// Failures of a task without a steady run between them.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FailureRun {
     pub first: Mark,
     pub count: usize,
@@ -175,6 +176,21 @@ impl TrackedTask {
             self.run.take_if(|run| run.failure.is_at_start() && self.running_since.is_none());
         }
         has_run
+    }
+
+    /// Gives each message the form without the secrets of the job.
+    pub(super) fn redact_messages(&mut self, job: impl Fn() -> Option<Rc<Row>>) {
+        let step = if let Some(TaskWait::Step(message)) = &mut self.pending { Some(message) } else { None };
+        let template = self.waiting.as_mut().map(|wait| &mut wait.message);
+        for message in [step, template, self.killed.as_mut(), self.unhealthy.as_mut()].into_iter().flatten() {
+            message.redact(|message| Some(message.without_secrets_of(&*job()?)));
+        }
+        // The failure can be that of an earlier version of the job, whose secrets its trouble already hides.
+        if let Some(FailureRun { failure, trouble, .. }) = self.run.as_deref_mut()
+            && let TaskFailure::Killed(message) | TaskFailure::Start { message, .. } = failure
+        {
+            message.redact(|_| trouble.message().map(str::to_owned));
+        }
     }
 
     pub fn frequent_restarts(&self) -> Option<&UnrequestedRestarts> {

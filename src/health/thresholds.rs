@@ -2,6 +2,8 @@
 
 use jiff::SignedDuration;
 
+use serde::{Deserialize, Serialize};
+
 const fn seconds(count: i64) -> SignedDuration {
     SignedDuration::from_secs(count)
 }
@@ -84,7 +86,7 @@ pub const ROLLOUT_PAUSE: SignedDuration = minutes(10);
 pub const SUDDEN_LOSS: SignedDuration = minutes(10);
 
 /// When events of one kind form a series, and when that series is over.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct SeriesLimits {
     /// Events that are further apart than this do not belong to one series.
     pub longest_gap: SignedDuration,

@@ -92,12 +92,13 @@ const REMOVE: &[&str] = &[
     "DELETE FROM fault WHERE lasts = 0 AND until_idx <= ?1",
     "DELETE FROM finding WHERE idx <= ?1 AND NOT lasts AND coalesce(until_idx, idx) <= ?1",
     "DELETE FROM problem WHERE until_idx <= ?1",
+    "DELETE FROM checkpoint WHERE idx < ?1",
     "DELETE FROM entry_time WHERE idx <= ?1",
     "DELETE FROM event_link WHERE idx <= ?1",
     "DELETE FROM event_revision WHERE until_idx <= ?1",
     // A problem that lasts keeps the wording that it had at the start.
     "DELETE FROM problem_revision AS old WHERE last_idx <= ?1 AND (
-         NOT EXISTS (SELECT 1 FROM problem WHERE object = old.object AND check_name = old.check_name)
+         NOT EXISTS (SELECT 1 FROM problem WHERE object = old.object AND old.check_name IN (check_name, 'outage'))
          OR EXISTS (SELECT 1 FROM problem_revision WHERE object = old.object AND check_name = old.check_name
                        AND namespace IS old.namespace AND idx > old.idx AND idx <= ?1))",
     "DELETE FROM undone_entry WHERE undone IN (SELECT id FROM undone WHERE after_idx < ?1)",

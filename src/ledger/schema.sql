@@ -308,6 +308,14 @@ CREATE TABLE problem_revision (
 CREATE INDEX problem_revision_by_end ON problem_revision (last_idx);
 CREATE INDEX problem_revision_by_object ON problem_revision (object, check_name, idx);
 
+-- All that the doctor remembered after an entry, so that the next run goes on as if this one had never stopped. Only the
+-- last few are kept. Without one, the next run continues from the table problem.
+CREATE TABLE checkpoint (
+    idx INTEGER PRIMARY KEY,
+    raftscope TEXT NOT NULL, -- the release that wrote it; other releases ignore it
+    doctor BLOB NOT NULL     -- JSON without secrets, compressed with zstd; its form is not stable
+);
+
 -- A run of entries that the cluster may have committed, and whose indexes it has since used again. All other tables and
 -- views have the current history only.
 CREATE TABLE undone (

@@ -4,6 +4,7 @@
 //! recorder if a ledger was requested. `subscribers` connects an audit and a recorder for callers that run the replay
 //! themselves.
 
+mod pacing;
 mod recorder;
 
 use std::path::Path;

@@ -2,11 +2,16 @@
 //!
 //! The history and the doctor collect what they find. Every few thousand entries, the recorder hands that over to the
 //! writer, inside the open transaction. So memory does not grow with the log, and a killed run still changes nothing.
+//!
+//! The replay begins at a snapshot, mostly before the ledger's end. On its way, the doctor takes over the memory in the
+//! ledger's checkpoint, and then adopts any open problem that it still does not know.
 
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Instant;
 
+use super::pacing::CheckpointPacing;
 use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
@@ -45,6 +50,12 @@ pub struct Recorder<'b> {
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
     /// The doctor's problems at the last commit, until a diagnosis takes them.
     committed: Option<Vec<Problem>>,
+    /// The entry of the checkpoint that the doctor is to resume from.
+    checkpoint: Option<Index>,
+    pacing: CheckpointPacing,
+    /// The doctor has adopted the ledger's open problems.
+    has_adopted: bool,
+    /// A watch has inherited the ledger's ended problems since then.
     has_diagnosed: bool,
     entries_per_handover: usize,
     entries_since_handover: usize,
@@ -76,6 +87,7 @@ impl<'b> Recorder<'b> {
         doctor.keep_revisions();
         doctor.share_shortfalls(history.share_shortfalls());
         let (wrong_counts, count_revisions, committed) = Default::default();
+        let checkpoint = writer.newest_checkpoint_in(replay)?;
         Ok(Recorder {
             writer,
             history,
@@ -83,6 +95,9 @@ impl<'b> Recorder<'b> {
             wrong_counts,
             count_revisions,
             committed,
+            checkpoint,
+            pacing: CheckpointPacing::default(),
+            has_adopted: false,
             has_diagnosed: false,
             entries_per_handover: ENTRIES_PER_HANDOVER,
             entries_since_handover: 0,
@@ -111,6 +126,32 @@ impl<'b> Recorder<'b> {
     /// The doctor comes before the history, which takes its shortfalls from the doctor's record of health.
     fn subscribers(&mut self) -> [&mut dyn Subscriber; 3] {
         [&mut self.writer, &mut self.doctor, &mut self.history]
+    }
+
+    /// Lets the doctor go on from what the ledger knows, if the replay has come to that point.
+    fn continue_from_ledger(&mut self, state: &State) {
+        let now = self.doctor.now().index;
+        if let Some(checkpoint) =
+            self.checkpoint.take_if(|at| *at == now).and_then(|at| self.writer.read_checkpoint(at))
+        {
+            // If the checkpoint cannot be parsed, adopting the problems still keeps their IDs and starts.
+            let _ = self.doctor.resume(&checkpoint);
+        }
+        if !self.has_adopted
+            && let Some(recorded) = self.writer.problems_to_adopt()
+        {
+            self.doctor.adopt(recorded, state);
+            (self.has_adopted, self.has_diagnosed) = (true, false);
+        }
+    }
+
+    /// Saves the doctor's memory with the next commit. The problems of the same entry must have been written.
+    fn write_checkpoint(&mut self, state: &State) {
+        let (now, began) = (self.doctor.now().index, Instant::now());
+        if !self.pacing.has_saved(now) && self.writer.accepts_checkpoint(now) {
+            self.writer.write_checkpoint(self.doctor.checkpoint(state));
+            self.pacing.note_saved(now, began);
+        }
     }
 
     /// Counts an entry. True if it is time for a handover.
@@ -187,6 +228,9 @@ impl<'b> Recorder<'b> {
         }
         problems.extend_from_slice(&self.wrong_counts);
         self.writer.write_problems(problems);
+        if self.pacing.is_due() {
+            self.write_checkpoint(state);
+        }
         Ok(self.writer.commit(state, notes)?)
     }
 
@@ -194,7 +238,7 @@ impl<'b> Recorder<'b> {
     #[doc(hidden)]
     pub fn diagnose(&mut self, watch: &mut IncidentWatch, replay: &Replay) -> Result<DoctorReport, Error> {
         if !std::mem::replace(&mut self.has_diagnosed, true) {
-            watch.inherit(self.writer.problems_before_base()?);
+            watch.inherit(self.writer.ended_problems()?);
         }
         Ok(watch.report(&self.doctor, self.committed.take(), self.wrong_counts.iter().cloned(), replay))
     }
@@ -213,6 +257,16 @@ impl<'b> Recorder<'b> {
     pub fn finish(mut self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
         let problems = self.take_problems(state);
         self.commit_with(problems, state, Some(audited), Index(0), notes)?;
+        self.into_ledger()
+    }
+
+    /// Ends a run that has followed a log, with a checkpoint if everything up to `state` is committed.
+    #[doc(hidden)]
+    pub fn stop(mut self, state: &State) -> Result<Ledger, Error> {
+        if self.writer.is_committed() {
+            self.write_checkpoint(state);
+            self.writer.commit(state, ())?;
+        }
         self.into_ledger()
     }
 
@@ -236,10 +290,12 @@ impl Subscriber for Recorder<'_> {
 
     fn base(&mut self, state: &State, index: Index, term: Term) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.base(state, index, term));
+        self.continue_from_ledger(state);
     }
 
     fn entry(&mut self, entry: Replayed<'_>) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.entry(entry));
+        self.continue_from_ledger(entry.state);
         if self.is_handover_due() {
             self.hand_over();
             if entry.record.index.0.abs_diff(self.last_entry.0) > UNSETTLED_ENTRIES {
@@ -250,10 +306,12 @@ impl Subscriber for Recorder<'_> {
 
     fn rebase(&mut self, rebased: Rebased<'_>) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.rebase(rebased));
+        self.continue_from_ledger(rebased.state);
     }
 
     fn restore(&mut self, restored: Rebased<'_>) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.restore(restored));
+        self.continue_from_ledger(restored.state);
     }
 
     fn damage(&mut self, damage: &Damage) {
@@ -262,6 +320,7 @@ impl Subscriber for Recorder<'_> {
 
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.refreshed(evidence));
+        self.pacing.note_snapshots(evidence);
     }
 
     fn is_done(&self) -> bool {

@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 
 use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
 
 use crate::acts::Mark;
 use crate::types::Index;
@@ -24,6 +25,7 @@ const LONGEST_BURST: SignedDuration = SignedDuration::from_mins(10);
 /// A pause of this length ends a stream.
 const STREAM_PAUSE: SignedDuration = SignedDuration::from_mins(10);
 
+#[derive(Serialize, Deserialize)]
 pub(super) struct DispatchStream {
     window: VecDeque<Mark>,
     /// The number of dispatches at the end of the window that are part of no burst.
@@ -32,7 +34,7 @@ pub(super) struct DispatchStream {
     burst: Option<DispatchCount>,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 struct DispatchCount {
     since: Mark,
     count: usize,

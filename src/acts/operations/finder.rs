@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use foldhash::HashMap;
 use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
 
 use super::dispatches::{BurstProgress, DispatchStream};
 use super::series::{ActSeries, WaitingAct};
@@ -27,20 +28,20 @@ const DRAINS_AFTER_REPLACEMENT: SignedDuration = SignedDuration::from_mins(10);
 /// The finder keeps the names of this many objects of each operation.
 const NAMED_OBJECTS: usize = 5;
 
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct SeriesKey {
     sender: Option<OperationSender>,
     pattern: StepPattern,
 }
 
-#[derive(PartialEq, Eq, Hash)]
+#[derive(PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct StreamKey {
     sender: Option<OperationSender>,
     parent: JobKey,
 }
 
 /// Finds operations in acts, which it must be given in the order of the log.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct OperationFinder {
     /// The operations by their IDs.
     operations: BTreeMap<Index, Operation>,
@@ -48,7 +49,9 @@ pub(crate) struct OperationFinder {
     members: HashMap<Index, Index>,
     /// The names of the first jobs or nodes of each operation.
     names: HashMap<Index, Vec<String>>,
+    #[serde(with = "crate::acts::pairs")]
     series: HashMap<SeriesKey, ActSeries>,
+    #[serde(with = "crate::acts::pairs")]
     streams: HashMap<StreamKey, DispatchStream>,
     /// When the latest of the first nodes of each new pool joined.
     new_pools: HashMap<String, Mark>,

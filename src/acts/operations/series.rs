@@ -2,6 +2,7 @@
 
 use foldhash::HashSet;
 use jiff::SignedDuration;
+use serde::{Deserialize, Serialize};
 
 use super::steps::{StepObject, StepPattern};
 use super::{LONGEST_OPERATION, OperationKind, SharedChange};
@@ -44,6 +45,7 @@ impl StepPattern {
 }
 
 /// An act that is not part of an operation yet.
+#[derive(Serialize, Deserialize)]
 pub(super) struct WaitingAct {
     pub at: Mark,
     pub object: StepObject,
@@ -52,6 +54,7 @@ pub(super) struct WaitingAct {
     pub is_counted: bool,
 }
 
+#[derive(Serialize, Deserialize)]
 pub(super) struct ActSeries {
     began: Mark,
     pub last: Mark,

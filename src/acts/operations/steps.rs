@@ -1,5 +1,7 @@
 //! What an act could have in common with other acts of an operation.
 
+use serde::{Deserialize, Serialize};
+
 use super::{OperationKind, SharedChange, StopMethod};
 use crate::acts::hidden_values::HiddenSetting;
 use crate::acts::job_changes::{JobChange, JobField, MapKeyChange};
@@ -9,7 +11,7 @@ use crate::fsm::id::Id;
 use crate::types::{Index, JobKey};
 
 /// Acts of one sender can form an operation if they have the same pattern.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum StepPattern {
     JobChange(SharedChange),
     /// The entry that first set the value identifies it.
@@ -28,7 +30,7 @@ pub(super) enum StepPattern {
     Stop,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(super) enum StepObject {
     Job(JobKey),
     Node(Id),

@@ -64,7 +64,7 @@ impl AuditCommand {
                 reported = found;
                 audit.forget_settled(replay.state());
             }
-            ledger = recorder.map(Recorder::into_ledger).transpose()?;
+            ledger = recorder.map(|recorder| recorder.stop(replay.state())).transpose()?;
             // The files can be gone if the replay starts over; the next one then brings the summary.
             summary = Some(self.report_so_far(&audit, audit.so_far(replay.state()), &mut replay));
         }

@@ -57,6 +57,7 @@ use super::diagnosis::{Diagnosis, LazyDiagnosis, found};
 use super::failures::FailureScope;
 use super::links::SharedError;
 use super::name_list::NameList;
+use super::older::OlderSymptom;
 use super::tracker::tokens::TrackedToken;
 use super::view::{CheckedNode, CheckedObject, ClusterView};
 use super::{Mark, ProblemObject, causes};
@@ -130,7 +131,8 @@ fn run<'e, C: Check>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) ->
 /// Declares [`CheckId`] and [`Symptom`], each with one variant for each check.
 macro_rules! checks {
     ($($module:ident::$check:ident,)*) => {
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+        #[serde(rename_all = "snake_case")]
         pub(super) enum CheckId {
             $($check,)*
         }
@@ -140,6 +142,7 @@ macro_rules! checks {
         #[serde(rename_all = "snake_case")]
         pub(super) enum Symptom {
             $($check($module::$check),)*
+            Older(OlderSymptom),
         }
 
         $(impl From<$module::$check> for Symptom {
@@ -168,18 +171,21 @@ macro_rules! checks {
             pub fn check(&self) -> CheckId {
                 match self {
                     $(Symptom::$check(_) => CheckId::$check,)*
+                    Symptom::Older(older) => older.check,
                 }
             }
 
             pub fn words(&self, tense: Tense) -> String {
                 match self {
                     $(Symptom::$check(facts) => facts.words(tense),)*
+                    Symptom::Older(older) => older.words.clone(),
                 }
             }
 
             pub fn scope(&self) -> Option<&FailureScope> {
                 match self {
                     $(Symptom::$check(facts) => facts.scope(),)*
+                    Symptom::Older(_) => None,
                 }
             }
         }

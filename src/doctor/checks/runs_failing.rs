@@ -5,9 +5,9 @@ use crate::health::runs::RunOutcome;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {
-    count: usize,
+    pub count: usize,
     /// How the last of these runs ended.
-    outcome: RunOutcome,
+    pub outcome: RunOutcome,
 }
 
 impl Check for RunsFailing {

@@ -1,9 +1,7 @@
 //! A voter has left the raft configuration, and those that remain can tolerate fewer failures.
 
 use super::*;
-
-/// With this many voters or fewer, the loss of one more stops the cluster.
-const WITHOUT_RESERVE: usize = 2;
+use crate::doctor::tracker::voters::WITHOUT_RESERVE;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VoterLost {

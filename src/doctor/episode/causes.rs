@@ -15,7 +15,7 @@ impl Episode {
         self.stages.iter().filter_map(|stage| stage.shown().problem.cause.as_ref())
     }
 
-    fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
+    pub(super) fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
         self.stages.iter_mut().flat_map(|stage| [&mut stage.latest.problem.cause, &mut stage.worst.problem.cause])
     }
 

@@ -42,15 +42,21 @@ pub(super) struct IncidentMember<'p> {
 ///   allocation that kept working beside the new one, but it fails as the other 29 do.
 /// - That problem began to have the same error while an act outside the jobs had that effect, and it has no suspect or
 ///   lacks the same resource. If a burst of runs has filled a pool, it has filled it for every job.
-pub(super) fn of(problems: &[Problem]) -> Vec<IncidentMember<'_>> {
+pub(super) fn of<'p>(problems: &'p [Problem]) -> Vec<IncidentMember<'p>> {
     let operations = KnownOperations::of(problems);
+    // An older ledger knows only the entry of a cause. After an upgrade, other problems know the same act in full.
+    let causes = problems.iter().filter_map(|problem| problem.cause.as_ref());
+    let acts = HashMap::from_iter(causes.filter(|cause| cause.act.is_some()).map(|cause| (cause.index, cause)));
+    let in_full =
+        |cause: &'p ProblemCause| acts.get(&cause.index).filter(|_| cause.act.is_none()).map_or(cause, |act| *act);
     let mut keys = HashMap::default();
     let mut members = Vec::with_capacity(problems.len());
     for (position, problem) in problems.iter().enumerate() {
-        let operation = problem.cause.as_ref().and_then(|cause| operations.with_act(cause));
+        let own = problem.cause.as_ref().map(in_full);
+        let operation = own.and_then(|cause| operations.with_act(cause));
         let identity = match operation {
             Some(operation) => Some(CauseIdentity::Operation(operation.id())),
-            None => problem.cause.as_ref().map(ProblemCause::identity),
+            None => own.map(ProblemCause::identity),
         };
         let next_key = CauseKey(keys.len());
         let cause = identity.map(|identity| *keys.entry(identity).or_insert(next_key));

@@ -2,11 +2,13 @@
 
 use std::collections::VecDeque;
 
+use serde::{Deserialize, Serialize};
+
 use crate::doctor::Mark;
 use crate::health::thresholds::RECENT_ELECTIONS;
 
 /// The elections of the last hour.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct RecentElections(VecDeque<Mark>);
 
 impl RecentElections {

@@ -4,6 +4,7 @@
 
 pub mod elections;
 mod policies;
+mod recall;
 pub mod scheduler;
 pub mod stops;
 pub mod storage;
@@ -11,6 +12,7 @@ pub mod tokens;
 pub mod voters;
 
 use foldhash::HashSet;
+use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use super::targets::CheckTarget;
@@ -39,7 +41,7 @@ use storage::TrackedStorage;
 use tokens::TrackedTokens;
 use voters::TrackedVoters;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct Tracker {
     pub health: HealthRecord,
     pub operations: OperationFinder,
@@ -58,6 +60,7 @@ pub(super) struct Tracker {
     /// The nodes that the cluster did not have before that restore.
     pub restored_nodes: HashSet<Id>,
     /// What the current entry affects, apart from the owners of its rows.
+    #[serde(skip)]
     pub touched: Vec<CheckTarget>,
 }
 

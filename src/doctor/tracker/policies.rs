@@ -3,6 +3,8 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::Tracker;
 use crate::acts::senders::Sender;
 use crate::doctor::Mark;
@@ -16,10 +18,11 @@ use crate::types::JobKey;
 /// Beyond this many, the oldest are forgotten.
 const KEPT: usize = 1000;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedPolicies(VecDeque<WithdrawnPolicy>);
 
 /// A policy through which a workload no longer has what it had.
+#[derive(Serialize, Deserialize)]
 pub struct WithdrawnPolicy {
     pub name: String,
     pub at: Mark,

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use crate::acts::senders::Sender;
 use crate::doctor::Mark;
 use crate::entry::body::details::SchedulerDetails;
@@ -11,7 +13,7 @@ use crate::fsm::table::{TableName, global};
 use crate::health::stored::StoredValues;
 use crate::replay::net::Net;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedScheduler {
     pub paused: Option<SwitchedOn>,
     pub rejecting: Option<SwitchedOn>,
@@ -20,6 +22,7 @@ pub struct TrackedScheduler {
 }
 
 /// The first known configuration that has the switch on. If `at` is inexact, the one before it may have had it too.
+#[derive(Serialize, Deserialize)]
 pub struct SwitchedOn {
     pub at: Mark,
     pub by: Option<Sender>,

@@ -1,6 +1,7 @@
 //! The services and system jobs that were working when somebody stopped them, purged them or scaled them to 0.
 
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 
 use super::Tracker;
 use crate::acts::job_changes::JobChange;
@@ -19,10 +20,12 @@ use crate::types::{Index, JobKey};
 /// A burst must leave this many working services stopped at once.
 const FEWEST_IN_BURST: usize = 3;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStops {
+    #[serde(with = "crate::acts::pairs")]
     jobs: HashMap<JobKey, ServiceStop>,
     /// The stops in entries without a state. The next snapshot can show that their jobs were working.
+    #[serde(with = "crate::acts::pairs")]
     unjudged: HashMap<JobKey, ServiceStop>,
     /// The last entry that had a state.
     replayed: Index,
@@ -30,6 +33,7 @@ pub struct TrackedStops {
     just_stopped: Option<JobKey>,
 }
 
+#[derive(Serialize, Deserialize)]
 pub struct ServiceStop {
     pub at: Mark,
     pub by: Option<Sender>,

@@ -19,14 +19,17 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::types::{Index, JobKey};
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStorage {
+    #[serde(with = "crate::acts::pairs")]
     claims: HashMap<RowKey, BTreeMap<Id, TrackedClaim>>,
     volumes_of: HashMap<Id, BTreeSet<RowKey>>,
+    #[serde(with = "crate::acts::pairs")]
     pub unhealthy_plugins: HashMap<RowKey, Mark>,
 }
 
 /// The holder's job and node are unknown if it was deleted before the evidence begins.
+#[derive(Serialize, Deserialize)]
 pub struct TrackedClaim {
     pub taken: Mark,
     pub job: Option<JobKey>,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
 
 use super::Tracker;
 use crate::doctor::Mark;
@@ -15,15 +16,17 @@ use crate::health::stored::StoredValues;
 use crate::health::thresholds::EXPIRED_TOKEN_MEMORY;
 use crate::types::Index;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedTokens {
     /// By accessor.
     tokens: HashMap<Arc<str>, TrackedToken>,
     /// The accessors of those that were used, by name and by what they changed last.
     by_name: HashMap<String, Arc<str>>,
+    #[serde(with = "crate::acts::pairs")]
     by_target: HashMap<ActTarget, Arc<str>>,
 }
 
+#[derive(Serialize, Deserialize)]
 pub struct TrackedToken {
     pub name: String,
     /// Only its time counts.
@@ -33,7 +36,7 @@ pub struct TrackedToken {
     pub is_replaced: bool,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 pub struct TokenUses {
     pub first: Mark,
     pub last: Mark,

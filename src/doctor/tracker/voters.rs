@@ -2,13 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::doctor::Mark;
 use crate::evidence::configuration::{self, Server};
 use crate::evidence::snapshot::SnapshotInfo;
 use crate::evidence::{LogType, Record};
 use crate::types::Index;
 
-#[derive(Default)]
+/// With this many voters or fewer, the loss of one more stops the cluster.
+pub const WITHOUT_RESERVE: usize = 2;
+
+#[derive(Default, Serialize, Deserialize)]
 pub struct TrackedVoters {
     /// The address of each voter, by its ID.
     voters: BTreeMap<String, String>,
@@ -17,6 +22,7 @@ pub struct TrackedVoters {
     pub loss: Option<VoterLoss>,
 }
 
+#[derive(Serialize, Deserialize)]
 pub struct VoterLoss {
     pub since: Mark,
     pub addresses: Vec<String>,

@@ -168,11 +168,13 @@ pub(crate) struct StandingChange {
 }
 
 /// Notes the standing of jobs and nodes whenever it changes.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct StandingLog {
     /// The one object to follow; `None` for all.
     only: Option<CheckTarget>,
+    #[serde(with = "crate::acts::pairs")]
     latest: HashMap<CheckTarget, (HealthStanding, Option<Capacity>)>,
+    #[serde(skip)]
     pub changes: Vec<StandingChange>,
     /// The entries before the last snapshot were not seen.
     pub is_after_gap: bool,

@@ -19,7 +19,7 @@ use crate::replay::{Replayed, committed};
 /// An entry without its payload.
 pub(super) struct EntryRow {
     pub idx: i64,
-    term: i64,
+    pub term: i64,
     kind: LogType,
     command: Option<u8>,
     bytes: usize,
@@ -310,6 +310,7 @@ impl LedgerWriter<'_> {
             "problem",
             "event_link",
             "entry_time",
+            "checkpoint",
         ] {
             conn.execute(&format!("DELETE FROM {table} WHERE idx BETWEEN ? AND ?"), [first, last])?;
         }

@@ -3,6 +3,7 @@
 //! A copy of the log can be newer or older than the ledger, or lie in one of its gaps. Each file here merges one kind
 //! of row, and `commit.rs` ends the transaction.
 
+mod checkpoints;
 mod cluster;
 mod commit;
 mod entries;

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
-use crate::doctor::{Mark, Problem, ProblemRevision};
+use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems};
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
@@ -46,8 +46,7 @@ struct Seam {
 impl Seam {
     /// In a gap, a problem can have ended and come back for another reason.
     fn joins(self, earlier: &Problem, later: &Problem) -> bool {
-        let has_new_cause = later.cause.as_ref().is_some_and(|cause| cause.index > earlier.since.index);
-        !(self.is_after_gap && has_new_cause)
+        !(self.is_after_gap && later.has_cause_after(earlier.since.index))
     }
 
     fn close(self, row: &mut ProblemRow) {
@@ -80,19 +79,22 @@ struct Accounts {
 impl Accounts {
     fn merge(&mut self, start: Seam, end: Option<Seam>) {
         let Accounts { kept, new } = self;
-        // An older schema can have several problems for one outage. Each of them keeps its ID until the outage ends.
-        let first = new.first().filter(|row| row.holds_at(start.idx)).cloned();
-        let (mut earlier_rows, mut is_continued) = (Vec::new(), false);
+        // The doctor has adopted the problems that go on, so they have their IDs. Only a wrong count has none.
         for earlier in kept.iter().filter(|row| row.holds_at(start.idx)) {
-            let later = first.as_ref().filter(|row| start.joins(&earlier.problem, &row.problem));
-            let mut row = later.map_or_else(|| earlier.clone(), |later| earlier.continued(&later.problem));
-            if later.is_none() {
+            let id = earlier.problem.clone().identified().id;
+            let is_free = |row: &&mut ProblemRow| row.id.is_none();
+            if let Some(row) = new.iter_mut().filter(is_free).find(|row| row.problem.id == id) {
+                (row.id, row.found) = (earlier.id, earlier.found);
+            } else if let Some(row) = new.iter_mut().filter(is_free).find(|row| row.holds_at(start.idx))
+                && start.joins(&earlier.problem, &row.problem)
+            {
+                *row = earlier.continued(&row.problem);
+            } else {
+                let mut row = earlier.clone();
                 start.close(&mut row);
+                new.insert(0, row);
             }
-            is_continued |= later.is_some();
-            earlier_rows.push(row);
         }
-        new.splice(..usize::from(is_continued), earlier_rows);
         let Some(end) = end else { return };
         let mut later_rows = kept.iter().filter(|row| row.holds_at(end.idx));
         let next = later_rows.next();
@@ -139,6 +141,11 @@ impl LedgerWriter<'_> {
         self.problems = Some(SavedProblems { end: self.end, problems });
     }
 
+    /// Whether the last commit has the problems of the replay's latest entry, and nothing was written since.
+    pub(crate) fn is_committed(&self) -> bool {
+        self.error.is_none() && !self.has_changes() && self.problems.as_ref().is_some_and(|saved| saved.end == self.end)
+    }
+
     /// Whether an older schema left this out for entries after the base.
     pub(super) fn lacks(&self, what: Unrecorded) -> bool {
         what.through(&self.ledger.conn).is_ok_and(|last| last.is_some_and(|last| int(last.0) > self.base))
@@ -150,7 +157,7 @@ impl LedgerWriter<'_> {
     }
 
     /// The entry after which the next commit replaces the ledger's problems; `None` if this run knows no better so far.
-    fn problems_from(&self) -> Option<i64> {
+    pub(super) fn problems_from(&self) -> Option<i64> {
         match &self.problems {
             Some(saved) => Some(saved.end),
             None if self.is_base_news() => Some(self.base),
@@ -198,8 +205,10 @@ impl LedgerWriter<'_> {
         let mut accounts: HashMap<_, Accounts> = HashMap::new();
         for row in kept {
             // What an older schema stored as a problem of its own can be a stage of an outage now.
-            let outage = || problems.iter().find(|new| int(new.since.index.0) <= from && new.includes(&row.problem));
-            let key = row.problem.links.facts.is_none().then(outage).flatten().unwrap_or(&row.problem).key();
+            let id = || row.problem.clone().identified().id;
+            let adopted =
+                row.problem.links.facts.is_none().then(id).and_then(|id| problems.iter().find(|new| new.id == id));
+            let key = adopted.unwrap_or(&row.problem).key();
             accounts.entry(key).or_default().kept.push(row);
         }
         for problem in problems {
@@ -220,10 +229,28 @@ impl LedgerWriter<'_> {
         Unrecorded::Problems.filled(conn, index(from), index(self.end))
     }
 
-    /// The open problems that began before this replay, and the latest of those that have ended.
-    pub(crate) fn problems_before_base(&self) -> Result<Vec<Problem>, LedgerError> {
-        let sql = "SELECT json FROM problem WHERE idx <= ? ORDER BY until_idx DESC NULLS FIRST LIMIT 20000";
-        let problems = self.ledger.conn.rows(sql, [self.base], |row| problem_at(row, 0));
+    /// Returns the ledger's open problems once the replay has come to the entry from which it knows better, or to the
+    /// ledger's end. Until then, it returns `None`.
+    pub(crate) fn problems_to_adopt(&mut self) -> Option<RecordedProblems> {
+        let from = self.problems_from().or((self.end >= self.last).then_some(self.end)).filter(|_| self.has_base)?;
+        let mut recorded = None;
+        self.attempt(|writer| {
+            let conn = &writer.ledger.conn;
+            let sql = "SELECT json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?1) AND found_idx <= ?1";
+            let problems = conn.rows(sql, [from], |row| problem_at(row, 0).map(Problem::identified))?;
+            let sql = "SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= ?1 AND outcome != 'unknown'), 0),
+                                  coalesce((SELECT max(idx) FROM snapshot WHERE idx < ?1), 0))";
+            let known_through = index(conn.value(sql, [from])?.unwrap_or(from));
+            recorded = Some(RecordedProblems { problems, known_through, handed_over: index(from) });
+            Ok(())
+        });
+        recorded
+    }
+
+    /// Returns the problems that have ended most recently.
+    pub(crate) fn ended_problems(&self) -> Result<Vec<Problem>, LedgerError> {
+        let sql = "SELECT json FROM problem WHERE until_idx NOT NULL ORDER BY until_idx DESC LIMIT 20000";
+        let problems = self.ledger.conn.rows(sql, [], |row| problem_at(row, 0));
         problems.map_err(|error| self.ledger.failed(error.into()))
     }
 

@@ -10,6 +10,7 @@ use raftscope::history::{Event, EventId, History, Scope};
 use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
 use raftscope::rows::{Bodies, LogBodies};
 use raftscope::types::{Index, Version};
+use tempfile::TempDir;
 
 use super::{BACKENDS, server};
 use crate::support::cases::fixture;
@@ -59,6 +60,26 @@ impl Playback {
             }
         }
         playback
+    }
+
+    pub fn last_index(&self) -> u64 {
+        *self.entries.keys().last().unwrap()
+    }
+
+    pub fn snapshot_indexes(&self) -> Vec<u64> {
+        self.snapshots.keys().copied().collect()
+    }
+
+    /// Writes the log of a server that has compacted all but `trailing` entries before the snapshot at `base`, and that
+    /// has come to the entry `last`. A `base` of 0 gives the whole log.
+    pub fn compacted(&self, base: u64, trailing: u64, last: u64) -> TempDir {
+        let (dir, mut server) = server(Backend::Bolt);
+        if let Some(RecordedSnapshot { term, state }) = self.snapshots.get(&base) {
+            server.snapshot(base, *term, state);
+        }
+        let kept = self.entries.range((base + 1).saturating_sub(trailing)..=last);
+        server.append(&Vec::from_iter(kept.map(|(_, entry)| entry.clone())));
+        dir
     }
 
     /// Plays up to `count` entries, with a compaction after each snapshot. Returns false if no entries were left.

@@ -3,7 +3,7 @@
 mod command;
 mod damage;
 mod export;
-mod file;
+pub mod file;
 mod growth;
 #[cfg(unix)]
 mod killed;

@@ -10,6 +10,7 @@ use tempfile::TempDir;
 use super::Metrics;
 use crate::follow::program::Following;
 use crate::follow::recordings::Playback;
+use crate::ledger::file::released;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::scrape::{ask, scrape_until};
 use crate::support::synth::history::{Entry, LogType};
@@ -72,6 +73,30 @@ fn both_followers_serve_what_a_single_run_prints_and_their_durations_advance() {
         });
     }
     assert!(followers[1].scrape_until(|_| true).value("ledger_size_bytes") > Some(0.0));
+}
+
+#[test]
+fn a_restarted_recorder_serves_the_ids_that_its_ledger_had() {
+    for (case, paged) in
+        [("first-problem-ended", "aab16dea0380"), ("collected", "1bd3c1aab819"), ("rebuilt", "2b4b8cbe149d")]
+    {
+        let (dir, ledger) = released(10, case);
+        let archive = fs::File::open(fixture(&format!("paging/{case}.tar.xz"))).unwrap();
+        tar::Archive::new(lzma_rust2::XzReader::new(archive, true)).unpack(dir.path()).unwrap();
+        assert!(Metrics::of(&[&ledger]).by("incident_open", "incident").contains_key(paged));
+        // The first recorder migrates the ledger, and the second resumes from a checkpoint.
+        for _ in 0..2 {
+            let recorder = Serving::start(&["audit", "--db", &ledger], &dir.path().join("raft"));
+            let served = recorder.scrape_until(|metrics| metrics.value("incident_open").is_some());
+            recorder.following.terminate();
+            let kept = Metrics::of(&[&ledger]);
+            assert!(served.by("incident_open", "incident").contains_key(paged), "{case}");
+            for name in ["incident_open", "incident_start_timestamp_seconds"] {
+                let (served, kept) = (served.samples(name), kept.samples(name));
+                assert!(kept.iter().all(|sample| served.contains(sample)), "{case}: {served:?} {kept:?}");
+            }
+        }
+    }
 }
 
 #[test]

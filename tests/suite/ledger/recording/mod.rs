@@ -8,6 +8,7 @@ mod handovers;
 mod merging;
 mod problems;
 mod rebuilds;
+mod restarts;
 mod retention;
 mod same_answers;
 

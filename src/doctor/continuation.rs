@@ -1,0 +1,84 @@
+//! How a doctor goes on where an earlier one stopped, although its own replay began at a later snapshot.
+//!
+//! A *checkpoint* is all that a doctor remembers after one entry. A doctor that comes to the same entry takes that
+//! memory in place of its own, and from there on says exactly what the earlier one would have said.
+//!
+//! There may be no such checkpoint: the ledger is from another release, the log has lost that entry or its state, or
+//! the cluster was rebuilt. The doctor then *adopts* the problems that were open, and keeps their IDs and starts.
+
+use std::mem::replace;
+
+use serde::{Deserialize, Serialize};
+
+use super::episodes::Episodes;
+use super::schedule::{Agenda, Schedule};
+use super::tracker::Tracker;
+use super::verdict::StandingLog;
+use super::view::{ClusterView, Occasion};
+use super::{Doctor, Mark, Problem};
+use crate::fsm::state::State;
+use crate::types::Index;
+
+#[derive(Serialize)]
+struct MemoryToSave<'d> {
+    now: Mark,
+    tracker: &'d Tracker,
+    episodes: &'d Episodes,
+    schedule: &'d Schedule,
+    standings: &'d Option<StandingLog>,
+}
+
+#[derive(Deserialize)]
+struct SavedMemory {
+    now: Mark,
+    tracker: Tracker,
+    episodes: Episodes,
+    schedule: Schedule,
+    standings: Option<StandingLog>,
+}
+
+/// The problems that an earlier replay knew to be open.
+#[derive(Clone, Debug)]
+pub(crate) struct RecordedProblems {
+    pub problems: Vec<Problem>,
+    /// The last entry at which they were known to be open.
+    pub known_through: Index,
+    /// The entry after which the new replay is responsible for them. Any entries between the two had no state.
+    pub handed_over: Index,
+}
+
+impl Doctor<'_> {
+    /// Returns the doctor's memory as JSON, without the problems that have ended. `state` is that of the replay.
+    pub(crate) fn checkpoint(&mut self, state: &State) -> serde_json::Result<Vec<u8>> {
+        self.tracker.health.redact_messages(state, &self.stored);
+        let Doctor { now, tracker, episodes, schedule, standings, .. } = &*self;
+        serde_json::to_vec(&MemoryToSave { now: *now, tracker, episodes, schedule, standings })
+    }
+
+    /// Takes the memory in a checkpoint of the entry that was examined last. After an error, nothing has changed.
+    pub(crate) fn resume(&mut self, checkpoint: &str) -> serde_json::Result<()> {
+        let saved: SavedMemory = serde_json::from_str(checkpoint)?;
+        let replayed = replace(&mut self.tracker, saved.tracker);
+        self.tracker.health.complete_from(replayed.health);
+        self.now = saved.now;
+        self.episodes = saved.episodes;
+        self.schedule = saved.schedule;
+        self.standings = saved.standings;
+        Ok(())
+    }
+
+    /// Continues the recorded problems that the doctor does not know under their IDs, and forgets those of its own that
+    /// had ended by the handover. `state` is that of the replay.
+    pub(crate) fn adopt(&mut self, mut recorded: RecordedProblems, state: &State) {
+        self.episodes.set_aside_known(&mut recorded);
+        for problem in &recorded.problems {
+            self.tracker.recall(problem, recorded.known_through, state);
+        }
+        let cluster =
+            ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, self.now, Occasion::Entry);
+        let due = self.episodes.adopt(recorded, &cluster);
+        if !due.is_empty() {
+            self.examine(Agenda { due, postponed: Vec::new() }, state, Occasion::Entry);
+        }
+    }
+}

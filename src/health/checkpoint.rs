@@ -1,0 +1,37 @@
+//! Prepares the record for a checkpoint, and completes a record that was read from one.
+//!
+//! A checkpoint holds no secret and no position in the log. The fields that it leaves out for those reasons follow from
+//! the state alone, so any replay that has come to the same entry has them.
+
+use std::mem::take;
+
+use super::HealthRecord;
+use super::stored::StoredValues;
+use crate::fsm::state::State;
+
+impl HealthRecord {
+    /// Gives each message of a client the form without secrets, which is the only one that is serialized.
+    pub fn redact_messages(&mut self, state: &State, stored: &StoredValues<'_>) {
+        for (id, alloc) in &mut self.allocs {
+            let job = || stored.job(state.alloc(id)?.job.as_ref()?.origin);
+            alloc.tasks.iter_mut().for_each(|task| task.redact_messages(job));
+        }
+    }
+
+    /// Takes what a checkpoint leaves out from the record of a replay that has come to the checkpoint's entry.
+    pub fn complete_from(&mut self, mut replayed: HealthRecord) {
+        for (id, alloc) in &mut self.allocs {
+            alloc.job = replayed.alloc(id).job;
+        }
+        for (key, job) in &mut self.jobs {
+            job.needs.clone_from(&replayed.job(key).needs);
+        }
+        for (id, node) in &mut self.nodes {
+            if let Some(replayed) = replayed.nodes.get_mut(id) {
+                node.properties = take(&mut replayed.properties);
+            }
+        }
+        self.coverage = replayed.coverage;
+        self.listener = replayed.listener;
+    }
+}
