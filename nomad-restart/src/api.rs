@@ -84,6 +84,16 @@ struct VariableAnswer {
     modify_time: i64,
 }
 
+/// A node as the list of nodes has it.
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct Node {
+    #[serde(rename = "ID")]
+    pub id: String,
+    pub name: String,
+    pub drain: bool,
+}
+
 impl Api {
     pub fn new(cluster: &Cluster) -> Result<Api, Error> {
         let mut tls = cluster.tls.clone();
@@ -154,6 +164,16 @@ impl Api {
 
     pub fn evaluations(&self, job: &str) -> Result<Vec<Evaluation>, Error> {
         self.get(&format!("job/{}/evaluations", escape(job)))
+    }
+
+    /// A draining node is always ineligible, so the filter keeps the answer short in a large cluster.
+    pub fn ineligible_nodes(&self) -> Result<Vec<Node>, Error> {
+        self.get(&with_query("nodes", "filter", Some(r#"SchedulingEligibility == "ineligible""#)))
+    }
+
+    pub fn drain_ignores_system_jobs(&self, node: &str) -> Result<bool, Error> {
+        let node = self.find::<Value>(&format!("node/{}", escape(node)))?;
+        Ok(node.and_then(|node| node.pointer("/DrainStrategy/IgnoreSystemJobs")?.as_bool()).unwrap_or_default())
     }
 
     /// What a job has in Nomad's own catalog.

@@ -26,7 +26,8 @@ The least ACL policy:
       path "nomad-restart/*" { capabilities = ["read", "write"] }
     }
   }
-Add list-jobs for a job prefix or the namespace *, and submit-job for --replace on a system job."#;
+Add list-jobs for a job prefix or the namespace *, and submit-job for --replace on a system job.
+Add node { policy = "read" } to see a drain before it stops an allocation."#;
 
 /// Restart a Nomad job carefully: each batch has to be healthy before the next one begins
 #[derive(Parser)]

@@ -32,6 +32,7 @@ mod attach;
 mod checks;
 mod connect;
 mod consul;
+mod drain;
 mod health;
 mod http;
 mod lease;
@@ -48,6 +49,7 @@ mod risk;
 mod run;
 mod say;
 mod settings;
+mod stall;
 mod start;
 
 fn main() -> ExitCode {

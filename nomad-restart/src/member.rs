@@ -110,7 +110,7 @@ impl Member {
         let up = self.up.take();
         let mut present = alloc;
         while self.follows(present, scope)
-            && let Some(next) = successor(now, present, record.last_index)
+            && let Some(next) = now.successor(present, record.last_index)
         {
             present = next;
         }
@@ -276,19 +276,6 @@ impl Member {
 
 fn failed(alloc: &Alloc, why: &str) -> Progress {
     Progress::Failed { alloc: alloc.id.clone(), why: why.into() }
-}
-
-/// The allocation that took this one's place. Nomad does not always link them, and may have collected a link.
-fn successor<'n>(now: &'n JobNow, alloc: &Alloc, last_index: u64) -> Option<&'n Alloc> {
-    let newer = || now.allocs.iter().filter(|other| other.create_index > alloc.create_index);
-    let has_its_place = |other: &&Alloc| {
-        !alloc.is_live()
-            && other.create_index > last_index
-            && other.name == alloc.name
-            && (!now.job.is_system() || other.node_id == alloc.node_id)
-    };
-    let linked = newer().find(|other| Some(&*other.id) == alloc.next());
-    linked.or_else(|| newer().filter(has_its_place).max_by_key(|other| other.create_index))
 }
 
 fn request(api: &Api, scope: &Scope, alloc: &Alloc, system_job: Option<&str>) -> Result<(), Error> {

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use crate::api::Api;
 use crate::checks::{self, CheckKeys, Verdict};
 use crate::consul::Consul;
+use crate::drain::DrainWatch;
 use crate::health::Observation;
 use crate::http::Error;
 use crate::model::{Alloc, Check, ConsulCheck, Group, Job, Provider, RegisteredService, elapsed};
@@ -28,6 +29,20 @@ impl JobNow {
 
     pub fn live(&self, group: &str) -> impl Iterator<Item = &Alloc> {
         self.allocs.iter().filter(move |alloc| alloc.task_group == group && alloc.is_live())
+    }
+
+    /// The allocation that took this one's place. Nomad does not always link them, and may have collected a link.
+    /// Without a link, only an allocation that was created after the index `after` counts.
+    pub fn successor(&self, alloc: &Alloc, after: u64) -> Option<&Alloc> {
+        let newer = || self.allocs.iter().filter(|other| other.create_index > alloc.create_index);
+        let has_its_place = |other: &&Alloc| {
+            !alloc.is_live()
+                && other.create_index > after
+                && other.name == alloc.name
+                && (!self.job.is_system() || other.node_id == alloc.node_id)
+        };
+        let linked = newer().find(|other| Some(&*other.id) == alloc.next());
+        linked.or_else(|| newer().filter(has_its_place).max_by_key(|other| other.create_index))
     }
 
     /// How many allocations a group should have.
@@ -77,6 +92,7 @@ impl TaskStart {
 
 pub struct Observer<'a> {
     pub api: &'a Api,
+    pub drains: DrainWatch,
     /// Set up on first use, so that Consul's settings do not matter to jobs without its checks.
     consul: Option<Consul>,
     versions: HashMap<u64, Job>,
@@ -92,6 +108,7 @@ impl<'a> Observer<'a> {
     pub fn new(api: &'a Api) -> Observer<'a> {
         Observer {
             api,
+            drains: DrainWatch::default(),
             consul: None,
             versions: HashMap::new(),
             starts: HashMap::new(),

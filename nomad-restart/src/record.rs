@@ -259,6 +259,12 @@ impl Record {
         format!("nomad-restart:{}:{}:{index}:{}", self.id, self.status.name(), self.job)
     }
 
+    /// Whether this restart has restarted or stopped the allocation, or is about to.
+    pub fn has_touched(&self, alloc: &str) -> bool {
+        self.restarted.iter().any(|id| id == alloc)
+            || self.restarting.iter().chain(&self.skipped).any(|intent| intent.alloc == alloc)
+    }
+
     pub fn progress(&self) -> String {
         format!("{} of {} restarted", self.restarted.len(), self.total)
     }

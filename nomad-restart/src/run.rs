@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
+use crate::drain::NEXT_STOP;
 use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::lease::{Hold, Lease};
@@ -22,6 +23,7 @@ use crate::record::{Intent, Record, Status};
 use crate::risk::Risk;
 use crate::say::{Say, is_yes, prompt, quoted};
 use crate::settings::{BatchWait, OnError, Period};
+use crate::stall::{Milestone, Stall};
 
 pub const TICK: Duration = Duration::from_millis(500);
 /// The least time between two lines on the wait for one allocation.
@@ -54,19 +56,6 @@ impl From<Status> for End {
             Status::Running | Status::Paused => End::Paused,
         }
     }
-}
-
-/// A wait before a batch, which ends with an error unless something moves.
-struct Stall {
-    since: Instant,
-    best: Milestone,
-}
-
-#[derive(Clone, Copy)]
-enum Milestone {
-    /// The index of a deployment's last change.
-    Deployment(u64),
-    AllocationsUp(usize),
 }
 
 pub struct Driver<'a> {
@@ -269,14 +258,21 @@ impl<'a> Driver<'a> {
         }
         if let Some(deployment) = self.observer.api.deployment(&self.record.job)?.filter(Deployment::is_active) {
             let text = format!("waiting for deployment {}, which is {}", short(&deployment.id), deployment.status);
-            return self.stall(&text, Milestone::Deployment(deployment.modify_index), Duration::ZERO);
+            let reached = Milestone::Deployment(deployment.modify_index);
+            return self.stall(&text, "promote, resume or fail it", reached, Duration::ZERO);
+        }
+        if let Some(wait) = self.observer.drains.look(self.observer.api, now, group, &self.record)? {
+            let text = format!("waiting for {}", wait.subject(&group.name));
+            let reached = Milestone::Migrations(self.observer.drains.migrations());
+            return self.stall(&text, wait.remedy(), reached, group.shutdown().saturating_add(NEXT_STOP));
         }
         let seen = self.observer.group(now, group)?;
         self.record.expect_readiness(&seen);
         let survey = GroupNow::new(&group.name, now.want(group), &seen, &self.record.settings, self.record.excused());
         match survey.next(|alloc| self.record.is_due(alloc)) {
             Step::Wait(why) => {
-                self.stall(&format!("waiting: {why}"), Milestone::AllocationsUp(survey.up()), group.shutdown())
+                let remedy = "repair that, or resume with a lower --min-running";
+                self.stall(&format!("waiting: {why}"), remedy, Milestone::AllocationsUp(survey.up()), group.shutdown())
             }
             Step::Stop(why) => {
                 Err(self.fail(&format!("{why}; scale the group up, or resume with a lower --min-running")))
@@ -369,22 +365,13 @@ impl<'a> Driver<'a> {
         self.next_look = Instant::now() + 2 * TICK;
     }
 
-    /// `grace` extends the limit.
-    fn stall(&mut self, why: &str, reached: Milestone, grace: Duration) -> Result<(), Halt> {
-        self.stall.take_if(|stall| match (stall.best, reached) {
-            (Milestone::Deployment(old), Milestone::Deployment(new)) => new > old,
-            (Milestone::AllocationsUp(old), Milestone::AllocationsUp(new)) => new > old,
-            _ => true,
-        });
-        let waited = self.stall.get_or_insert(Stall { since: Instant::now(), best: reached }).since.elapsed();
+    /// Waits, or fails with `remedy` if the wait has made no progress for too long. `grace` extends the limit.
+    fn stall(&mut self, why: &str, remedy: &str, reached: Milestone, grace: Duration) -> Result<(), Halt> {
+        let waited = self.stall.get_or_insert_with(Stall::new).time_without_progress(reached);
         if waited <= self.deadline() + self.record.settings.min_healthy_time.0 + grace {
             self.wait(why);
             return Ok(());
         }
-        let remedy = match reached {
-            Milestone::Deployment(_) => "promote, resume or fail it",
-            Milestone::AllocationsUp(_) => "repair that, or resume with a lower --min-running",
-        };
         Err(self.fail(&format!("gave up after {} s of {why}; {remedy}", waited.as_secs())))
     }
 

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use crate::api::Api;
 use crate::checks::CheckKeys;
 use crate::consul::Consul;
+use crate::drain::DrainWait;
 use crate::health::{Observation, up_word};
 use crate::http::Error;
 use crate::lookup::{self, StoredRecord};
@@ -166,8 +167,17 @@ fn plan(observer: &mut Observer, say: &Say, now: &JobNow, record: &mut Record) -
     for (group, seen) in &groups {
         record.expect_readiness(seen);
         let Plan { total, risks } = plan_group(say, now, record, group, seen)?;
+        if total > 0
+            && let Some(wait) = observer.drains.look(observer.api, now, group, record)?
+            && !matches!(wait, DrainWait::NextStop)
+        {
+            say.fact("warning", &[], &format!("the restart has to wait for {}", wait.subject(&group.name)));
+        }
         plan.total += total;
         plan.risks.extend(risks);
+    }
+    if observer.drains.lacks_nodes() {
+        say.fact("warning", &[], "the token cannot read nodes, so a drain shows only once it stops an allocation");
     }
     for key in record.excused() {
         say.fact("warning", &[], &format!("readiness check {key} passes nowhere; it gates nothing until it does"));

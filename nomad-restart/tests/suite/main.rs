@@ -5,6 +5,7 @@
 
 #![cfg(unix)]
 
+mod drains;
 mod live;
 mod options;
 mod overlaps;

@@ -4,6 +4,7 @@
 //! - checks fail at first, and their last result outlives the process that gave it
 //! - during a group's `shutdown_delay`, only the missing registration of its own services shows a restart
 //! - a stopped allocation gets a replacement, which becomes healthy later
+//! - a drain stops the next allocation of its node a second after Nomad has found all others healthy
 //! - variables have check-and-set and blocking reads
 //! - errors are plain text
 
@@ -25,10 +26,13 @@ const HIDDEN: Duration = Duration::from_millis(400);
 const SLOW_START: Duration = Duration::from_millis(600);
 /// How long a restart takes to answer.
 const KILL: Duration = Duration::from_millis(50);
+/// How long a drain takes to stop the next allocation.
+const DRAIN_LAG: Duration = Duration::from_secs(1);
 
 pub struct Alloc {
     pub id: String,
     pub name: String,
+    pub node: &'static str,
     create_index: u64,
     /// When each of its processes started.
     pub starts: Vec<Timestamp>,
@@ -61,6 +65,14 @@ pub enum Stop {
     /// By a drain or `nomad alloc stop`.
     Migration,
     Update,
+}
+
+/// The drain of the node `n2`.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Drain {
+    Moving,
+    Stuck,
+    IgnoringSystemJobs,
 }
 
 pub struct Variable {
@@ -97,6 +109,8 @@ pub struct State {
     /// The last `Authorization` header.
     pub login: Option<String>,
     pub deployment: Option<&'static str>,
+    pub drain: Option<Drain>,
+    pub can_read_nodes: bool,
     pub service: Service,
     /// How long a restart waits before it ends the old process.
     pub shutdown_delay: Duration,
@@ -122,6 +136,7 @@ impl Alloc {
         Alloc {
             id: format!("{i:08x}-aaaa-bbbb-cccc-{index:012x}"),
             name: format!("web.front[{i}]"),
+            node: "n1",
             create_index: index,
             starts: vec![started],
             is_broken: false,
@@ -166,8 +181,8 @@ impl Alloc {
         let is_new = self.starts.len() == 1 && self.create_index > 100;
         let healthy = (kind == "service" && (!is_new || self.serves())).then_some(true);
         json!({
-            "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front", "NodeName": "n1",
-            "CreateIndex": self.create_index,
+            "ID": self.id, "JobID": "web", "Name": self.name, "TaskGroup": "front",
+            "NodeID": self.node, "NodeName": self.node, "CreateIndex": self.create_index,
             "ClientStatus": if is_over { "complete" } else { "running" },
             "DesiredStatus": if self.is_stopped { "stop" } else { "run" },
             "NextAllocation": self.next.as_deref().unwrap_or(""),
@@ -218,6 +233,19 @@ impl State {
         (old.is_stopped, old.is_migrating, old.next) = (true, why == Stop::Migration, Some(new.id.clone()));
         self.allocs.push(new);
         self.measure();
+    }
+
+    /// Like Nomad's, the drain does not notice restarts in place.
+    fn advance_drain(&mut self) {
+        let is_settled = |alloc: &Alloc| ago(alloc.starts[0]) >= SLOW_START + DRAIN_LAG;
+        if self.drain != Some(Drain::Moving) {
+            return;
+        }
+        match self.allocs.iter().position(|alloc| alloc.node == "n2" && !alloc.is_stopped) {
+            None => self.drain = None,
+            Some(i) if self.allocs.iter().all(is_settled) => self.stop(i, Stop::Migration),
+            Some(_) => {}
+        }
     }
 
     fn group(&self) -> Value {
@@ -325,6 +353,8 @@ impl Cluster {
             clock_ahead: Duration::ZERO,
             login: None,
             deployment: None,
+            drain: None,
+            can_read_nodes: true,
             service: if kind == "service" { Service::OfGroup } else { Service::None },
             shutdown_delay: Duration::ZERO,
             calls: Vec::new(),
@@ -429,6 +459,7 @@ impl Cluster {
             state.denials -= 1;
             return refused(403, "Permission denied");
         }
+        state.advance_drain();
         state.measure();
         match (method, &parts[..]) {
             ("GET", ["job", "web"]) => {
@@ -440,6 +471,13 @@ impl Cluster {
             }
             ("GET", ["job", _, "deployment"]) => {
                 found(state.deployment.map_or(Value::Null, |status| json!({ "ID": "3be8f164-16e6", "Status": status })))
+            }
+            ("GET", ["nodes" | "node", ..]) if !state.can_read_nodes => refused(403, "Permission denied"),
+            ("GET", ["nodes"]) => found(json!([{ "ID": "n2", "Name": "n2", "Drain": state.drain.is_some() }])),
+            ("GET", ["node", "n2"]) => {
+                let strategy =
+                    state.drain.map(|drain| json!({ "IgnoreSystemJobs": drain == Drain::IgnoringSystemJobs }));
+                found(json!({ "ID": "n2", "Name": "n2", "DrainStrategy": strategy }))
             }
             ("GET", ["job", _, "services"]) => found(state.registrations()),
             ("GET", ["job", _, "evaluations"]) => found(json!([])),

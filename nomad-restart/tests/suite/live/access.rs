@@ -7,10 +7,10 @@ use super::probe::{Probe, keeps};
 use super::{LONG_GRACE, NOMAD, system_job, web};
 use crate::program::{PROGRAM, Running, has};
 
-const LEAST_POLICY: &str = include_str!("../../jobs/least-policy.hcl");
+pub const LEAST_POLICY: &str = include_str!("../../jobs/least-policy.hcl");
 
 /// The options for connecting with a new token.
-fn login(lab: &Lab, name: &str, policy: &str) -> String {
+pub fn login(lab: &Lab, name: &str, policy: &str) -> String {
     lab.put(&format!("acl/policy/{name}"), &json!({ "Name": name, "Rules": policy }));
     let token = lab.put("acl/token", &json!({ "Name": name, "Type": "client", "Policies": [name] }));
     format!("-token={} -ca-cert={CA} -client-cert={CERT} -client-key={KEY}", token["SecretID"].as_str().unwrap())

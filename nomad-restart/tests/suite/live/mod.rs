@@ -2,11 +2,12 @@
 //!
 //! `lab` starts the agents on loopback, and `probe` counts the instances of a job that accept connections. This file
 //! runs the scenarios of `budget`, `changes` and `overlaps` concurrently on one cluster. `access` tests a cluster with
-//! mTLS and ACLs.
+//! mTLS and ACLs, and `drains` one whose node is drained.
 
 mod access;
 mod budget;
 mod changes;
+mod drains;
 mod lab;
 mod overlaps;
 mod probe;

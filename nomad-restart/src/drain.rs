@@ -1,0 +1,164 @@
+//! Finds out whether a drain is moving a group's allocations.
+//!
+//! Nomad stops the next allocation of a draining node about a second after the last replacement has become healthy. A
+//! restart that only counted healthy allocations would begin its next batch at the same moment.
+//!
+//! A token that can read nodes sees the drain itself. Any token sees the migrations, which `nomad alloc stop` also
+//! causes. Without the nodes, a drain counts as over when no new migration follows the last one within [`NEXT_STOP`].
+
+use std::collections::HashSet;
+use std::time::{Duration, Instant};
+
+use crate::api::{Api, Node};
+use crate::http::Error;
+use crate::model::{Alloc, Group};
+use crate::observe::JobNow;
+use crate::record::Record;
+
+/// How long a drain may take to stop the next allocation, with a margin for a busy server.
+pub const NEXT_STOP: Duration = Duration::from_secs(5);
+
+/// Why a drain holds up a group's next batch.
+pub enum DrainWait {
+    /// The group still has allocations on a draining node.
+    Node { name: String, allocs: usize },
+    /// The allocation is told to migrate, and has no replacement.
+    Unplaced { alloc: String },
+    /// Nomad has not yet judged the replacement of a migrated allocation.
+    Starting { alloc: String, replacement: String },
+    /// A replacement has just become healthy, so a drain that the token cannot see would go on now.
+    NextStop,
+}
+
+impl DrainWait {
+    /// Completes "waiting for".
+    pub fn subject(&self, group: &str) -> String {
+        match self {
+            DrainWait::Node { name, allocs } => {
+                let plural = if *allocs == 1 { "" } else { "s" };
+                format!("the drain of node {name}, which has {allocs} allocation{plural} of {group}")
+            }
+            DrainWait::Unplaced { alloc } => format!("the migration of {alloc}, which has no replacement yet"),
+            DrainWait::Starting { alloc, replacement } => {
+                format!("the migration of {alloc}, whose replacement {replacement} is not healthy yet")
+            }
+            DrainWait::NextStop => format!("{} s, in case a drain stops another allocation", NEXT_STOP.as_secs()),
+        }
+    }
+
+    /// What to do if the wait does not end.
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            DrainWait::Node { .. } | DrainWait::NextStop => "let the drain finish, or cancel it",
+            DrainWait::Unplaced { .. } => "make room for the replacement, or scale the group down",
+            DrainWait::Starting { .. } => "repair the replacement, or resume with a longer --healthy-deadline",
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct DrainWatch {
+    /// Nomad has refused to list the nodes, so it is not asked again.
+    lacks_nodes: bool,
+    /// The IDs of all allocations that were seen to migrate.
+    migrated: HashSet<String>,
+    /// The IDs of the replacements that Nomad has judged.
+    judged: HashSet<String>,
+    /// When `judged` last grew.
+    last_verdict: Option<Instant>,
+}
+
+impl DrainWatch {
+    pub fn lacks_nodes(&self) -> bool {
+        self.lacks_nodes
+    }
+
+    /// The number of migrations so far, which grows while a drain makes progress.
+    pub fn migrations(&self) -> usize {
+        self.migrated.len()
+    }
+
+    /// `None` if no drain stands in the way of the group's next batch.
+    pub fn look(
+        &mut self,
+        api: &Api,
+        now: &JobNow,
+        group: &Group,
+        record: &Record,
+    ) -> Result<Option<DrainWait>, Error> {
+        let migration = self.unfinished_migration(now, group, record);
+        if let Some(drain) = self.draining_node(api, now, group)?.or(migration) {
+            return Ok(Some(drain));
+        }
+        let may_go_on = self.lacks_nodes && self.last_verdict.is_some_and(|time| time.elapsed() < NEXT_STOP);
+        Ok(may_go_on.then_some(DrainWait::NextStop))
+    }
+
+    fn draining_node(&mut self, api: &Api, now: &JobNow, group: &Group) -> Result<Option<DrainWait>, Error> {
+        for node in self.ineligible_nodes(api)?.into_iter().filter(|node| node.drain) {
+            let allocs = now.live(&group.name).filter(|alloc| alloc.node_id == node.id).count();
+            if allocs > 0 && !(now.job.is_system() && api.drain_ignores_system_jobs(&node.id)?) {
+                return Ok(Some(DrainWait::Node { name: node.name, allocs }));
+            }
+        }
+        Ok(None)
+    }
+
+    fn ineligible_nodes(&mut self, api: &Api) -> Result<Vec<Node>, Error> {
+        if self.lacks_nodes {
+            return Ok(Vec::new());
+        }
+        match api.ineligible_nodes() {
+            Err(e) if e.is_denied() => {
+                self.lacks_nodes = true;
+                Ok(Vec::new())
+            }
+            nodes => nodes,
+        }
+    }
+
+    fn unfinished_migration(&mut self, now: &JobNow, group: &Group, record: &Record) -> Option<DrainWait> {
+        // An allocation of a system job belongs to its node, so a drain does not replace it.
+        if now.job.is_system() || now.job.kind == "sysbatch" {
+            return None;
+        }
+        let is_short = now.live(&group.name).count() < now.want(group);
+        let mut unfinished = None;
+        for old in now.allocs.iter().filter(|alloc| alloc.task_group == group.name && alloc.is_migrating()) {
+            self.migrated.insert(old.id.clone());
+            let alloc = old.short().to_owned();
+            let wait = match replacement(now, old) {
+                None if old.is_live() || is_short => DrainWait::Unplaced { alloc },
+                Some(new) if new.is_live() && is_starting(now, new) => {
+                    DrainWait::Starting { alloc, replacement: new.short().to_owned() }
+                }
+                Some(new) if new.client_verdict().is_some() && self.judged.insert(new.id.clone()) => {
+                    self.last_verdict = Some(Instant::now());
+                    continue;
+                }
+                _ => continue,
+            };
+            // `--replace` also causes migrations, and has its own rules for when they are over.
+            if !record.has_touched(&old.id) {
+                unfinished.get_or_insert(wait);
+            }
+        }
+        unfinished
+    }
+}
+
+/// The allocation that took the place of a migrated one. Attempts that ended before they were healthy are passed over.
+fn replacement<'n>(now: &'n JobNow, old: &Alloc) -> Option<&'n Alloc> {
+    let mut new = now.successor(old, 0)?;
+    while new.client_verdict() != Some(true)
+        && let Some(next) = now.successor(new, 0)
+    {
+        new = next;
+    }
+    Some(new)
+}
+
+/// Nomad judges only the allocations of services. After a bad verdict, the budget decides as for any other allocation.
+fn is_starting(now: &JobNow, alloc: &Alloc) -> bool {
+    if now.job.is_batch() { alloc.client_status == "pending" } else { alloc.client_verdict().is_none() }
+}

@@ -1,0 +1,48 @@
+//! Measures how long the wait before a batch has made no progress.
+
+use std::time::{Duration, Instant};
+
+/// How far the thing that is waited for has come. A greater number is progress.
+#[derive(Clone, Copy)]
+pub enum Milestone {
+    /// The index of a deployment's last change.
+    Deployment(u64),
+    /// The number of allocations that have begun to migrate.
+    Migrations(usize),
+    AllocationsUp(usize),
+}
+
+/// Keeps the best milestone of each kind, so that a wait also ends if its reasons take turns.
+pub struct Stall {
+    since: Instant,
+    deployment: Option<u64>,
+    migrations: Option<usize>,
+    allocations_up: Option<usize>,
+}
+
+impl Stall {
+    pub fn new() -> Stall {
+        Stall { since: Instant::now(), deployment: None, migrations: None, allocations_up: None }
+    }
+
+    pub fn time_without_progress(&mut self, reached: Milestone) -> Duration {
+        let is_progress = match reached {
+            Milestone::Deployment(index) => raise(&mut self.deployment, index),
+            Milestone::Migrations(count) => raise(&mut self.migrations, count),
+            Milestone::AllocationsUp(count) => raise(&mut self.allocations_up, count),
+        };
+        if is_progress {
+            self.since = Instant::now();
+        }
+        self.since.elapsed()
+    }
+}
+
+/// Returns true if `reached` is the new best.
+fn raise<T: Copy + Ord>(best: &mut Option<T>, reached: T) -> bool {
+    let is_better = best.is_none_or(|best| reached > best);
+    if is_better {
+        *best = Some(reached);
+    }
+    is_better
+}
