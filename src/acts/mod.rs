@@ -29,6 +29,7 @@ pub(crate) mod placement;
 mod read;
 pub(crate) mod released;
 pub(crate) mod schedule;
+pub(crate) mod secrets;
 pub(crate) mod senders;
 pub(crate) mod storage;
 mod subject;

@@ -8,17 +8,19 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 
+use super::secrets::{BOOTSTRAP_TOKEN, SecretHolder, SecretHolders};
 use super::{job_key, job_name, short};
 use crate::entry::body::acl::{NamedToken, TokenNames};
 use crate::entry::message::Message;
 use crate::entry::wire::Wire;
+use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::rows::{self, Bodies, StateRow};
-use crate::types::JobKey;
+use crate::types::{Index, JobKey};
 
 /// What `by` says for senders without a known token.
 pub(crate) const RESERVED: [&str; 3] = ["server", "client", "unknown token"];
@@ -144,8 +146,9 @@ pub struct Senders<'b> {
     bodies: Option<&'b dyn Bodies>,
     /// By accessor.
     owners: HashMap<String, TokenOwner>,
-    /// The accessor of each secret.
-    secrets: HashMap<String, String>,
+    secrets: SecretHolders,
+    /// The current entry if it is not replayed. Tokens of a later state can be known then.
+    unreplayed: Option<Index>,
     /// Accessors, in order of deletion.
     deleted: Vec<RowKey>,
     pub(crate) namesakes: Namesakes,
@@ -157,16 +160,18 @@ impl<'b> Senders<'b> {
     }
 
     pub fn base(&mut self, state: &State) {
+        self.unreplayed = None;
         if self.bodies.is_some() {
-            rows::all(TableName::AclTokens, state).iter().for_each(|(_, row)| self.learn_row(row));
+            self.learn_rows(rows::all(TableName::AclTokens, state).iter().map(|(_, row)| row));
         }
     }
 
     pub fn entry(&mut self, entry: &Replayed<'_>) {
+        self.unreplayed = None;
         let is_token = |change: &RowChange| matches!(change, RowChange::Row { table: TableName::AclTokens, .. });
         if entry.step.changes.iter().any(is_token) {
             let touched = rows::touched(&[TableName::AclTokens], entry.step, entry.state);
-            touched.iter().filter_map(|row| row.after.as_ref()).for_each(|(_, row)| self.learn_row(row));
+            self.learn_rows(touched.iter().filter_map(|row| row.after.as_ref()).map(|(_, row)| row));
             let deleted = touched.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before.as_ref());
             self.forget_oldest(entry.state);
             self.deleted.extend(deleted.map(|(id, _)| id.key.clone()));
@@ -181,33 +186,77 @@ impl<'b> Senders<'b> {
         for key in self.deleted.drain(..DELETED_TOKENS).filter(|key| state.row(TableName::AclTokens, key).is_none()) {
             self.owners.remove(&*key.id);
         }
-        self.secrets.retain(|_, accessor| self.owners.contains_key(accessor));
+        self.secrets.retain(|holder| self.owners.contains_key(&holder.accessor));
         self.namesakes = Namesakes::default();
         self.owners.values().for_each(|owner| self.namesakes.add(owner.shown(), &owner.accessor));
     }
 
-    /// Learns the tokens of a request that is not replayed.
-    pub(crate) fn request(&mut self, message: &Message<'_>, data: &[u8]) {
-        if matches!(message, Message::AclTokenUpsert(_) | Message::AclTokenBootstrap(_))
-            && let Ok(names) = TokenNames::read(&mut Reader::at(data, 1))
-        {
-            names.tokens.iter().chain(&names.token).for_each(|token| self.learn(token));
+    /// Moves on to a request that is not replayed, and learns its tokens.
+    pub(crate) fn request(&mut self, message: &Message<'_>, record: &Record<'_>) {
+        self.unreplayed = Some(record.index);
+        let names = || TokenNames::read(&mut Reader::at(record.data, 1)).unwrap_or_default();
+        match message {
+            Message::AclTokenBootstrap(_) => {
+                if let Some(token) = names().token {
+                    self.confirm(&token, record.index);
+                }
+            }
+            // The request can be an update, whose secret Nomad ignores.
+            Message::AclTokenUpsert(_) => {
+                for token in &names().tokens {
+                    self.learn_name(token);
+                    self.suggest(token, Index(0));
+                }
+            }
+            Message::AclTokenDelete(delete) => {
+                self.deleted.extend(delete.accessor_ids.iter().map(|accessor| RowKey::new("", &**accessor)));
+            }
+            _ => {}
         }
     }
 
-    fn learn_row(&mut self, row: &StateRow) {
+    /// Learns the tokens of a state. If two have the same secret, Nomad uses the one that was written last.
+    fn learn_rows<'r>(&mut self, rows: impl Iterator<Item = &'r StateRow>) {
+        let Some(bodies) = self.bodies else { return };
         // A token whose row cannot be read stays unknown.
-        let Some(Ok(row)) = self.bodies.map(|bodies| row.build(bodies)) else { return };
-        let [accessor, name, secret] = ["AccessorID", "Name", "SecretID"].map(|key| row.text(key).into());
-        self.learn(&NamedToken { accessor, name, secret, ..NamedToken::default() });
+        let mut rows: Vec<_> = rows.filter_map(|row| row.build(bodies).ok()).collect();
+        rows.sort_by_key(|row| row.int("ModifyIndex"));
+        for row in &rows {
+            let [accessor, name, secret] = ["AccessorID", "Name", "SecretID"].map(|key| row.text(key).into());
+            let created = Index(row.int("CreateIndex").try_into().unwrap_or_default());
+            self.confirm(&NamedToken { accessor, name, secret, ..NamedToken::default() }, created);
+        }
     }
 
-    pub(crate) fn learn(&mut self, token: &NamedToken<'_>) {
+    fn learn_name(&mut self, token: &NamedToken<'_>) {
         let owner = TokenOwner { accessor: token.accessor.to_string(), name: token.name.to_string() };
         self.namesakes.add(owner.shown(), &owner.accessor);
-        // Nomad ignores the secret in an update, so a known secret keeps its owner.
-        self.secrets.entry(token.secret.to_ascii_lowercase()).or_insert_with(|| owner.accessor.clone());
         self.owners.insert(owner.accessor.clone(), owner);
+    }
+
+    fn confirm(&mut self, token: &NamedToken<'_>, created: Index) {
+        self.learn_name(token);
+        self.secrets.confirm(&token.secret, SecretHolder { accessor: token.accessor.to_string(), created });
+    }
+
+    fn suggest(&mut self, token: &NamedToken<'_>, created: Index) {
+        let is_deleted = |accessor: &str| self.deleted.iter().any(|key| &*key.id == accessor);
+        self.secrets.suggest(&token.secret, SecretHolder { accessor: token.accessor.to_string(), created }, is_deleted);
+    }
+
+    /// Learns a token from a snapshot that the replay does not read. What is already known takes precedence.
+    pub(super) fn learn_stored(&mut self, token: &NamedToken<'_>, created: Index) {
+        if self.by_accessor(&token.accessor).is_none() {
+            self.learn_name(token);
+        }
+        self.suggest(token, created);
+    }
+
+    /// Forgets the secrets of the bootstrap tokens that were created up to the entry `last`.
+    pub(super) fn forget_bootstrap_secrets(&mut self, last: Index) {
+        let is_bootstrap =
+            |accessor: &str| self.owners.get(accessor).is_some_and(|owner| owner.name == BOOTSTRAP_TOKEN);
+        self.secrets.retain(|holder| holder.created > last || !is_bootstrap(&holder.accessor));
     }
 
     /// `None` if the entry carries no token, `Some(None)` if nobody is known to own it.
@@ -226,7 +275,7 @@ impl<'b> Senders<'b> {
     }
 
     fn by_secret(&self, secret: &str) -> Option<&TokenOwner> {
-        self.owners.get(self.secrets.get(&secret.to_ascii_lowercase())?)
+        self.owners.get(self.secrets.accessor(secret, self.unreplayed)?)
     }
 
     pub(crate) fn owners(&self) -> impl Iterator<Item = &TokenOwner> {
@@ -300,10 +349,15 @@ fn text_field<'d>(data: &'d [u8], name: &[u8]) -> Option<Cow<'d, str>> {
 
 /// A text field of the map at `offset`; `None` if it has none or cannot be read.
 pub(crate) fn text_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Cow<'d, str>> {
+    field_at(data, offset, name)?.text().ok()
+}
+
+/// A reader at the value of a field of the map at `offset`.
+pub(super) fn field_at<'d>(data: &'d [u8], offset: u64, name: &[u8]) -> Option<Reader<'d>> {
     let mut reader = Reader::at(data, usize::try_from(offset).ok()?);
     for _ in 0..reader.map().ok()?? {
         if reader.key().ok()? == Some(name) {
-            return reader.text().ok();
+            return Some(reader);
         }
         reader.skip().ok()?;
     }

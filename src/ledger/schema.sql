@@ -218,7 +218,7 @@ CREATE TABLE token (
 ) WITHOUT ROWID;
 CREATE INDEX token_by_secret ON token (secret_hash);
 
--- Entries whose events name a token that no copy has known yet.
+-- Entries whose events name a token that no copy has known yet, or a bootstrap token that only another copy knew.
 CREATE TABLE unknown_token (
     token TEXT NOT NULL,       -- the hash of the sender's secret, or the accessor that the event is about
     idx INTEGER NOT NULL,

@@ -259,7 +259,7 @@ impl Subscriber for ActReader<'_> {
         self.advance(record, EntryTime::of_record(record));
         self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
         if let Some(message) = &decode(record) {
-            self.senders.request(message, record.data);
+            self.senders.request(message, record);
             self.request(&Request { record, message, replayed: None });
         }
     }

@@ -1,5 +1,6 @@
 //! The names of tokens and nodes, from states and from snapshots that the replay does not read.
 
+use std::cmp::Reverse;
 use std::ops::ControlFlow;
 
 use super::ActReader;
@@ -9,11 +10,14 @@ use crate::acts::senders::{self, Senders};
 use crate::acts::short;
 use crate::entry::body::acl::NamedToken;
 use crate::entry::wire::Wire;
+use crate::evidence::Evidence;
 use crate::evidence::msgpack::Reader;
+use crate::evidence::snapshot::Snapshot;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Node, Origin};
 use crate::fsm::state::State;
 use crate::replay::Replay;
+use crate::types::Index;
 
 /// The type of a snapshot's records of ACL tokens (`docs/nomad/storage.md` 6.3).
 const TOKEN_RECORD: u8 = 12;
@@ -25,16 +29,34 @@ impl Senders<'_> {
         self.base(replay.state());
         let snapshots = replay.evidence.snapshots.iter().rev();
         for snapshot in snapshots.filter(|s| s.info().index < replay.base.index() && s.is_usable()) {
-            // Tokens that cannot be read stay unknown.
-            let _ = snapshot.records(&mut |record| {
-                if record.kind == TOKEN_RECORD
-                    && let Ok(token) = NamedToken::read(&mut Reader::new(record.value))
-                    && self.by_accessor(&token.accessor).is_none()
-                {
-                    self.learn(&token);
-                }
-                ControlFlow::Continue(())
-            });
+            self.learn_snapshot(snapshot);
+        }
+    }
+
+    /// A backup can have another bootstrap token with the same secret. Only the next snapshot shows which one it has.
+    pub(super) fn restored_without_state(&mut self, index: Index, evidence: &Evidence) {
+        self.forget_bootstrap_secrets(index);
+        if let Some(next) = evidence.snapshots.iter().find(|s| s.info().index >= index && s.is_usable()) {
+            self.learn_snapshot(next);
+        }
+    }
+
+    fn learn_snapshot(&mut self, snapshot: &Snapshot) {
+        let mut records = Vec::new();
+        // Tokens that cannot be read stay unknown.
+        let _ = snapshot.records(&mut |record| {
+            if record.kind == TOKEN_RECORD {
+                let created = senders::field_at(record.value, 0, b"CreateIndex").and_then(|mut at| at.uint().ok());
+                records.push((Index(created.unwrap_or_default()), record.value.to_vec()));
+            }
+            ControlFlow::Continue(())
+        });
+        // Of two tokens with one secret, the newer one has to take precedence.
+        records.sort_by_key(|(created, _)| Reverse(*created));
+        for (created, value) in &records {
+            if let Ok(token) = NamedToken::read(&mut Reader::new(value)) {
+                self.learn_stored(&token, *created);
+            }
         }
     }
 }

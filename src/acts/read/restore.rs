@@ -32,6 +32,9 @@ impl ActReader<'_> {
         self.at = Stamp { index, term, time: next.or(self.time) };
         self.effect = Effect::Applied;
         self.leader_since = Some(self.at);
+        if let Some(evidence) = self.evidence.as_ref().filter(|_| states.after.is_none()) {
+            self.senders.restored_without_state(index, evidence);
+        }
         let mut changes = match (states.before, states.after) {
             (Some(before), Some(after)) => self.all_undone([before, after]),
             (None, Some(after)) => [self.recalled_jobs_undone(after), self.recalled_nodes_undone(after)].concat(),

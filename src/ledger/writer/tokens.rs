@@ -4,6 +4,7 @@ use rusqlite::{Result as Sqlite, params};
 use sha2::{Digest, Sha256};
 
 use super::LedgerWriter;
+use crate::acts::secrets::BOOTSTRAP_TOKEN;
 use crate::acts::senders::{self, Sender, TokenOwner};
 use crate::acts::{Act, Action, TargetKind};
 use crate::entry::body::acl::TokenNames;
@@ -20,6 +21,21 @@ use crate::ledger::sql::{CachedQueries, insert, int};
 use crate::replay::Replayed;
 use crate::rows::{self, StateRow};
 use crate::words::Event;
+
+/// Finds the token that the accessor or hash `?1` meant at the entry `?2`. `?3` is the name of bootstrap tokens.
+///
+/// Bootstrap tokens can share a secret, so one counts only during its known life and until the next restore. The newest
+/// one wins. Among other tokens, the first one that is not yet deleted wins, because Nomad ignores the secret in an
+/// update.
+const OWNER: &str = "
+    SELECT accessor FROM token
+     WHERE accessor = ?1
+        OR secret_hash = ?1
+           AND (name != ?3
+                OR ?2 BETWEEN idx AND coalesce(until_idx, ?2)
+                   AND NOT EXISTS (SELECT 1 FROM event
+                                    WHERE event.idx BETWEEN token.idx AND ?2 AND verb = 'restored'))
+     ORDER BY coalesce(until_idx < ?2, 0), iif(name = ?3, -idx, idx) LIMIT 1";
 
 impl LedgerWriter<'_> {
     pub(super) fn write_snapshot_tokens(&self, state: &State) -> Sqlite<()> {
@@ -99,41 +115,47 @@ impl LedgerWriter<'_> {
         for token in sender.as_deref().map(hash).iter().chain(is_unnamed.then_some(&target.object)) {
             let idx = int(act.at.index.0);
             insert!(&self.ledger.conn, "INSERT OR IGNORE INTO unknown_token", { token: token, idx: idx })?;
-            self.name_token(token)?;
+            self.name_token_at(token, idx)?;
         }
         Ok(())
     }
 
-    /// `token` is an accessor or the hash of a secret.
+    /// Completes all events that wait for a token. `token` is an accessor or the hash of a secret.
     fn name_token(&self, token: &str) -> Sqlite<()> {
+        let waiting =
+            self.ledger.conn.rows("SELECT idx FROM unknown_token WHERE token = ?", [token], |row| row.get(0))?;
+        waiting.into_iter().try_for_each(|idx| self.name_token_at(token, idx))
+    }
+
+    fn name_token_at(&self, token: &str, idx: i64) -> Sqlite<()> {
         let conn = &self.ledger.conn;
-        // Nomad ignores the secret in an update, so a secret keeps its first owner.
-        let owner = "SELECT accessor FROM token WHERE accessor = ?1 OR secret_hash = ?1 ORDER BY idx LIMIT 1";
-        let Some(accessor) = conn.value::<String>(owner, [token])? else { return Ok(()) };
-        for idx in
-            conn.rows("DELETE FROM unknown_token WHERE token = ? RETURNING idx", [token], |row| row.get::<_, i64>(0))?
-        {
-            let then =
-                "SELECT nullif(name, '') FROM token WHERE accessor = ?1 ORDER BY idx > ?2, abs(idx - ?2) LIMIT 1";
-            let name = conn.value(then, params![accessor, idx])?.unwrap_or_else(|| accessor.clone());
-            let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
-            for ActRow { id, mut act, .. } in conn.rows(&sql, [idx], act_row::read)? {
-                let is_about_token = token == accessor && act.target().object == accessor;
-                match &mut act.action {
-                    Action::Object(object, _) if is_about_token => object.name.clone_from(&name),
-                    Action::Released(event) if is_about_token => event.name_object(&name),
-                    _ if token != accessor && act.sender == Sender::UnknownToken => {
-                        act.sender = Sender::Token(TokenOwner { accessor: accessor.clone(), name: name.clone() });
-                    }
-                    _ => continue,
+        let Some(accessor) = conn.value::<String>(OWNER, params![token, idx, BOOTSTRAP_TOKEN])? else { return Ok(()) };
+        let then = "SELECT nullif(name, '') FROM token WHERE accessor = ?1 ORDER BY idx > ?2, abs(idx - ?2) LIMIT 1";
+        let name = conn.value(then, params![accessor, idx])?.unwrap_or_else(|| accessor.clone());
+        // Another copy can still show an ACL reset that gave the secret to a newer bootstrap token.
+        if token == accessor || name != BOOTSTRAP_TOKEN {
+            conn.run("DELETE FROM unknown_token WHERE token = ? AND idx = ?", params![token, idx])?;
+        }
+        let can_be_replaced = |sender: &Sender| match sender {
+            Sender::Token(owner) => owner.name == BOOTSTRAP_TOKEN && owner.accessor != accessor,
+            other => *other == Sender::UnknownToken,
+        };
+        let sql = format!("SELECT {} FROM event WHERE idx = ?", act_row::COLUMNS);
+        for ActRow { id, mut act, .. } in conn.rows(&sql, [idx], act_row::read)? {
+            let is_about_token = token == accessor && act.target().object == accessor;
+            match &mut act.action {
+                Action::Object(object, _) if is_about_token => object.name.clone_from(&name),
+                Action::Released(event) if is_about_token => event.name_object(&name),
+                _ if token != accessor && can_be_replaced(&act.sender) => {
+                    act.sender = Sender::Token(TokenOwner { accessor: accessor.clone(), name: name.clone() });
                 }
-                let (Event { by, accessor, text, .. }, sender) = (Event::from(&act), act_row::sender_kind(&act.sender));
-                let sql =
-                    "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
-                                            object_name = nullif(?, '') WHERE id = ?";
-                conn.run(sql, params![by, accessor, text, sender, act.target().name, id])?;
-                act_row::save_names(conn, &act, act.target())?;
+                _ => continue,
             }
+            let (Event { by, accessor, text, .. }, sender) = (Event::from(&act), act_row::sender_kind(&act.sender));
+            let sql = "UPDATE event SET done_by = nullif(?, ''), accessor = nullif(?, ''), text = ?, sender_kind = ?,
+                                            object_name = nullif(?, '') WHERE id = ?";
+            conn.run(sql, params![by, accessor, text, sender, act.target().name, id])?;
+            act_row::save_names(conn, &act, act.target())?;
         }
         Ok(())
     }

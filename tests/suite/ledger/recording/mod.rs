@@ -10,6 +10,7 @@ mod problems;
 mod rebuilds;
 mod restarts;
 mod retention;
+mod reused_secret;
 mod same_answers;
 
 use rusqlite::Connection;
