@@ -55,6 +55,11 @@ impl Doctor<'_> {
         serde_json::to_vec(&MemoryToSave { now: *now, tracker, episodes, schedule, standings })
     }
 
+    /// The entry of the state from which the doctor's memory is unbroken.
+    pub(crate) fn remembers_from(&self) -> Index {
+        self.tracker.health.replayed_from.index
+    }
+
     /// Takes the memory in a checkpoint of the entry that was examined last. After an error, nothing has changed.
     pub(crate) fn resume(&mut self, checkpoint: &str) -> serde_json::Result<()> {
         let saved: SavedMemory = serde_json::from_str(checkpoint)?;
@@ -64,13 +69,17 @@ impl Doctor<'_> {
         self.episodes = saved.episodes;
         self.schedule = saved.schedule;
         self.standings = saved.standings;
+        self.has_resumed = true;
         Ok(())
     }
 
-    /// Continues the recorded problems that the doctor does not know under their IDs, and forgets those of its own that
+    /// Continues the recorded problems that no checkpoint has supplied, and forgets the doctor's own problems that
     /// had ended by the handover. `state` is that of the replay.
     pub(crate) fn adopt(&mut self, mut recorded: RecordedProblems, state: &State) {
-        self.episodes.set_aside_known(&mut recorded);
+        if self.has_resumed {
+            recorded.problems.retain(|problem| !self.episodes.follows(problem));
+        }
+        self.episodes.remove_ended(&mut recorded);
         for problem in &recorded.problems {
             self.tracker.recall(problem, recorded.known_through, state);
         }

@@ -27,6 +27,8 @@ pub(super) struct Episode {
     pub id: String,
     pub since: Mark,
     aliases: Vec<ProblemAlias>,
+    /// The check under which an older release recorded the problem, if one did.
+    older_check: Option<CheckId>,
     /// Only an outage has more than one stage.
     stages: Vec<Stage>,
     /// How much of the job runs now.
@@ -300,6 +302,7 @@ impl Episode {
             supply: supply.filter(|supply| supply.is_short() || wants_counts),
             others: None,
             is_collected: false,
+            older_check: self.older_check,
         }));
         problem
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::checks::Symptom;
+use super::checks::{CheckId, Symptom};
 use super::{Mark, Problem, ProblemCause, ProblemStage};
 use crate::health::supply::Supply;
 use crate::types::Index;
@@ -29,6 +29,9 @@ pub(crate) struct ProblemFacts {
     /// Garbage collection has removed the allocations that showed the symptom.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_collected: bool,
+    /// The check under which an older release recorded the problem, if one did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) older_check: Option<CheckId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -104,12 +104,12 @@ impl Problem {
         if self.check != later.check && self.links.error != later.links.error {
             return found;
         }
+        let found = found.filter(|cause| cause.index <= self.since.index);
         // An older release did not check that its cause bears on the symptom, so any better answer replaces that.
         let has_better_answer =
             found.as_ref().is_some_and(|cause| cause.act.is_some()) || later.links.external.is_some();
         let is_outdated = |cause: &ProblemCause| cause.act.is_none() && has_better_answer;
-        let known = self.cause.clone().filter(|cause| !is_outdated(cause) && !cause.is_first_registration());
-        known.or(found.filter(|cause| cause.index <= self.since.index))
+        self.cause.clone().filter(|cause| !is_outdated(cause) && !cause.is_first_registration()).or(found)
     }
 
     /// Keeps the problem's ID and start, and takes all else from what a later replay says of it.

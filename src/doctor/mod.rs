@@ -99,6 +99,8 @@ pub struct Doctor<'b> {
     snapshots: Vec<SnapshotInfo>,
     schedule: Schedule,
     has_base: bool,
+    /// The doctor has taken over the memory in a checkpoint.
+    has_resumed: bool,
 }
 
 impl<'b> Doctor<'b> {
@@ -118,6 +120,7 @@ impl<'b> Doctor<'b> {
             snapshots,
             schedule: Schedule::default(),
             has_base: false,
+            has_resumed: false,
         }
     }
 

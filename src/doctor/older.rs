@@ -63,6 +63,7 @@ impl ProblemFacts {
             supply: None,
             others: None,
             is_collected: false,
+            older_check: Some(check),
         })
     }
 }

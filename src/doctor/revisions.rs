@@ -60,7 +60,8 @@ impl Revisions {
     }
 
     /// Drops the revisions of a problem that turns out to have another ID, unless they have been taken already.
-    pub fn withdraw(&mut self, id: &str) {
+    pub fn withdraw(&mut self, key: &EpisodeKey, id: &str) {
+        self.latest.remove(key);
         self.list.retain(|revision| revision.problem.id != id);
     }
 

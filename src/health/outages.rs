@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::capacity::{Capacity, LowestCapacity};
 use super::counts::AllocPhase;
 use super::supply::{Supply, SupplyMeasure};
+use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, Mark};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Job};
@@ -31,6 +32,8 @@ pub struct Outage {
     pub recovery: Option<Recovery>,
     /// The current or last shortfall.
     shortfall: Shortfall,
+    /// The version whose crashes only an earlier replay saw. Nothing shows how long its tasks ran between them.
+    doubted_version: Option<u64>,
 }
 
 /// Everything that the job wants has worked since `at`.
@@ -113,6 +116,7 @@ impl Outage {
             fewest_running: None,
             recovery: None,
             shortfall: Shortfall { from: now, until: None, fewest, has_varied: false, loss },
+            doubted_version: None,
         }
     }
 
@@ -175,6 +179,34 @@ impl HealthRecord {
         }
     }
 
+    /// Continues an outage that an earlier replay saw begin at `since`. `is_crash_loop` is true if the job's current
+    /// version was crash-looping then. Such an outage may go on although everything works at the moment.
+    pub fn recall_outage(&mut self, job: &Job, since: Mark, is_crash_loop: bool, state: &State) {
+        let now = self.now;
+        let mut tasks = state.allocs_of(&job.key).flat_map(|alloc| &self.alloc(&alloc.id).tasks);
+        let is_in_doubt = is_crash_loop && !tasks.any(|task| task.run.as_ref().is_some_and(|run| run.count > 1));
+        let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
+        if is_crash_loop
+            && allocs.outage.as_ref().is_none_or(|outage| outage.is_over(now))
+            && let (Some(whole_since), Some(capacity), Some(supply)) =
+                (allocs.whole_since, Capacity::of(job, &allocs.groups), Supply::of(job, allocs, SupplyMeasure::Working))
+        {
+            let mut outage = Outage::begin(whole_since, capacity, supply, None);
+            outage.shortfall.until = Some(whole_since);
+            outage.recovery = Some(Recovery { at: whole_since, probation: UNRELATED_FAILURES });
+            allocs.outage = Some(Box::new(outage));
+        }
+        let Some(outage) = allocs.outage.as_mut().filter(|outage| !outage.is_over(now)) else { return };
+        outage.doubted_version = is_in_doubt.then_some(job.version);
+        if since.index < outage.since.index {
+            outage.since = since;
+            outage.lowest.is_partial = true;
+        }
+        if outage.recovery.is_some() {
+            self.recover(job, state);
+        }
+    }
+
     /// Notes that the job lacks nothing, and how long its tasks must run before the outage is over.
     fn recover(&mut self, job: &Job, state: &State) {
         let now = self.now;
@@ -182,7 +214,9 @@ impl HealthRecord {
             return;
         };
         let at = outage.recovery.map_or(now, |recovery| recovery.at);
-        let recovery = Recovery { at, probation: self.probation(job, at, state) };
+        let is_in_doubt = outage.doubted_version == Some(job.version) && !job.stop;
+        let probation = if is_in_doubt { UNRELATED_FAILURES } else { self.probation(job, at, state) };
+        let recovery = Recovery { at, probation };
         self.end_shortfall(&job.key, recovery, job.kind == "service");
     }
 

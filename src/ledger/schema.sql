@@ -312,8 +312,9 @@ CREATE INDEX problem_revision_by_object ON problem_revision (object, check_name,
 -- last few are kept. Without one, the next run continues from the table problem.
 CREATE TABLE checkpoint (
     idx INTEGER PRIMARY KEY,
-    raftscope TEXT NOT NULL, -- the release that wrote it; other releases ignore it
-    doctor BLOB NOT NULL     -- JSON without secrets, compressed with zstd; its form is not stable
+    base_idx INTEGER NOT NULL, -- the state from which the doctor had followed every entry
+    raftscope TEXT NOT NULL,   -- the release that wrote it; other releases ignore it
+    doctor BLOB NOT NULL       -- JSON without secrets, compressed with zstd; its form is not stable
 );
 
 -- A run of entries that the cluster may have committed, and whose indexes it has since used again. All other tables and

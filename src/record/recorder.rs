@@ -87,7 +87,7 @@ impl<'b> Recorder<'b> {
         doctor.keep_revisions();
         doctor.share_shortfalls(history.share_shortfalls());
         let (wrong_counts, count_revisions, committed) = Default::default();
-        let checkpoint = writer.newest_checkpoint_in(replay)?;
+        let checkpoint = writer.choose_checkpoint(replay)?;
         Ok(Recorder {
             writer,
             history,
@@ -134,6 +134,7 @@ impl<'b> Recorder<'b> {
         if let Some(checkpoint) =
             self.checkpoint.take_if(|at| *at == now).and_then(|at| self.writer.read_checkpoint(at))
         {
+            self.hand_over();
             // If the checkpoint cannot be parsed, adopting the problems still keeps their IDs and starts.
             let _ = self.doctor.resume(&checkpoint);
         }
@@ -149,7 +150,7 @@ impl<'b> Recorder<'b> {
     fn write_checkpoint(&mut self, state: &State) {
         let (now, began) = (self.doctor.now().index, Instant::now());
         if !self.pacing.has_saved(now) && self.writer.accepts_checkpoint(now) {
-            self.writer.write_checkpoint(self.doctor.checkpoint(state));
+            self.writer.write_checkpoint(self.doctor.checkpoint(state), self.doctor.remembers_from());
             self.pacing.note_saved(now, began);
         }
     }

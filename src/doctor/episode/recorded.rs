@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{CoveredOutages, Episode, Stage};
-use crate::doctor::checks::CheckRole;
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::diagnosis::CauseScope;
 use crate::doctor::facts::{ProblemFacts, StageFacts};
 use crate::doctor::links::ProblemLinks;
@@ -22,7 +22,7 @@ use crate::types::Index;
 pub(super) struct ProblemAlias {
     id: String,
     since: Mark,
-    check: String,
+    check: Option<CheckId>,
 }
 
 impl ProblemAlias {
@@ -30,13 +30,14 @@ impl ProblemAlias {
     fn describe(&self, mut problem: Problem) -> Problem {
         (problem.id, problem.since) = (self.id.clone(), self.since);
         let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return problem };
-        let own = facts.stages.iter().find(|stage| stage.symptom.check().name() == self.check).cloned();
+        let own = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
+        facts.older_check = self.check;
         // A deployment has failed for good, even if garbage collection has removed it.
         let is_true = |stage: &StageFacts| {
             !problem.open || stage.until.is_none() || stage.symptom.check().info().role == CheckRole::Deployment
         };
         if let Some(stage) = own.filter(is_true) {
-            problem.check.clone_from(&self.check);
+            problem.check = stage.symptom.check().name().to_owned();
             problem.cause.clone_from(&stage.cause);
             facts.stages = vec![StageFacts { until: problem.until, ..stage }];
             facts.described = vec![0];
@@ -94,6 +95,7 @@ impl Episode {
             id: String::new(),
             since: Mark::default(),
             aliases: Vec::new(),
+            older_check: None,
             stages: Vec::new(),
             supply: None,
             fewest_running: None,
@@ -111,12 +113,12 @@ impl Episode {
     }
 
     /// Gives the episode the ID and the start of a recorded problem. `is_first` is false if it has those of another.
-    pub fn identify_as(&mut self, recorded: &Problem, is_first: bool) {
-        let Problem { id, since, check, .. } = recorded.clone();
+    pub fn identify_as(&mut self, recorded: &Problem, older_check: Option<CheckId>, is_first: bool) {
+        let (id, since) = (recorded.id.clone(), recorded.since);
         if is_first {
-            (self.id, self.since) = (id, since);
+            (self.id, self.since, self.older_check) = (id, since, older_check);
         } else if !self.has_id(&id) {
-            self.aliases.push(ProblemAlias { id, since, check });
+            self.aliases.push(ProblemAlias { id, since, check: older_check });
         }
     }
 
@@ -133,17 +135,26 @@ impl Episode {
         self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
         for stage in facts.stages.iter().filter(|stage| stage.since.index <= at) {
             let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
-            let Some(own) = self.stages.iter_mut().find(|own| own.check() == known.check()) else {
-                self.stages.push(known);
-                continue;
-            };
-            own.since = known.since;
-            own.worst.problem.severity = own.worst.problem.severity.min(recorded.severity);
-            let mut known = known.latest.problem;
+            let mut problem = known.latest.problem.clone();
             // Today's rules have judged an act that lies in this replay, and an older release only guessed.
-            known.cause.take_if(|cause| cause.act.is_none() && cause.index > replayed_from);
-            own.latest.problem.cause = known.lasting_cause(&own.latest.problem);
-            own.worst.problem.cause.clone_from(&own.latest.problem.cause);
+            problem.cause.take_if(|cause| cause.act.is_none() && cause.index > replayed_from);
+            // A task that fails once more has the same cause, although a replay that began late sees no loop.
+            let is_same_failure = |own: &Stage| {
+                own.latest.symptom.scope().is_some()
+                    && own.latest.cause_scope.reason.is_some()
+                    && own.latest.cause_scope.reason == known.latest.cause_scope.reason
+            };
+            for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
+                own.latest.problem.cause = problem.lasting_cause(&own.latest.problem);
+                own.worst.problem.cause.clone_from(&own.latest.problem.cause);
+            }
+            match self.stages.iter_mut().find(|own| own.check() == known.check()) {
+                Some(own) => {
+                    own.since = known.since;
+                    own.worst.problem.severity = own.worst.problem.severity.min(recorded.severity);
+                }
+                None => self.stages.push(known),
+            }
         }
         // An older release only suspected its cause. Another stage may have the proof.
         let typed = Vec::from_iter(self.causes().filter(|cause| cause.act.is_some()).cloned());
@@ -157,6 +168,8 @@ impl Episode {
         self.fewest_running = Supply::worse(facts.supply.clone(), self.fewest_running.take());
         if let Some(covered) = &mut self.outages {
             covered.recorded = covered.recorded.or(recorded.links.lowest);
+            // The record of health now dates the current outage from the recorded start.
+            covered.current_start = covered.current_start.min(recorded.since.index);
         }
     }
 }

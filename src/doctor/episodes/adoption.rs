@@ -32,28 +32,24 @@ fn target_of(problem: &Problem, check: CheckId) -> Option<CheckTarget> {
 }
 
 impl Episodes {
-    /// Removes the problems that need no new episode from `recorded`: those that are open under their IDs, and those
-    /// that have ended since the handover. Forgets what had ended before it, which the record knows better.
-    pub fn set_aside_known(&mut self, recorded: &mut RecordedProblems) {
-        let handed_over = recorded.handed_over;
-        let ended_before = Vec::from_iter(self.resolved.extract_if(.., |ended| ended.closed() <= Some(handed_over)));
-        let is_open = |problem: &Problem| {
-            let topics = [Some(ProblemTopic::Outage), CheckId::named(&problem.check).map(ProblemTopic::Check)];
-            let key = |topic| EpisodeKey { topic, object: problem.object_key() };
-            topics
-                .into_iter()
-                .flatten()
-                .filter_map(|topic| self.open.get(&key(topic)))
-                .any(|own| own.has_id(&problem.id))
-        };
-        recorded
-            .problems
-            .retain(|problem| !is_open(problem) && ended_before.iter().all(|ended| ended.id != problem.id));
-        recorded.problems.retain(|problem| {
-            let is_same = |ended: &&mut Problem| ended.since.index <= handed_over && ended.key() == problem.key();
-            let Some(ended) = self.resolved.iter_mut().find(is_same) else { return true };
-            *ended = problem.continued(ended);
-            false
+    /// Whether a recorded problem is open under its own ID.
+    pub fn follows(&self, problem: &Problem) -> bool {
+        self.episode_for(problem).is_some_and(|own| own.has_id(&problem.id))
+    }
+
+    /// Removes the recorded problems that do not go on: those that this replay has seen end since the handover, and
+    /// those that have come back for a new reason. Forgets what had ended by the handover, which the record knows better.
+    pub fn remove_ended(&mut self, recorded: &mut RecordedProblems) {
+        let RecordedProblems { problems, known_through, handed_over } = recorded;
+        self.resolved.retain(|ended| ended.closed().is_some_and(|closed| closed > *handed_over));
+        problems.retain(|problem| {
+            let is_same = |ended: &&mut Problem| ended.since.index <= *handed_over && ended.key() == problem.key();
+            if let Some(ended) = self.resolved.iter_mut().find(is_same) {
+                *ended = problem.continued(ended);
+                return false;
+            }
+            let own = self.episode_for(problem).and_then(Episode::open_problem);
+            !own.is_some_and(|own| own.has_cause_after(*known_through))
         });
     }
 
@@ -64,27 +60,55 @@ impl Episodes {
         problems.sort_by_key(|problem| (!problem.is_outage(), problem.since.index));
         let mut adopted = BTreeSet::new();
         for problem in problems {
-            let Some(check) = CheckId::named(&problem.check) else { continue };
-            let key = self.key_for(&problem, check);
+            let Some(key) = self.key_for(&problem) else { continue };
             let is_first = !adopted.contains(&key);
             if self.continue_recorded(&key, problem, is_first, known_through, cluster).is_some() {
                 adopted.insert(key);
             }
         }
+        for key in adopted.iter().filter(|key| key.topic == ProblemTopic::Outage) {
+            self.discard_stages_of(key, &adopted);
+        }
         let examples = adopted.iter().filter_map(|key| self.open.get(key)?.example.clone());
         BTreeSet::from_iter(examples).into_iter().collect()
     }
 
-    /// Returns the key under which the doctor follows a recorded problem.
-    fn key_for(&self, problem: &Problem, check: CheckId) -> EpisodeKey {
+    fn episode_for(&self, problem: &Problem) -> Option<&Episode> {
+        self.open.get(&self.key_for(problem)?)
+    }
+
+    /// Without the start of an outage, this replay may have taken one of its stages for a problem of its own.
+    fn discard_stages_of(&mut self, outage: &EpisodeKey, adopted: &BTreeSet<EpisodeKey>) {
+        let checks = Vec::from_iter(self.open.get(outage).into_iter().flat_map(Episode::checks));
+        for check in checks {
+            let key = EpisodeKey { topic: ProblemTopic::Check(check), object: outage.object.clone() };
+            let target = CheckTarget::Job(key.object.clone());
+            let is_of_job = self.open.get(&key).is_some_and(|own| own.example.as_ref() == Some(&target));
+            if is_of_job && !adopted.contains(&key) {
+                self.withdraw_revisions(&key);
+                self.open.remove(&key);
+                self.of_target.entry(target).or_default().retain(|other| *other != key);
+            }
+        }
+    }
+
+    fn withdraw_revisions(&mut self, key: &EpisodeKey) {
+        if let Some((revisions, own)) = self.revisions.as_mut().zip(self.open.get(key)) {
+            revisions.withdraw(key, &own.id);
+        }
+    }
+
+    /// Returns the key under which the doctor follows a recorded problem; `None` for a wrong count.
+    fn key_for(&self, problem: &Problem) -> Option<EpisodeKey> {
+        let check = CheckId::named(&problem.check)?;
         let key = |topic| EpisodeKey { topic, object: problem.object_key() };
         let (of_check, of_outage) = (key(ProblemTopic::Check(check)), key(ProblemTopic::Outage));
         let can_be_stage = check.info().role != CheckRole::Other && problem.evidence.jobs.is_empty();
         let is_stage = can_be_stage && self.open.contains_key(&of_outage) && !self.open.contains_key(&of_check);
-        if problem.is_outage() || is_stage { of_outage } else { of_check }
+        Some(if problem.is_outage() || is_stage { of_outage } else { of_check })
     }
 
-    /// Returns `None` if the recorded problem does not go on. `is_first` is false if another has joined the episode.
+    /// Returns `None` if nothing can show whether the problem goes on. `is_first` is false if another has joined the episode.
     fn continue_recorded(
         &mut self,
         key: &EpisodeKey,
@@ -94,27 +118,20 @@ impl Episodes {
         cluster: &ClusterView<'_>,
     ) -> Option<()> {
         let (facts, replayed_from) = (problem.facts_or_older()?, cluster.health.replayed_from.index);
-        let own = self.open.get(key).and_then(Episode::open_problem);
-        if is_first && own.as_ref().is_some_and(|own| own.has_cause_after(known_through)) {
-            return None;
+        self.withdraw_revisions(key);
+        if !self.open.contains_key(key) {
+            let target = target_of(&problem, CheckId::named(&problem.check)?)?;
+            self.of_target.entry(target.clone()).or_default().push(key.clone());
+            self.open.insert(key.clone(), Episode::unseen(target, &facts.subject, key.topic == ProblemTopic::Outage));
         }
-        match (own, &mut self.revisions) {
-            (Some(own), Some(revisions)) => revisions.withdraw(&own.id),
-            (Some(_), None) => {}
-            (None, _) => {
-                let target = target_of(&problem, CheckId::named(&problem.check)?)?;
-                self.of_target.entry(target.clone()).or_default().push(key.clone());
-                let is_outage = key.topic == ProblemTopic::Outage;
-                self.open.insert(key.clone(), Episode::unseen(target, &facts.subject, is_outage));
-            }
-        }
-        // An older release called a failed deployment an error even if the job lacked nothing.
-        let is_short = cluster.health.job(&key.object).allocs.short_since().is_some();
-        if problem.links.facts.is_none() && key.has_role(CheckRole::Deployment) && !is_short {
+        // An older release called a failed deployment an error even if its version worked.
+        let allocs = &cluster.health.job(&key.object).allocs;
+        let does_version_work = allocs.short_since().is_none() && allocs.outdated.is_empty();
+        if problem.links.facts.is_none() && key.has_role(CheckRole::Deployment) && does_version_work {
             problem.severity = ProblemSeverity::Warning;
         }
         let episode = self.open.get_mut(key)?;
-        episode.identify_as(&problem, is_first);
+        episode.identify_as(&problem, facts.older_check, is_first);
         episode.add_recorded_stages(&problem, &facts, known_through, replayed_from);
         if problem.since.index <= replayed_from {
             episode.collected.get_or_insert(known_through.next());

@@ -49,7 +49,8 @@ impl<'m> LeaderSearch<'m> {
     }
 
     fn leader(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
-        self.provider(member)
+        self.earlier_stage(member)
+            .or_else(|| self.provider(member))
             .or_else(|| self.needed_object(member))
             .or_else(|| self.own_fault(member))
             .or_else(|| self.dead_node(member))
@@ -65,6 +66,20 @@ impl<'m> LeaderSearch<'m> {
         let list = self.of_object.get(&(kind, name)).map(Vec::as_slice).unwrap_or_default();
         let begun = list.partition_point(|other| other.problem.since.index <= member.end());
         list.iter().take(begun).rev().take(MAX_CANDIDATES).copied().filter(|other| member.overlaps(other))
+    }
+
+    /// An older release recorded a failed deployment apart from the fault that led to it. If the doctor has continued
+    /// the deployment's problem after an upgrade, that problem stays in the incident of the fault.
+    fn earlier_stage(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
+        let recorded_as =
+            |one: &IncidentMember<'_>| one.problem.links.facts.as_ref().map_or(one.check, |facts| facts.older_check);
+        let problem = member.problem;
+        let check =
+            problem.links.facts.as_ref()?.older_check.filter(|check| check.info().role == CheckRole::Deployment)?;
+        self.candidates(member, problem.object_kind, problem.object_name())
+            .filter(|other| recorded_as(other).is_some_and(|own| own.info().rank < check.info().rank))
+            .filter(|other| (other.problem.since.index..=other.end()).contains(&problem.since.index))
+            .min_by_key(|other| prominence(other.problem))
     }
 
     /// The outage of the job that passed the effect on, such as that of a database.

@@ -15,18 +15,22 @@ use crate::types::Index;
 const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 impl LedgerWriter<'_> {
-    /// Returns the entry of the newest checkpoint that is part of the replay's history, at or after its base.
-    pub(crate) fn newest_checkpoint_in(&self, replay: &Replay) -> Result<Option<Index>, LedgerError> {
+    /// Returns the entry of the newest checkpoint that is part of the replay's history, at or after its base. If its
+    /// doctor began earlier than this replay does, the ledger keeps its problems up to that entry.
+    pub(crate) fn choose_checkpoint(&mut self, replay: &Replay) -> Result<Option<Index>, LedgerError> {
+        let base = int(replay.base.index().0);
         let find = || {
-            let sql = "SELECT idx FROM checkpoint WHERE idx >= ? AND raftscope = ? ORDER BY idx DESC";
-            for idx in self.ledger.conn.rows(sql, params![int(replay.base.index().0), RELEASE], |row| row.get(0))? {
+            let sql = "SELECT idx, base_idx < ?1 FROM checkpoint WHERE idx >= ?1 AND raftscope = ?2 ORDER BY idx DESC";
+            for (idx, is_older) in self.ledger.conn.rows(sql, params![base, RELEASE], |row| row.try_into())? {
                 if self.shares_entry(index(idx), replay)? {
-                    return Ok(Some(index(idx)));
+                    return Ok(Some((idx, is_older)));
                 }
             }
-            Ok::<_, rusqlite::Error>(None)
+            Ok::<Option<(i64, bool)>, rusqlite::Error>(None)
         };
-        find().map_err(|error| self.ledger.failed(error.into()))
+        let Some((idx, is_older)) = find().map_err(|error| self.ledger.failed(error.into()))? else { return Ok(None) };
+        self.keeps_problems_through = is_older.then_some(idx);
+        Ok(Some(index(idx)))
     }
 
     /// Whether the ledger has the same entry at this index as the log, or as a snapshot that has replaced the entry.
@@ -64,7 +68,7 @@ impl LedgerWriter<'_> {
 
     /// Saves a checkpoint of the current entry with the next commit. A new leader can overwrite that entry, so the newest
     /// checkpoint at a committed entry stays too, and so does the one that is to take its place.
-    pub(crate) fn write_checkpoint(&mut self, checkpoint: serde_json::Result<Vec<u8>>) {
+    pub(crate) fn write_checkpoint(&mut self, checkpoint: serde_json::Result<Vec<u8>>, base: Index) {
         self.attempt(|writer| {
             let compress = || zstd::bulk::compress(&checkpoint?, 1);
             let block = compress().map_err(|error: io::Error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
@@ -74,7 +78,8 @@ impl LedgerWriter<'_> {
                               UNION SELECT coalesce(min(idx), -1) FROM checkpoint WHERE idx > (SELECT idx FROM proven))";
             let conn = &writer.ledger.conn;
             conn.run(remove, [RELEASE])?;
-            conn.run("INSERT OR REPLACE INTO checkpoint VALUES (?, ?, ?)", params![writer.end, RELEASE, block])?;
+            let values = params![writer.end, int(base.0), RELEASE, block];
+            conn.run("INSERT OR REPLACE INTO checkpoint VALUES (?, ?, ?, ?)", values)?;
             Ok(())
         });
     }

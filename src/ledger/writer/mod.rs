@@ -53,6 +53,8 @@ pub struct LedgerWriter<'b> {
     sources: RunSources,
     stretches: SavedStretches,
     problems: Option<SavedProblems>,
+    /// The entry of a checkpoint whose doctor knew more than this run's does, even if this log has more entries.
+    keeps_problems_through: Option<i64>,
     health: health::PendingHealth,
     revisions: PendingRevisions,
     indexes: PostponedIndexes,
@@ -114,6 +116,7 @@ impl Ledger {
             sources: RunSources::default(),
             stretches: SavedStretches::default(),
             problems: None,
+            keeps_problems_through: None,
             health: health::PendingHealth::default(),
             revisions: PendingRevisions::default(),
             indexes,

@@ -161,7 +161,10 @@ impl LedgerWriter<'_> {
         match &self.problems {
             Some(saved) => Some(saved.end),
             None if self.is_base_news() => Some(self.base),
-            None => self.sources.first_won_after(self.base).map(|first| first - 1).filter(|from| *from < self.end),
+            None => {
+                let first = self.sources.first_won_after(self.keeps_problems_through.unwrap_or(self.base));
+                first.map(|first| first - 1).filter(|from| *from < self.end)
+            }
         }
     }
 

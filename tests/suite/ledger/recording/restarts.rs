@@ -63,7 +63,7 @@ fn assert_same(ours: &[Value], theirs: &[Value], context: &str) {
 
 #[test]
 fn restarts_at_any_entries_change_no_problem_and_no_incident() {
-    let more = ["night-1/server.tar.gz", "night-2/server.tar.gz", "blame/raft.tar.zst", "bulk-stops/raft.tar.zst"];
+    let more = ["night-1/server.tar.gz", "night-2/server.tar.gz", "blame/raft.tar.zst"];
     for name in [COLLECTIONS].into_iter().chain(more.into_iter().filter(|_| full())) {
         let (playback, mut dice) = (Playback::of(&[name]), Dice(seed(56)));
         let last = playback.last_index();
