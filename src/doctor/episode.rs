@@ -45,6 +45,8 @@ pub(super) struct Episode {
     first_subject: String,
     /// The garbage collection that removed the symptom.
     pub collected: Option<Index>,
+    /// The garbage collection that removed the job itself.
+    pub job_collected: Option<Mark>,
 }
 
 /// The time in which one check found its symptom. If the symptom returns, the same stage goes on.
@@ -248,6 +250,7 @@ impl Episode {
         if let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) {
             facts.others = Some(others).filter(|others| others.count > 0 || own_start.is_some());
             facts.is_collected = self.collected.is_some();
+            facts.job_collected = self.job_collected;
         }
         Some(problem)
     }
@@ -303,6 +306,7 @@ impl Episode {
             others: None,
             is_collected: false,
             older_check: self.older_check,
+            job_collected: None,
         }));
         problem
     }

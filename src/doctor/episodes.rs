@@ -27,7 +27,7 @@ use super::{Mark, Problem};
 use crate::fsm::table::RowKey;
 use crate::health::outages::Outage;
 use crate::health::supply::{Supply, SupplyMeasure};
-use crate::health::thresholds::UNRELATED_FAILURES;
+use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
 use crate::types::Index;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -123,6 +123,9 @@ impl Episodes {
             let Some(episode) = self.open.get_mut(key) else { continue };
             if is_held {
                 episode.collected.get_or_insert(cluster.now.index);
+                if matches!(target, CheckTarget::Job(job) if cluster.state.job(job).is_none()) {
+                    episode.job_collected.get_or_insert(cluster.now);
+                }
                 self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
                 now.push(key.clone());
                 continue;
@@ -201,7 +204,7 @@ impl Episodes {
         }
         if let Some(episode) = self.open.get_mut(&key) {
             Rc::make_mut(&mut episode.targets).insert(target.clone());
-            episode.collected = None;
+            (episode.collected, episode.job_collected) = (None, None);
             if !found.is_empty() {
                 episode.example = Some(target.clone());
                 episode.update(found, cluster.now);
@@ -243,7 +246,13 @@ impl Episodes {
         let Some(episode) = self.open.get(key).filter(|episode| !episode.is_warning()).filter(has_reason) else {
             return false;
         };
-        let collected = episode.collected.or((cluster.occasion == Occasion::Collection).then_some(cluster.now.index));
+        let collection = (cluster.occasion == Occasion::Collection).then_some(cluster.now);
+        if matches!(target, CheckTarget::Job(job) if *job == key.object && cluster.state.job(job).is_none()) {
+            // Nobody can stop or purge a job that is gone, so only a new registration or time ends its problem.
+            let collected = episode.job_collected.or(collection).filter(|at| key.has_counts() && at.time.is_some());
+            return collected.is_some_and(|at| !cluster.has_passed(COLLECTED_JOB_MEMORY, at));
+        }
+        let collected = episode.collected.or(collection.map(|at| at.index));
         let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
         match target {
             CheckTarget::Node(id) => cluster.state.node(id).is_none(),

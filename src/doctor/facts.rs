@@ -32,6 +32,9 @@ pub(crate) struct ProblemFacts {
     /// The check under which an older release recorded the problem, if one did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) older_check: Option<CheckId>,
+    /// The garbage collection that removed the job itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) job_collected: Option<Mark>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -78,6 +81,9 @@ impl ProblemFacts {
         }
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
             text += &format!("; the same goes for {}", counted(count, if are_runs { "other run" } else { "other" }));
+        }
+        if self.job_collected.is_some() {
+            text += "; garbage collection has removed the job";
         }
         text
     }

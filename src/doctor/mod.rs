@@ -329,6 +329,7 @@ impl Subscriber for Doctor<'_> {
         let occasion = match entry.message {
             Some(Ok(Message::EvalDelete(delete))) if !delete.user_initiated => Occasion::Collection,
             Some(Ok(Message::DeploymentDelete(_) | Message::NodeBatchDeregister(_))) => Occasion::Collection,
+            Some(Ok(Message::JobBatchDeregister(_))) => Occasion::Collection,
             _ => Occasion::Entry,
         };
         self.examine(agenda, entry.state, occasion);

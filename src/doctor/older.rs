@@ -64,6 +64,7 @@ impl ProblemFacts {
             others: None,
             is_collected: false,
             older_check: Some(check),
+            job_collected: None,
         })
     }
 }

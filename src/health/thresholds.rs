@@ -57,6 +57,8 @@ pub const FLOOD_WINDOW: SignedDuration = minutes(1);
 pub const REGULAR_TOKEN_USE: SignedDuration = minutes(1);
 /// After this time, somebody has replaced an expired token, or does not need it.
 pub const EXPIRED_TOKEN_MEMORY: SignedDuration = minutes(24 * 60);
+/// The failure of a batch job stays a problem for this long after garbage collection has removed the job.
+pub const COLLECTED_JOB_MEMORY: SignedDuration = minutes(24 * 60);
 /// A burst of stops is a warning for this long. By then, Nomad would collect the stopped jobs with its default settings.
 pub const BULK_STOP_MEMORY: SignedDuration = minutes(4 * 60);
 /// The metrics count the leader elections of this period.

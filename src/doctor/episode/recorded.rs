@@ -105,6 +105,7 @@ impl Episode {
             example: Some(target),
             first_subject: subject.to_owned(),
             collected: None,
+            job_collected: None,
         }
     }
 

@@ -136,6 +136,7 @@ impl Episodes {
         if problem.since.index <= replayed_from {
             episode.collected.get_or_insert(known_through.next());
         }
+        episode.job_collected = episode.job_collected.or(facts.job_collected.filter(|at| at.index <= known_through));
         Some(())
     }
 }

@@ -8,6 +8,7 @@ use super::cluster::SERVER_NODE;
 use super::history::{History, belongs_to};
 use super::record::{Allocation, Job, JobKey, Sample};
 use super::reports;
+use super::runs::{BatchRun, last_ended};
 use super::tolerances::{GRACE, RESUMPTION, SHORTEST_RECOVERY};
 
 pub fn has_counterpart(history: History<'_>, problem: &Problem) -> bool {
@@ -19,6 +20,7 @@ pub fn has_counterpart(history: History<'_>, problem: &Problem) -> bool {
         (_, Some(key)) if problem.check == "wrong_count" => now.family(&key).iter().any(|job| is_miscounted(now, job)),
         (_, Some(key)) if problem.check == "duplicate_name" => now.family(&key).iter().any(|job| has_twins(now, job)),
         (_, Some(key)) if problem.check == "deployment_failed" && works_in_its_version(history, &key) => false,
+        (_, Some(key)) if was_collected_after_failure(history, &key) => true,
         (_, Some(key)) => history.within(GRACE).any(|moment| is_in_trouble(moment, &key)),
         ("node", _) => history.node(&problem.object).is_some_and(|node| {
             !node.is_ready() || !node.is_eligible() || failed_recently(history, |allocation| allocation.node == node.id)
@@ -43,6 +45,13 @@ pub fn is_undisturbed(history: History<'_>, control: &JobKey) -> bool {
     };
     let has_node = |sample: &Sample| sample.nodes.iter().any(|node| node.name == SERVER_NODE && node.is_ready());
     history.newest_first().all(has_node) && !history.within(2 * GRACE).any(|moment| waits(moment.now()))
+}
+
+/// Garbage collection removes a failed batch job from the API, but does not repair it.
+fn was_collected_after_failure(history: History<'_>, key: &JobKey) -> bool {
+    history.now().job(key).is_none()
+        && history.job(key).is_some_and(|job| !job.stop && job.periodic.is_none())
+        && last_ended(history, key).iter().any(BatchRun::may_be_unfinished)
 }
 
 fn is_in_trouble(history: History<'_>, key: &JobKey) -> bool {

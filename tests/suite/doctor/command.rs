@@ -36,7 +36,7 @@ fn filters_choose_problems_and_hide_no_outage_silently() {
         assert_eq!(names(&problems(NIGHT_1, &["--filter", filter])), expected);
     }
     let healthy = run_to(0, &["doctor", "--filter", "job=api", &fixture(NIGHT_1)]).stdout;
-    assert!(healthy.contains("Not listed: 13 open problems"), "{healthy}");
+    assert!(healthy.contains("Not listed: 14 open problems"), "{healthy}");
     refused(&["doctor", "--filter", "job=paymnts", &fixture(NIGHT_1)], &["not found", "payments"]);
 }
 
@@ -123,8 +123,8 @@ fn following_prints_each_problem_when_it_opens_and_when_it_ends() {
     let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[NIGHT_1]));
     playback.play(174, &mut server, u64::MAX);
     let following = Following::with(&["doctor", "--follow"], dir.path());
-    let mut lines = following.take(2);
-    assert_eq!(names(&lines), ["unplaceable analytics", "unplaceable trainer"]);
+    let mut lines = following.take(3);
+    assert_eq!(names(&lines), ["reschedules_exhausted import-ledger", "unplaceable analytics", "unplaceable trainer"]);
     playback.play(usize::MAX, &mut server, u64::MAX);
     lines.extend(following.terminate());
     let mut open = BTreeMap::new();

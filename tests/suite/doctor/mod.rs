@@ -4,6 +4,7 @@ mod attribution;
 mod basis;
 mod causes;
 mod checks;
+mod collected_jobs;
 mod command;
 mod coverage;
 mod fleets;

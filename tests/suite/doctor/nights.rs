@@ -78,7 +78,10 @@ fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
     let (truth, problems) = (without_registrations(truth("night-1"), NIGHT_1), problems(NIGHT_1, &["--all"]));
     assert_eq!(truth.incidents.iter().filter(|incident| incident["open_at_end"] == true).count(), 13);
     assert_eq!(unmatched(&truth, &problems), [""; 0]);
-    assert_only_incidents_are_open(&truth, &problems, "open_at_end");
+    // The labels have only the garbage collection of this batch job. It failed, and was never run again.
+    let (collected, others): (Vec<_>, Vec<_>) = problems.into_iter().partition(|one| one["object"] == "import-ledger");
+    assert_eq!(collected.iter().filter(|problem| problem["open"] == true).count(), 1);
+    assert_only_incidents_are_open(&truth, &others, "open_at_end");
 }
 
 #[test]
