@@ -4,16 +4,18 @@ use std::path::Path;
 
 use crate::acts::Subject;
 use crate::audit::report::{AuditPlan, AuditReport};
-use crate::doctor::{Doctor, DoctorReport, Verdict};
+use crate::doctor::{Doctor, DoctorReport, IdPrefix, ProblemObject, Verdict, page_id};
 use crate::error::Error;
 use crate::filter::Filter;
+use crate::fsm::id::Id;
+use crate::fsm::table::TableName;
 use crate::history::subject::{self, Haystack};
 use crate::ledger::{LedgerFile, LedgerSpan};
 use crate::metrics::Observation;
 use crate::record::{self, AuditOptions};
 use crate::replay::notes::Notes;
 use crate::replay::{Replay, Subscriber};
-use crate::rows::LogBodies;
+use crate::rows::{self, LogBodies};
 use crate::types::{Index, JobKey};
 
 /// Runs a replay with the given subscribers, and with any of the caller's own.
@@ -33,6 +35,10 @@ pub struct DiagnosisQuestion<'q> {
     pub path: &'q Path,
     pub wants_verdict: bool,
     pub wants_metrics: bool,
+    /// Chooses the problems of a page or an incident, or one problem.
+    pub id: Option<&'q IdPrefix>,
+    /// Whether the ID of a page also stands for the object's earlier incidents.
+    pub wants_earlier_pages: bool,
 }
 
 pub struct ClusterDiagnosis {
@@ -47,6 +53,15 @@ pub struct ClusterDiagnosis {
     /// Only a log has an audit.
     pub audit: Option<AuditReport>,
     pub metrics: Option<Observation>,
+    /// Set if no problem in the evidence has the ID that was asked for.
+    pub unmatched_id: Option<UnmatchedId>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum UnmatchedId {
+    Unknown,
+    /// A page with the ID is named after this job or node, and the report has the verdict on that.
+    PageOf(Subject),
 }
 
 pub fn diagnose(
@@ -60,6 +75,8 @@ pub fn diagnose(
             let bodies = LogBodies::of(&evidence);
             let mut doctor = Doctor::new(replay, &bodies);
             let subject = question.subject(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)));
+            let paged = question.paged_object(|| jobs_and_nodes(replay, &bodies))?;
+            let subject = subject.or(paged.clone());
             if let Some(subject) = &subject {
                 doctor.watch(subject);
             }
@@ -73,7 +90,7 @@ pub fn diagnose(
             doctor.forget_resolved();
             let report = DoctorReport::new(problems, &audit.faults, doctor.now(), complete, question.path);
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
-            let answer = question.answer(report.suggesting_backups(&evidence), verdict, Some(replay))?;
+            let answer = question.answer(report.suggesting_backups(&evidence), verdict, paged, Some(replay))?;
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
             let metrics = question.wants_metrics.then(observe);
             Ok(ClusterDiagnosis { since: replay.since(), audit: Some(audit), metrics, ..answer })
@@ -86,11 +103,12 @@ pub fn diagnose(
             let doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
             doubts.iter().for_each(|doubt| notes.warn(doubt.clone()));
             let report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
-            let verdict = match question.subject(|name, namespace| ledger.find_job(name, namespace)) {
+            let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
+            let verdict = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
                 Some(subject) => Verdict::new(subject.clone(), ledger.standing(&subject, last)?),
                 None => None,
             };
-            let answer = question.answer(report, verdict, None)?;
+            let answer = question.answer(report, verdict, paged, None)?;
             let observe = || Observation::of_ledger(answer.report.clone(), ledger);
             let metrics = question.wants_metrics.then(observe).transpose()?;
             Ok(ClusterDiagnosis { since: span.entries.map(|_| first), doubts, metrics, ..answer })
@@ -98,10 +116,26 @@ pub fn diagnose(
     }
 }
 
+/// The jobs and nodes in the state of a replay.
+fn jobs_and_nodes(replay: &Replay, bodies: &LogBodies<'_>) -> Result<Vec<Subject>, Error> {
+    let mut objects = Vec::from_iter(replay.state().jobs().map(|job| Subject::Job(job.key.clone())));
+    for (id, row) in rows::all(TableName::Nodes, replay.state()) {
+        objects.push(Subject::Node(Id::new(&id.key.id), row.build(bodies)?.text("Name").to_owned()));
+    }
+    Ok(objects)
+}
+
 impl<'q> DiagnosisQuestion<'q> {
     /// Asks for the problems alone, without a verdict or metrics.
     pub fn about_problems(filter: &'q Filter, path: &'q Path) -> Self {
-        DiagnosisQuestion { filter, path, wants_verdict: false, wants_metrics: false }
+        DiagnosisQuestion {
+            filter,
+            path,
+            wants_verdict: false,
+            wants_metrics: false,
+            id: None,
+            wants_earlier_pages: false,
+        }
     }
 
     /// The object that the name or the filter asks about, if it is to get a verdict.
@@ -110,19 +144,52 @@ impl<'q> DiagnosisQuestion<'q> {
         filter.subject().cloned().or_else(|| find_job(filter.one_job()?, filter.one_namespace()).ok().map(Subject::Job))
     }
 
+    /// The job or node after which the page with the question's ID is named.
+    fn paged_object(&self, objects: impl FnOnce() -> Result<Vec<Subject>, Error>) -> Result<Option<Subject>, Error> {
+        let Some(prefix) = self.id else { return Ok(None) };
+        let with_page = |object: Subject| match &object {
+            Subject::Job(key) => Some((page_id(ProblemObject::Job, &key.namespace, &key.id), object)),
+            Subject::Node(_, name) => Some((page_id(ProblemObject::Node, "", name), object)),
+            _ => None,
+        };
+        let mut found = Vec::from_iter(objects()?.into_iter().filter_map(with_page));
+        found.retain(|(page, _)| prefix.matches(page));
+        prefix.check_unique(found.iter().map(|(page, _)| page))?;
+        Ok(found.pop().map(|(_, object)| object))
+    }
+
+    /// If the evidence lacks the incident of a page, the answer is the verdict on the `paged` object.
     fn answer(
         &self,
         mut report: DoctorReport,
-        verdict: Option<Verdict>,
+        mut verdict: Option<Verdict>,
+        paged: Option<Subject>,
         replay: Option<&Replay>,
     ) -> Result<ClusterDiagnosis, Error> {
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let all_open = open(&report);
+        let mut unmatched_id = None;
+        if let Some(prefix) = self.id {
+            if report.keep_identified(prefix, self.wants_earlier_pages)? {
+                verdict = None;
+            } else {
+                report.problems.clear();
+                unmatched_id = Some(paged.map_or(UnmatchedId::Unknown, UnmatchedId::PageOf));
+            }
+        }
         report.filter(self.filter, replay)?;
         if let Some(verdict) = verdict {
             verdict.add_to(&mut report, self.filter.has_only_names());
         }
         let unlisted = all_open - open(&report);
-        Ok(ClusterDiagnosis { report, unlisted, since: None, doubts: Vec::new(), audit: None, metrics: None })
+        Ok(ClusterDiagnosis {
+            report,
+            unlisted,
+            since: None,
+            doubts: Vec::new(),
+            audit: None,
+            metrics: None,
+            unmatched_id,
+        })
     }
 }

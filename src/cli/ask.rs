@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use raftscope::doctor::IdPrefix;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::error::Error;
 use raftscope::evidence;
@@ -13,7 +14,7 @@ use raftscope::ledger::LedgerFile;
 use raftscope::replay::range::LogMoment;
 use raftscope::replay::{self, Purpose};
 
-use super::flags::{Query, one_path};
+use super::flags::{Query, Selection, one_path};
 use super::terminal::Reporter;
 
 #[derive(Args, Debug)]
@@ -38,6 +39,27 @@ pub struct AskedName {
     namespace: Option<String>,
     /// What to say if nothing has the name, where it looks like a misplaced path, moment or filter.
     mistake: Option<String>,
+}
+
+/// A name that no object has, and that only a diagnosis can show to be the ID of a page, an incident or a problem.
+#[derive(Debug)]
+pub struct AskedId {
+    pub prefix: IdPrefix,
+    /// What to say if it is no such ID either.
+    pub complaint: String,
+}
+
+impl Selection {
+    /// Narrows the rows to what was `found` under a name.
+    pub fn require(&self, name: &AskedName, found: Result<Subject, Error>) -> Result<(), Error> {
+        match (found, IdPrefix::parse(&name.text).filter(|_| self.takes_ids)) {
+            (Err(Error::Usage(complaint)), Some(prefix)) => {
+                self.id.get_or_init(|| AskedId { prefix, complaint });
+                Ok(())
+            }
+            (found, _) => self.filter.require_subject(found?),
+        }
+    }
 }
 
 impl AskedName {
@@ -109,7 +131,7 @@ impl AskFlags {
             ledger.find_token(token)?;
         }
         if let Some(name) = name {
-            filter.require_subject(name.confirm(ledger.find(&name.text, name.namespace.as_deref()))?)?;
+            query.rows.require(&name, name.confirm(ledger.find(&name.text, name.namespace.as_deref())))?;
         }
         Ok(path)
     }

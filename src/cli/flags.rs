@@ -4,6 +4,7 @@
 //! calls. Options that depend on each other are declared in a `…Flags` struct and checked together: commands see only
 //! the finished value, such as [`Selection`].
 
+use std::cell::OnceCell;
 use std::io::{BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
@@ -29,7 +30,7 @@ use raftscope::words::times;
 use serde::Serialize;
 use unicode_width::UnicodeWidthStr;
 
-use super::ask::AskedName;
+use super::ask::{AskedId, AskedName};
 use super::backup::BackupFlag;
 use super::commitment;
 use super::exit::Exit;
@@ -317,6 +318,10 @@ pub struct Selection {
     pub types: MessageTypes,
     /// The name before PATH. It becomes part of the filter when the log is opened.
     pub name: Option<AskedName>,
+    /// Whether that name may also be the ID of a page, an incident or a problem.
+    pub takes_ids: bool,
+    /// Set if no object has the name, and it may be such an ID.
+    pub id: OnceCell<AskedId>,
 }
 
 group!(RowFlags => Selection);
@@ -325,7 +330,11 @@ impl Selection {
     fn from_flags(flags: RowFlags, _: &ArgMatches) -> Result<Self, String> {
         let RowFlags { filter, limit, types: TypeNames(types) } = flags;
         let filter = Filter::parse(filter.iter().map(String::as_str), &types)?;
-        Ok(Selection { filter, limit, types, name: None })
+        Ok(Selection { filter, limit, ..Selection::everything(types) })
+    }
+
+    pub fn everything(types: MessageTypes) -> Self {
+        Selection { filter: Filter::default(), limit: None, types, name: None, takes_ids: false, id: OnceCell::new() }
     }
 
     /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.
@@ -363,7 +372,7 @@ impl Query {
             // A job that is registered after the range is not a typo.
             let (last, end) = (replay.last(), replay.range.1);
             replay.range.1 = last;
-            self.rows.filter.require_subject(name.find(Haystack::Log(replay))?)?;
+            self.rows.require(name, name.find(Haystack::Log(replay)))?;
             replay.range.1 = end;
         }
         Ok(replay)

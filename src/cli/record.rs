@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::{PathBufValueParser, Resettable, TypedValueParser};
 use raftscope::error::Error;
-use raftscope::filter::Filter;
 use raftscope::ledger::{LedgerFile, Retention};
 use raftscope::record::LedgerOptions;
 use raftscope::replay::rules::RulesName;
@@ -98,7 +97,7 @@ impl RecordCommand {
             allow_incomplete: self.allow_incomplete,
             ..ReplayFlags::default()
         };
-        let rows = Selection { filter: Filter::default(), limit: None, types: self.types.0, name: None };
+        let rows = Selection::everything(self.types.0);
         let query = Query { replay, range: RangeFlags::default(), rows };
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         let audit = AuditCommand::following(path, Default::default(), query, self.output.0);

@@ -1,7 +1,9 @@
 //! The `why` command explains one entry, or why an allocation or evaluation was created and why it ended.
 //!
-//! `why/ledger.rs` answers from a ledger, and `why/panic.rs` explains a pasted Go panic.
+//! `why/ledger.rs` answers from a ledger, `why/incident.rs` looks up the ID on a page, and
+//! `why/panic.rs` explains a pasted Go panic.
 
+mod incident;
 mod ledger;
 mod panic;
 
@@ -33,8 +35,11 @@ use super::history::EventLines;
 use super::legacy::keys::WhyDocument;
 use super::terminal::Reporter;
 
-const WHAT: &str = "An entry, a job, a node, the ID of an allocation or evaluation, an error as the server logs it, or \
-                    a Go panic; then the log, `.` by default";
+/// The length to which Nomad shortens an ID.
+const SHORT_ID: usize = 8;
+
+const WHAT: &str = "An entry, a job, a node, the ID of an allocation, evaluation or incident, an error as the server \
+                    logs it, or a Go panic; then the log, `.` by default";
 
 /// Explain an entry, an allocation, an error or a panic.
 #[derive(Args, Debug)]
@@ -71,7 +76,7 @@ impl WhyCommand {
             super::ask::learn_nodes(&self.filter, &ledger)?;
             return match &panic {
                 Some(clue) => self.panic_in_ledger(clue, &ledger, reporter),
-                None => self.of_ledger(&what, &ledger, reporter),
+                None => self.of_ledger(&what, &ledger, &path, reporter),
             };
         }
         let replay = self.replay.open_whole_log(&path, Range::default(), &self.types.0, reporter)?;
@@ -80,7 +85,12 @@ impl WhyCommand {
         if let Some(clue) = &panic {
             return self.panic_in_log(clue, replay, reporter);
         }
-        match Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter)? {
+        let question = Question::of(&what, self.ask.namespace.as_deref(), &replay, reporter);
+        let is_unknown = matches!(question, Err(_) | Ok(Question::Error { .. }));
+        if is_unknown && self.incident_in_log(&what, &mut replay, &path, reporter)? {
+            return Ok(self.replay.judge(replay, reporter));
+        }
+        match question? {
             Question::Entry(at) if replay.evidence.restored_at(at) => {
                 // A restore can change thousands of allocations and evaluations. Their own histories show that.
                 let is_listed = move |event: &Event| event.index == at && event.scope < Scope::Object;
@@ -225,7 +235,6 @@ enum Question {
 
 impl Question {
     fn of(what: &str, namespace: Option<&str>, replay: &Replay, reporter: &Reporter) -> Result<Self, Error> {
-        const SHORT_ID: usize = 8;
         let subject = || subject::find(what, namespace, Haystack::Log(replay)).map(Question::Subject);
         let Ok(moment) = what.parse::<LogMoment>() else {
             // Several words are no name.

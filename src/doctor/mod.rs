@@ -66,7 +66,10 @@ pub(crate) use checks::wrong_count;
 pub(crate) use continuation::RecordedProblems;
 use episodes::Episodes;
 pub(crate) use identity::ProblemKey;
+#[doc(hidden)]
+pub use incidents::IdPrefix;
 pub use incidents::Incident;
+pub(crate) use incidents::page_id;
 pub use problem::{Problem, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage};
 pub use repairs::ProblemRepair;
 #[doc(hidden)]
@@ -147,6 +150,11 @@ impl<'b> Doctor<'b> {
         state
             .jobs()
             .filter_map(|job| Some((&job.key, Capacity::of(job, &self.tracker.health.job(&job.key).allocs.groups)?)))
+    }
+
+    /// The last snapshot that the doctor had to take its state from.
+    pub(crate) fn replayed_from(&self) -> Index {
+        self.tracker.health.replayed_from.index
     }
 
     /// How many leaders were elected in the hour before `now`, as far as the entries show.

@@ -1,5 +1,7 @@
 //! The metrics of the cluster: incidents, problems, jobs and elections.
 
+use std::collections::{BTreeMap, HashMap};
+
 use super::Observation;
 use super::families::{Families, Series, unix_seconds};
 use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity};
@@ -35,6 +37,7 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
     jobs.truncate(limit);
     add_incidents(families, &incidents, report);
     add_problems(families, &problems);
+    add_errors(families, &problems, &incidents);
     add_jobs(families, &jobs);
     if let Some(replayed) = &observation.replayed {
         families.gauge("raft_term", "The term of the last entry. Each election raises it.", replayed.term.0 as f64);
@@ -96,6 +99,24 @@ fn add_problems(families: &mut Families, problems: &[&Problem]) {
     });
     let help = "When an open problem began, at the latest. NaN if the log has no times.";
     families.gauges("problem_start_timestamp_seconds", help, series);
+}
+
+/// The rules put errors that share an incident on one page. An error that is part of two incidents is therefore given
+/// only to the one in which it began first, so that the other incident gets a page of its own.
+fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incident<'_>]) {
+    let pages: HashMap<_, _> = incidents.iter().map(|incident| (incident.id, incident.page)).collect();
+    let mut errors = Vec::from_iter(problems.iter().filter(|problem| problem.is_open_error()));
+    errors.sort_by_key(|problem| (problem.since.index, &problem.id));
+    let mut series = BTreeMap::new();
+    for problem in errors {
+        let Some(page) = pages.get(&*problem.incident) else { continue };
+        series.entry(problem.error_id()).or_insert_with_key(|error| {
+            let start = Series::new(problem.since.index.0 as f64);
+            start.label("error", error).label("incident", &problem.incident).label("page", page)
+        });
+    }
+    let help = "The entry at which an open error began, at the latest. `error` and `page` follow from what is broken.";
+    families.gauges("error_start_index", help, series.into_values());
 }
 
 fn add_jobs(families: &mut Families, jobs: &[&(JobKey, Capacity)]) {

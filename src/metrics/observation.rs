@@ -8,6 +8,7 @@ use crate::doctor::{Capacity, Doctor, DoctorReport};
 use crate::filter::{EntryType, Facts, Filter, JobFact};
 use crate::ledger::{LedgerError, LedgerFile, LedgerSummary};
 use crate::replay::Replay;
+use crate::replay::base::Hole;
 use crate::types::{Index, JobKey, Term};
 
 pub struct Observation {
@@ -49,11 +50,12 @@ impl Observation {
             unreadable_entries: reached.undecodable.len() + reached.unknown_type.len(),
             jobs: jobs.map(|(key, capacity)| (key.clone(), capacity)).collect(),
         };
+        let has_gap = reached.passed.iter().any(|damage| Hole::of(damage).is_some());
         Observation {
             cluster_id: state.cluster_id().map(ToString::to_string).unwrap_or_default(),
             report,
             last_entry_time: doctor.now().time,
-            first_index: replay.base.index(),
+            first_index: if has_gap { doctor.replayed_from() } else { replay.base.index() },
             gaps: reached.passed.len() + usize::from(reached.stopped_by.is_some()),
             replayed: Some(replayed),
             ledger_bytes: None,
@@ -83,12 +85,13 @@ impl Observation {
         if self.cluster_id.is_empty() {
             self.cluster_id = ledger.cluster_id.clone().unwrap_or_default();
         }
-        Observation { first_index: ledger.first_examined, gaps: ledger.gaps, ledger_bytes: Some(ledger.bytes), ..self }
+        Observation { first_index: ledger.unbroken_since, gaps: ledger.gaps, ledger_bytes: Some(ledger.bytes), ..self }
     }
 
-    /// Adds what an earlier replay of the same follower has seen.
+    /// Adds what an earlier replay of the same follower has seen, unless there is a gap between the two.
     pub(super) fn reaching_back_to(mut self, earlier: &Observation) -> Self {
-        if self.ledger_bytes.is_none() && self.cluster_id == earlier.cluster_id {
+        let is_continued = self.cluster_id == earlier.cluster_id && self.first_index <= earlier.report.at.index;
+        if self.ledger_bytes.is_none() && is_continued {
             self.first_index = self.first_index.min(earlier.first_index);
         }
         self

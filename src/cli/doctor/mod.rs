@@ -6,9 +6,11 @@
 mod follow;
 pub(super) mod text;
 
+use std::path::Path;
+
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditVerdict, FailOn};
-use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
+use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, UnmatchedId, diagnose};
 use raftscope::doctor::{DoctorReport, Mark, Problem};
 use raftscope::error::Error;
 use raftscope::filter::Filter;
@@ -59,6 +61,7 @@ pub struct DoctorCommand {
 impl DoctorCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         self.query.rows.filter.take_objects();
+        self.query.rows.takes_ids = !self.follow;
         let path = self.ask.narrow(&mut self.query, "doctor")?;
         let ledger = LedgerFile::open(&path)?;
         if self.follow {
@@ -68,24 +71,32 @@ impl DoctorCommand {
             self.query.look_up_name(&path, reporter)?;
             return self.follow_log(&path, reporter);
         }
-        let (filter, wants_metrics) = (&self.query.rows.filter, self.output.wants_metrics);
-        let question = DiagnosisQuestion { filter, path: &path, wants_verdict: !wants_metrics, wants_metrics };
         if let Some(ledger) = &ledger {
             let span = &super::ledger::asked_span(ledger, &self.query, reporter)?;
             let source = DiagnosisSource::Ledger { ledger, span, has_ended_too: self.all };
-            return self.print(diagnose(source, &question, reporter)?, reporter);
+            return self.print(diagnose(source, &self.question(&path), reporter)?, reporter);
         }
         let Some(mut replay) = self.query.open(&path, Purpose::History, reporter)? else {
             let report = DoctorReport::new(Vec::new(), &[], Mark::default(), false, &path);
-            let metrics = wants_metrics.then(|| Observation::of_nothing(report.clone()));
-            let nothing =
-                ClusterDiagnosis { report, unlisted: 0, since: None, doubts: Vec::new(), audit: None, metrics };
+            let metrics = self.output.wants_metrics.then(|| Observation::of_nothing(report.clone()));
+            let nothing = ClusterDiagnosis {
+                report,
+                unlisted: 0,
+                since: None,
+                doubts: Vec::new(),
+                audit: None,
+                metrics,
+                unmatched_id: None,
+            };
             return self.print(nothing, reporter);
         };
         let plan = &AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types: &self.query.rows.types };
         let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| reporter.run(replay, subscribers);
-        let diagnosis =
-            diagnose(DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run }, &question, reporter)?;
+        let diagnosis = diagnose(
+            DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run },
+            &self.question(&path),
+            reporter,
+        )?;
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         if self.all && replay.base.index() > Index(0) {
             let has_earlier_entries = replay.holdings.bounds.is_some_and(|(first, _)| first < replay.base.index());
@@ -101,6 +112,19 @@ impl DoctorCommand {
         exit
     }
 
+    /// The name must have been looked up already.
+    fn question<'q>(&'q self, path: &'q Path) -> DiagnosisQuestion<'q> {
+        let (rows, wants_metrics) = (&self.query.rows, self.output.wants_metrics);
+        DiagnosisQuestion {
+            filter: &rows.filter,
+            path,
+            wants_verdict: !wants_metrics,
+            wants_metrics,
+            id: rows.id.get().map(|id| &id.prefix),
+            wants_earlier_pages: self.all,
+        }
+    }
+
     /// The metrics carry the verdict. A failure would keep cron from publishing them just when they matter.
     fn print_metrics(&self, observation: &Observation) -> Result<Exit, Error> {
         let limit = self.metrics.limit().min(self.query.rows.limit.unwrap_or(usize::MAX));
@@ -109,14 +133,40 @@ impl DoctorCommand {
     }
 
     fn print(&self, diagnosis: ClusterDiagnosis, reporter: &Reporter) -> Result<Exit, Error> {
-        let ClusterDiagnosis { mut report, unlisted, since, metrics, .. } = diagnosis;
-        if let Some(observation) = &metrics {
+        let id = self.query.rows.id.get();
+        if let Some(id) = id.filter(|_| diagnosis.unmatched_id == Some(UnmatchedId::Unknown)) {
+            return Err(Error::Usage(id.complaint.clone()));
+        }
+        if let Some(observation) = &diagnosis.metrics {
             return self.print_metrics(observation);
         }
+        let listing = ProblemListing { all: self.all || id.is_some(), limit: self.query.rows.limit };
+        Ok(self.query.replay.exit(listing.print(diagnosis, &self.output, reporter)?))
+    }
+}
+
+/// Which problems of a diagnosis are printed.
+pub(super) struct ProblemListing {
+    /// Also the problems that ended, and every problem of an incident.
+    pub all: bool,
+    pub limit: Option<usize>,
+}
+
+impl ProblemListing {
+    pub fn print(
+        &self,
+        diagnosis: ClusterDiagnosis,
+        output: &Output,
+        reporter: &Reporter,
+    ) -> Result<AuditVerdict, Error> {
+        let ClusterDiagnosis { mut report, unlisted, since, unmatched_id, .. } = diagnosis;
+        if let Some(UnmatchedId::PageOf(object)) = unmatched_id {
+            reporter.warn(format!("that page is named after {object}, but the evidence shows no problem of it"));
+        }
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
-        let (all_open, is_table) = (unlisted + open(&report), self.output.style.format == Format::Table);
+        let (all_open, is_table) = (unlisted + open(&report), output.style.format == Format::Table);
         match report.summary.as_ref().filter(|_| !reporter.is_quiet()) {
-            Some(summary) if is_table => self.output.text(&format!("{summary}.\n\n"))?,
+            Some(summary) if is_table => output.text(&format!("{summary}.\n\n"))?,
             Some(summary) => reporter.note(summary),
             None => {}
         }
@@ -127,21 +177,21 @@ impl DoctorCommand {
         };
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
-        report.problems.truncate(self.query.rows.limit.unwrap_or(usize::MAX));
-        match self.output.style.format {
+        report.problems.truncate(self.limit.unwrap_or(usize::MAX));
+        match output.style.format {
             Format::Table if !report.is_examined || (reporter.is_quiet() && verdict == AuditVerdict::Clean) => {}
             Format::Table => {
-                let mut words = ProblemText::new(&report, &self.output.style);
+                let mut words = ProblemText::new(&report, &output.style);
                 words.open(self.all);
                 if self.all {
                     words.resolved();
                 }
                 words.totals(all_open - open(&report), self.all);
-                self.output.ready_text(&words.text)?;
+                output.ready_text(&words.text)?;
             }
-            Format::Json => self.output.document(&report)?,
-            _ => self.output.records(COLUMNS, &report.problems)?,
+            Format::Json => output.document(&report)?,
+            _ => output.records(COLUMNS, &report.problems)?,
         }
-        Ok(self.query.replay.exit(verdict))
+        Ok(verdict)
     }
 }

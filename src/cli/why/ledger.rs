@@ -1,5 +1,7 @@
 //! `why` on a ledger, which has the acts of an entry but neither its body nor the rows that it changed.
 
+use std::path::Path;
+
 use raftscope::entry::message_type::short;
 use raftscope::error::Error;
 use raftscope::history::senders::Namesakes;
@@ -9,7 +11,7 @@ use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
 use raftscope::words::times::TimeStyle;
 
-use super::WhyCommand;
+use super::{SHORT_ID, WhyCommand};
 use crate::cli::exit::Exit;
 use crate::cli::ledger::{judge, unless_in_gap};
 use crate::cli::terminal::Reporter;
@@ -18,13 +20,21 @@ use crate::cli::terminal::Reporter;
 const COLUMNS: &str = "index term log_type entry time what by accessor bytes outcome detail counters";
 
 impl WhyCommand {
-    pub(super) fn of_ledger(&self, what: &str, ledger: &LedgerFile, reporter: &Reporter) -> Result<Exit, Error> {
-        const SHORT_ID: usize = 8;
+    pub(super) fn of_ledger(
+        &self,
+        what: &str,
+        ledger: &LedgerFile,
+        path: &Path,
+        reporter: &Reporter,
+    ) -> Result<Exit, Error> {
         let all = ledger.event_span(&Range::default(), reporter)?;
         let (namesakes, moment) = (ledger.namesakes(&all)?, what.parse::<LogMoment>().ok());
         // One short ID in forty has only digits.
         let is_name = !what.contains(' ') && (moment.is_none() || what.len() >= SHORT_ID);
         let subject = is_name.then(|| ledger.find(what, self.ask.namespace.as_deref()));
+        if matches!(subject, Some(Err(_))) && self.incident_in_ledger(what, ledger, &all, path, reporter)? {
+            return Ok(judge(&all.gaps, &self.replay, reporter));
+        }
         match (subject, moment) {
             (Some(Ok(subject)), _) => {
                 let wanted = Wanted { subject: Some(subject.clone()), ..Wanted::default() };

@@ -1,16 +1,19 @@
 //! Incidents: problems that share a cause, an error, a place or the way in which they began.
 //!
 //! They are worked out from the problems alone, so a ledger gives the same ones as its log. `grouping.rs` decides which
-//! problems belong together, `summary.rs` and `words.rs` describe each group, and `loss.rs` ranks them.
+//! problems belong together, `summary.rs` and `words.rs` describe each group, and `loss.rs` ranks them. `pages.rs`
+//! names them for alerts, and `lookup.rs` finds them by an ID.
 
 mod followers;
 mod group;
 mod grouping;
 mod harm;
+mod lookup;
 mod loss;
 mod members;
 mod nodes;
 mod operations;
+mod pages;
 mod summary;
 mod words;
 
@@ -19,9 +22,12 @@ use std::collections::BTreeSet;
 use foldhash::HashMap;
 
 use super::checks::{CheckId, CheckRank};
+use super::identity::short_hash;
 use super::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
+pub use lookup::IdPrefix;
 use loss::LossLevel;
 use members::IncidentMember;
+pub(crate) use pages::page_id;
 pub(super) use summary::IncidentSummary;
 
 /// Problems that share a cause, an error, a place or the way in which they began; or one problem alone.
@@ -56,6 +62,13 @@ pub struct Incident<'p> {
     pub quoted: Option<&'p str>,
     /// The command that shows the operation, if the cause is one.
     pub(super) operation_history: Option<&'p str>,
+    /// The ID for its page, which follows from the object of its first problem.
+    pub(crate) page: &'p str,
+}
+
+/// The ID of an incident whose first problem is `founder`.
+fn incident_id(founder: &Problem) -> String {
+    short_hash(&["incident", &founder.id])
 }
 
 /// The problem that says most about an incident sorts first: that of a node before those of its jobs.
@@ -102,6 +115,8 @@ pub(super) fn find(problems: &mut [Problem]) -> Vec<IncidentSummary> {
     found.sort_by_cached_key(|(incident, _)| {
         (!incident.open, incident.loss, incident.since.index, incident.text.clone())
     });
+    let incidents = found.iter_mut().map(|(incident, _)| incident);
+    pages::make_distinct(incidents.filter(|incident| incident.open && incident.severity == ProblemSeverity::Error));
     let mut ranks = HashMap::default();
     for (rank, (incident, positions)) in found.iter().enumerate() {
         ranks.insert(&incident.id, rank);
@@ -135,6 +150,7 @@ impl<'p> Incident<'p> {
             is_whole: true,
             quoted: Some(&problem.id),
             operation_history: None,
+            page: &problem.incident,
         }
     }
 }

@@ -6,9 +6,9 @@ use serde::Serialize;
 use super::group::{Group, majority_cause};
 use super::loss::IncidentLoss;
 use super::members::IncidentMember;
+use super::pages::PageName;
 use super::words::{Headline, Story};
-use super::{Incident, count_objects, operations, prominence};
-use crate::doctor::identity::short_hash;
+use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemSeverity};
 
 /// An incident without its problems.
@@ -30,6 +30,8 @@ pub(in crate::doctor) struct IncidentSummary {
     /// The command that shows the operation, if the cause is one.
     #[serde(skip)]
     pub operation_history: Option<String>,
+    #[serde(skip)]
+    pub(super) page: PageName,
 }
 
 /// What the text of an incident is about: its open problems, or all of them if none is open.
@@ -58,7 +60,7 @@ impl IncidentSummary {
             Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
         let Headline { text, names, names_cause, quoted } = story.headline()?;
         Some(IncidentSummary {
-            id: short_hash(&["incident", &group.founder.id]),
+            id: incident_id(group.founder),
             severity: current.iter().map(|member| member.problem.severity).min()?,
             open,
             text,
@@ -74,6 +76,7 @@ impl IncidentSummary {
                 quoted,
             },
             operation_history: None,
+            page: PageName::after(group.founder),
         })
     }
 
@@ -96,6 +99,7 @@ impl IncidentSummary {
             is_whole,
             quoted: self.described.quoted.as_deref(),
             operation_history: self.operation_history.as_deref(),
+            page: &self.page.id,
         }
     }
 }

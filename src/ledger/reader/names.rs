@@ -58,6 +58,13 @@ impl LedgerFile {
         Ok(nodes.into_iter().map(|node| Subject::Node(Id::new(&node.object), node.name)).collect())
     }
 
+    /// Each job that has a name of its own, so no periodic or dispatched run.
+    pub(crate) fn jobs(&self) -> Result<Vec<Subject>, LedgerError> {
+        let sql = "SELECT object_kind, namespace, object, '', name FROM name WHERE object_kind = 'job'";
+        let jobs = self.query(|conn| conn.rows(sql, [], target))?;
+        Ok(jobs.into_iter().map(|job| Subject::Job(JobKey::new(job.namespace, job.job))).collect())
+    }
+
     fn search<'t>(&self, text: &'t str, namespace: Option<&'t str>) -> Result<Search<'t>, LedgerError> {
         let mut search = Search::new(text, namespace);
         // A token need not have done anything, nor a node.

@@ -49,7 +49,7 @@ impl LedgerFile {
     }
 
     pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
-        self.read(|conn| Ok(LedgerSummary::read(conn, self.gaps.len())?))
+        self.read(|conn| Ok(LedgerSummary::read(conn, &self.gaps)?))
     }
 
     /// An entry with its time, if the ledger has that.

@@ -15,7 +15,7 @@ use crate::types::{Index, IndexSpan};
 
 impl LedgerWriter<'_> {
     pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
-        LedgerSummary::read(&self.ledger.conn, self.gaps.len()).map_err(|error| self.ledger.failed(error.into()))
+        LedgerSummary::read(&self.ledger.conn, &self.gaps).map_err(|error| self.ledger.failed(error.into()))
     }
 
     /// Marks what an audit of the same replay found and the ledger knew before.

@@ -9,6 +9,7 @@ mod command;
 mod coverage;
 mod fleets;
 mod grouping;
+mod ids;
 mod incidents;
 mod long_night;
 mod next;

@@ -95,6 +95,39 @@ fn the_metrics_say_what_the_json_says() {
 }
 
 #[test]
+fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
+    let [log, backup] = ["night-1/server.tar.gz", "night-1/backup.snap"].map(|path| Metrics::of(&[&fixture(path)]));
+    let by_error = |metrics: &Metrics, label: &str| {
+        let errors = metrics.samples("error_start_index").iter();
+        BTreeSet::from_iter(errors.map(|one| (one.labels["error"].clone(), one.labels[label].clone())))
+    };
+    assert_eq!(by_error(&backup, "page").len(), 10);
+    assert!(by_error(&backup, "page").is_subset(&by_error(&log, "page")));
+    assert!(!by_error(&backup, "incident").is_subset(&by_error(&log, "incident")));
+    assert_eq!(log.by("error_start_index", "page").len(), log.by("error_start_index", "incident").len());
+}
+
+#[test]
+fn the_first_index_is_the_end_of_the_last_gap() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    let copy = |name: &str| fixture(&format!("production/{name}.tar.xz"));
+    let first_index = |path: &str| Metrics::of(&[path]).value("first_index").unwrap();
+    let after_adding = |names: &[&str]| {
+        for name in names {
+            run_to(0, &["audit", "--exit-zero", "--db", &ledger, &copy(name)]);
+        }
+        first_index(&ledger)
+    };
+    let start = after_adding(&["run-1"]);
+    assert_eq!(start, first_index(&copy("run-1")));
+    assert_eq!(after_adding(&["run-4"]), first_index(&copy("run-4")));
+    assert!(after_adding(&["run-2-missed", "run-3"]) <= first_index(&copy("run-4")));
+    // This log lacks entries 128 to 231.
+    assert_eq!(first_index(&fixture("stores/invented-restore.tar.xz")), 231.0);
+}
+
+#[test]
 fn the_limit_keeps_what_is_most_urgent_and_counts_the_rest() {
     let metrics = Metrics::of(&["--metrics-limit", "3", &fixture(FLEET)]);
     assert!(metrics.0.values().all(|samples| samples.len() <= 3), "{metrics:#?}");

@@ -1,0 +1,59 @@
+//! Names for errors and incidents that depend on what is broken, and not on when it broke (`docs/alerts.md`).
+//!
+//! The ID of a problem follows from its start, which a recorder with a gap may not know. All recorders agree on the
+//! object, so alerts use these names.
+
+use std::collections::{BTreeMap, HashSet};
+
+use super::IncidentSummary;
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::identity::short_hash;
+use crate::doctor::{Problem, ProblemObject};
+
+/// The ID of a page that is named after this object.
+pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> String {
+    short_hash(&["page", kind.name(), namespace, object])
+}
+
+impl Problem {
+    /// The ID of a page that is named after the problem's object.
+    pub(super) fn page_id(&self) -> String {
+        page_id(self.object_kind, self.namespace.as_deref().unwrap_or_default(), &self.object)
+    }
+
+    /// Identifies what is wrong with which object. With more or less evidence, different checks describe one fault, so
+    /// those checks have the same ID here.
+    pub(crate) fn error_id(&self) -> String {
+        let fault = match CheckId::named(&self.check) {
+            Some(CheckId::NodeDown | CheckId::NodeFlapping) => "heartbeats",
+            Some(check) if check == CheckId::RunsFailing || check.info().role != CheckRole::Other => "allocations",
+            _ => &self.check,
+        };
+        short_hash(&[&self.page_id(), fault])
+    }
+}
+
+/// The IDs that the page of an incident can have, from the incident's first problem.
+#[derive(Clone, Debug)]
+pub(super) struct PageName {
+    pub id: String,
+    /// Replaces `id` if an older incident has that, as when a job with a wrong count begins to crash.
+    alternative: String,
+}
+
+impl PageName {
+    pub fn after(founder: &Problem) -> Self {
+        PageName { id: founder.page_id(), alternative: founder.error_id() }
+    }
+}
+
+/// Gives each open incident with an error a page that no other has. The oldest incident chooses first.
+pub(super) fn make_distinct<'i>(paging: impl Iterator<Item = &'i mut IncidentSummary>) {
+    let by_age = BTreeMap::from_iter(paging.map(|incident| ((incident.since.index, incident.id.clone()), incident)));
+    let mut taken = HashSet::new();
+    for IncidentSummary { page, id, .. } in by_age.into_values() {
+        let free = [&page.id, &page.alternative].into_iter().find(|name| !taken.contains(*name));
+        page.id = free.unwrap_or(id).clone();
+        taken.insert(page.id.clone());
+    }
+}

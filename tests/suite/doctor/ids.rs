@@ -1,0 +1,97 @@
+//! `doctor` and `why` accept the ID of a page, an incident or a problem.
+
+use serde_json::Value;
+
+use super::{NIGHT_1, POST_MORTEM, names, problems};
+use crate::support::commands::{fixture, refused, run, run_to};
+
+/// Version 1 of `pay` crashes until its deployment fails. Entry 55 deploys the repair, and entry 59 ends the outage.
+const REPAIR: &str = "reports/repair-after-failed-deployment/raft.tar.xz";
+
+/// The ID of the only page of these metrics.
+fn page(options: &[&str], evidence: &str) -> String {
+    let metrics = run_to(0, &[&["doctor", "--format", "prometheus"], options, &[&fixture(evidence)]].concat()).stdout;
+    metrics.split_once("page=\"").unwrap().1[..12].to_owned()
+}
+
+fn listed(command: &str, id: &str, path: &str) -> Vec<String> {
+    names(run(&[command, "--json", id, path]).json()["problems"].as_array().unwrap())
+}
+
+fn ledger_of(evidence: &str, dir: &tempfile::TempDir) -> String {
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(evidence)]);
+    ledger
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}
+
+#[test]
+fn deploying_the_repair_changes_no_id() {
+    let ids = |until: &str| {
+        let all = problems(REPAIR, &["--all", "--until", until]);
+        Vec::from_iter(all.iter().map(|problem| [problem["id"].clone(), problem["incident"].clone()]))
+    };
+    let before = ids("30");
+    assert_eq!(before.len(), 1);
+    for until in ["54", "55", "57", "64"] {
+        assert_eq!(ids(until), before, "{until}");
+    }
+    assert_eq!(page(&["--until", "30"], REPAIR), page(&["--until", "57"], REPAIR));
+}
+
+#[test]
+fn each_id_finds_an_incident_that_has_ended_in_a_log_and_a_ledger() {
+    let (dir, ended) = (tempfile::tempdir().unwrap(), &problems(REPAIR, &["--all"])[0]);
+    let page = page(&["--until", "54"], REPAIR);
+    for path in [fixture(REPAIR), ledger_of(REPAIR, &dir)] {
+        for id in [&page, &page[..5].to_uppercase(), text(&ended["incident"]), text(&ended["id"])] {
+            for command in ["doctor", "why"] {
+                let answer = run_to(0, &[command, id, &path]).stdout;
+                assert!(answer.contains("pay was crash-looping"), "{command} {id}: {answer}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_page_stands_for_the_whole_incident_also_in_a_backup() {
+    let page = page(&["cache"], NIGHT_1);
+    for path in [NIGHT_1, "night-1/backup.snap"].map(fixture) {
+        assert_eq!(listed("doctor", &page, &path), ["unplaceable cache", "node_down worker-c"]);
+        assert_eq!(listed("why", &page, &path), ["unplaceable cache", "node_down worker-c"]);
+        run_to(1, &["doctor", &page, &path]);
+    }
+    let cache = &problems(NIGHT_1, &["cache"])[0];
+    assert_eq!(listed("doctor", text(&cache["id"]), &fixture(NIGHT_1)), ["unplaceable cache"]);
+}
+
+#[test]
+fn a_page_stands_for_the_latest_incident_of_its_job_unless_all_are_wanted() {
+    let page = page(&["--until", "140", "checkout"], POST_MORTEM);
+    let starts = |options: &[&str]| {
+        let own = problems(POST_MORTEM, options).into_iter().filter(|problem| problem["object"] == "checkout");
+        Vec::from_iter(own.map(|problem| problem["since"]["index"].as_u64().unwrap()))
+    };
+    assert_eq!(starts(&[&page]), [554]);
+    let all = starts(&["--all", &page]);
+    assert!([114, 173, 554].iter().all(|start| all.contains(start)), "{all:?}");
+}
+
+#[test]
+fn without_the_incident_a_page_gets_the_verdict_on_its_job() {
+    let page = page(&["--until", "140", "checkout"], POST_MORTEM);
+    let ran = run_to(0, &["doctor", &page, &fixture("post-mortem/before.snap")]);
+    assert!(ran.stderr.contains("named after job shop/checkout, but the evidence shows no problem"), "{}", ran.stderr);
+    assert!(ran.stdout.contains("shop/checkout has been healthy"), "{}", ran.stdout);
+}
+
+#[test]
+fn an_unknown_id_is_refused() {
+    for command in ["doctor", "why"] {
+        refused(&[command, "abcdefabcdef", &fixture(POST_MORTEM)], &["nothing in this log has the name or ID"]);
+    }
+    refused(&["history", &page(&["--until", "54"], REPAIR), &fixture(REPAIR)], &["nothing in this log"]);
+}
