@@ -1,5 +1,10 @@
 # Alerts from raftscope's metrics. Add this file to `rule_files`; it needs Prometheus 2.42 or newer.
 # Test changes with: promtool test rules raftscope.test.yml
+#
+# Targets with different gaps know one outage by different starts and IDs, and can group its jobs differently. They
+# agree on what is broken, which `raftscope_error_start_index` gives as `error`. The recording rules therefore put
+# each error on a page, and remember that until the error ends. A page fires for as long as it has an error.
+# Each rule reads the results of the rules above it, so keep them in one group and in this order.
 groups:
   - name: raftscope
     rules:
@@ -7,44 +12,139 @@ groups:
       - record: instance:raftscope_lag_seconds
         expr: raftscope_last_entry_age_seconds + time() - raftscope_diagnosis_timestamp_seconds
 
-      # One target speaks for each cluster: of those that keep up, the one whose evidence reaches back furthest.
-      # Another may lack the start of an incident, and then knows it by another ID.
-      - record: cluster:raftscope_reference
+      # The targets that keep up with their cluster. The value is the entry after which a target has missed nothing.
+      - record: instance:raftscope_current
         expr: |
-          bottomk by (job, cluster_id) (1,
-            raftscope_first_index
+          raftscope_first_index
+          unless (
+            instance:raftscope_lag_seconds
+            - on (job, cluster_id) group_left min by (job, cluster_id) (instance:raftscope_lag_seconds)
+            > 90
+          )
+
+      # The reference is the current target that has gone longest without a gap. Only the reference opens pages.
+      - record: cluster:raftscope_reference
+        expr: bottomk by (job, cluster_id) (1, instance:raftscope_current)
+
+      # The errors that each target knows of. The value is the entry at which the error began.
+      # A target that dies or falls behind keeps its errors for up to a day, unless a current target has them too.
+      - record: instance:raftscope_errors
+        expr: |
+          raftscope_error_start_index and on (job, instance, cluster_id) instance:raftscope_current
+          or (
+            instance:raftscope_errors
+            unless on (job, instance, cluster_id) instance:raftscope_current
+            unless on (cluster_id, error) (
+              raftscope_error_start_index and on (job, instance, cluster_id) instance:raftscope_current
+            )
+            and on (job, instance, cluster_id) last_over_time(raftscope_last_index[1d])
+          )
+
+      # The errors that the reference reports. Each incident also counts as an error under its own ID. That keeps its
+      # page when all its errors change at once, and it is all that raftscope 0.3.0 reports.
+      - record: cluster:raftscope_reported_errors
+        expr: |
+          (
+            raftscope_error_start_index
+            or label_replace(raftscope_incident_open{severity="error"}, "error", "$1", "incident", "(.+)")
+          )
+          and on (job, instance, cluster_id) cluster:raftscope_reference
+
+      # The errors that have not ended. The reference decides alone about an error whose start it has seen.
+      # It may have missed any other error, so the word of another target is enough for those.
+      - record: cluster:raftscope_lasting_errors
+        expr: |
+          cluster:raftscope_reported_errors
+          or (
+            instance:raftscope_errors
             unless (
-              instance:raftscope_lag_seconds
-              - on (job, cluster_id) group_left min by (job, cluster_id) (instance:raftscope_lag_seconds)
-              > 90
+              instance:raftscope_errors
+              > on (job, cluster_id) group_left cluster:raftscope_reference
+              <= on (job, cluster_id) group_left () (
+                raftscope_last_index and on (job, instance, cluster_id) cluster:raftscope_reference
+              )
             )
           )
 
-      # While no target reports, nothing shows that an incident has ended, so its alert stays for up to a day.
-      - alert: NomadIncident
+      # The page that each error had at the last evaluation. An error that returns within a minute gets that page again.
+      - record: cluster:raftscope_earlier_pages
         expr: |
-          max by (cluster_id, incident) (
-            raftscope_incident_open{severity="error"} and on (job, instance, cluster_id) cluster:raftscope_reference
-            or (
-              ALERTS{alertname="NomadIncident", alertstate="firing"}
-              unless on (cluster_id) cluster:raftscope_reference
-              and on (cluster_id) last_over_time(raftscope_last_index[1d])
+          topk by (cluster_id, error) (1,
+            cluster:raftscope_error_pages or last_over_time(cluster:raftscope_error_pages[1m])
+          )
+
+      # The page for the new errors of each incident. It is the first of these that exists:
+      # 1. the page that most of the incident's errors have;
+      # 2. an alert with the incident's ID, which earlier rules have opened;
+      # 3. the page that raftscope names after the broken object, unless another incident has that page;
+      # 4. the incident's ID.
+      - record: cluster:raftscope_incident_pages
+        expr: |
+          topk by (cluster_id, incident) (1,
+            count by (cluster_id, incident, page) (
+              cluster:raftscope_reported_errors * on (cluster_id, error) group_left (page) cluster:raftscope_earlier_pages
+            )
+            or on (cluster_id, incident) label_replace(
+              group by (cluster_id, incident) (
+                cluster:raftscope_reported_errors
+                and on (cluster_id, incident) last_over_time(ALERTS{alertname="NomadIncident"}[5m])
+              ),
+              "page", "$1", "incident", "(.+)"
+            )
+            or on (cluster_id, incident) group by (cluster_id, incident, page) (
+              cluster:raftscope_reported_errors{page!=""} unless on (cluster_id, page) cluster:raftscope_earlier_pages
+            )
+            or on (cluster_id, incident) label_replace(
+              group by (cluster_id, incident) (cluster:raftscope_reported_errors), "page", "$1", "incident", "(.+)"
             )
           )
+
+      # The page of each error. An error keeps its page until it ends, whichever incident it is reported in.
+      # While no target reports, nothing shows that an error has ended, so it stays for up to a day.
+      - record: cluster:raftscope_error_pages
+        expr: |
+          cluster:raftscope_earlier_pages and on (cluster_id, error) cluster:raftscope_lasting_errors
+          or on (cluster_id, error) topk by (cluster_id, error) (1,
+            group by (cluster_id, error, page) (
+              cluster:raftscope_reported_errors
+              * on (cluster_id, incident) group_left (page) cluster:raftscope_incident_pages
+            )
+          )
+          or on (cluster_id, error) (
+            cluster:raftscope_error_pages
+            unless on (cluster_id) cluster:raftscope_reference
+            and on (cluster_id) last_over_time(raftscope_last_index[1d])
+          )
+
+      # The incident whose text each page shows, from the current target that has gone longest without a gap.
+      - record: cluster:raftscope_page_sources
+        expr: |
+          bottomk by (cluster_id, page) (1,
+            group by (job, instance, cluster_id, incident, page) (
+              cluster:raftscope_lasting_errors * on (cluster_id, error) group_left (page) cluster:raftscope_error_pages
+            )
+            * on (job, instance, cluster_id) group_left instance:raftscope_current
+          )
+
+      # Alertmanager's routes group by `incident`, so that label holds the ID of the page.
+      - alert: NomadIncident
+        expr: group by (cluster_id, incident) (label_replace(cluster:raftscope_error_pages, "incident", "$1", "page", "(.+)"))
         for: 30s
         keep_firing_for: 30s
         labels:
           severity: critical
         annotations:
           summary: >-
-            {{ with printf "raftscope_incident_info{cluster_id=%q, incident=%q}" $labels.cluster_id $labels.incident | query -}}
+            {{ $source := printf "cluster:raftscope_page_sources{cluster_id=%q, page=%q}" $labels.cluster_id $labels.incident -}}
+            {{ with print "raftscope_incident_info and on (job, instance, cluster_id, incident) " $source | query -}}
             {{ . | first | label "text" }}
             {{- else -}}
             Incident {{ $labels.incident }} was open when raftscope last reported
             {{- end }}
           # raftscope 0.3.0 exports no explanation, and does not say whether its cause is proven.
           description: >-
-            {{ with printf "raftscope_incident_info{cluster_id=%q, incident=%q}" $labels.cluster_id $labels.incident | query -}}
+            {{ $source := printf "cluster:raftscope_page_sources{cluster_id=%q, page=%q}" $labels.cluster_id $labels.incident -}}
+            {{ with print "raftscope_incident_info and on (job, instance, cluster_id, incident) " $source | query -}}
             {{ $info := . | first -}}
             {{ with label "explanation" $info }}{{ . }}.{{ else }}{{ with label "cause" $info }}What came before: {{ . }}.{{ else }}The cause is unknown.{{ end }}{{ end }}
             Affected: {{ label "objects" $info }}.

@@ -163,3 +163,283 @@ tests:
             exp_annotations:
               summary: 7 open incidents have no series, and so no alert
               description: Run raftscope doctor to see them, or raise --metrics-limit.
+
+  # Each of the following tests lists the pages, and the minutes for which each has fired. A page that fires without a
+  # break does so for exactly as long as its errors last. `1x7` stands for eight minutes.
+
+  - name: a target with a gap takes over, and knows the outage by a later start and another ID
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x5 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x5 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x4 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i2", severity="error"}', values: "_x3 1x8 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="web", page="web"}', values: "_x3 500x8 stale" }
+      - { series: 'raftscope_incident_info{instance="b", incident="i2", text="web lacks allocations", objects="web", next="n"}', values: "_x3 1x8 stale" }
+    promql_expr_test:
+      - expr: &minutes sum by (incident) (count_over_time(ALERTS{alertname="NomadIncident", alertstate="firing"}[1h])) / 4
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }]
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: NomadIncident
+        exp_alerts:
+          - exp_labels: { severity: critical, incident: web }
+            exp_annotations: { summary: "web lacks allocations", description: "The cause is unknown. Affected: web. Next: n" }
+
+  - name: a target with a gap takes over, and splits the incident of a node and its jobs
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x5 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x5 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="node", page="node"}', values: "_ 100x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="node"}', values: "_ 101x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="api", page="node"}', values: "_ 102x4 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i2", severity="error"}', values: "_x3 1x8 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="api", page="api"}', values: "_x3 400x8 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="web", page="api"}', values: "_x3 400x6 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i3", severity="error"}', values: "_x3 1x5 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i3", error="node", page="node"}', values: "_x3 500x5 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="node"}', value: 11 }]
+
+  - name: a target with a gap takes over, and joins two unrelated incidents
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x5 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x5 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x4 stale" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i2", severity="error"}', values: "_x2 1x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i2", error="api", page="api"}', values: "_x2 200x3 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i3", severity="error"}', values: "_x3 1x8 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i3", error="web", page="web"}', values: "_x3 500x8 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i3", error="api", page="web"}', values: "_x3 500x8 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }, { labels: '{incident="api"}', value: 10 }]
+
+  - name: jobs join and recover, the first one too, and the last two change places at once
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x12 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="api", page="web"}', values: "_x3 200x5 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="db", page="web"}', values: "_x9 300x4 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 13 }]
+
+  - name: the first job has recovered when a target takes over that never saw it broken
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x7 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x7 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x6 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="api", page="web"}', values: "_x2 200x5 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i2", severity="error"}', values: "_x5 1x6 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="api", page="api"}', values: "_x5 500x6 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }]
+
+  - name: the repair changes the incident's ID
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x6 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x6 stale" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i2", severity="error"}', values: "_x8 1x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i2", error="web", page="web"}', values: "_x8 90x3 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }]
+
+  - name: the reference is restarted, and reports no index during its first replay
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x3 stale _x3 0x12" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x3 stale _x3 9000x12" }
+      - { series: 'raftscope_diagnosis_timestamp_seconds{instance="a"}', values: "_x5 0x2 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x2 stale _x3 1x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x2 stale _x3 100x3 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i2", severity="error"}', values: "_ 1x10 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="web", page="web"}', values: "_ 500x10 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }]
+
+  - name: all targets are down, and one returns after the repair of one of two outages
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x3 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x3 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "0x3 stale _x7 0x8" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x3 stale _x7 9000x8" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x2 stale" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i2", severity="error"}', values: "_ 1x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i2", error="api", page="api"}', values: "_ 200x2 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i1", severity="error"}', values: "_ 1x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i1", error="web", page="web"}', values: "_ 100x2 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i2", severity="error"}', values: "_ 1x2 stale _x7 1x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="api", page="api"}', values: "_ 200x2 stale _x7 200x2 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }, { labels: '{incident="api"}', value: 14 }]
+
+  - name: the reference has missed an error, and the only target that knows it is down for a while
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x4 stale _x6 0x8" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x4 stale _x6 9000x8" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x3 stale _x6 1x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="batch", page="batch"}', values: "_ 100x3 stale _x6 100x2 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="batch"}', value: 14 }]
+
+  - name: a dead target does not hold a page whose end another has seen
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x4 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x4 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x3 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i2", severity="error"}', values: "_ 1x7 stale" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i2", error="web", page="web"}', values: "_ 500x7 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 8 }]
+
+  - name: a target that has missed the repair does not hold the page
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "0x7 500x12" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="batch", page="batch"}', values: "_ 100x4 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i1", severity="error"}', values: "_ 1x19" }
+      - { series: 'raftscope_error_start_index{instance="b", incident="i1", error="batch", page="batch"}', values: "_ 100x19" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="batch"}', value: 5 }]
+
+  - name: a target that takes over before it has reached the start of an outage does not resolve it
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x3 stale _ 0x14" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x3 stale _ 9000x14" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "50x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "90x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x2 stale _ 1x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x2 stale _ 100x2 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 8 }]
+
+  - name: a job that breaks again after its recovery pages again
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x3 stale" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i2", severity="error"}', values: "_x7 1x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i2", error="web", page="web"}', values: "_x7 300x4 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 9 }]
+    alert_rule_test:
+      - { eval_time: 6m, alertname: NomadIncident, exp_alerts: [] }
+
+  - name: a job that breaks again does not join the open page that is named after it
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x10 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x2 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="api", page="web"}', values: "_ 100x10 stale" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i2", severity="error"}', values: "_x7 1x8 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i2", error="web", page="web"}', values: "_x7 300x8 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }, { labels: '{incident="i2"}', value: 9 }]
+
+  # The one sample of the earlier alert adds a quarter of a minute.
+  - name: an alert that the rules of 0.3.0 have opened keeps its ID
+    interval: 1m
+    input_series:
+      - { series: 'ALERTS{alertname="NomadIncident", alertstate="firing", incident="i1", severity="old"}', values: "1 stale" }
+      - { series: 'raftscope_first_index{instance="a"}', values: "_ 0x19" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "_ 9000x19" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x10 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x10 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="i1"}', value: 11.25 }]
+
+  - name: a target is upgraded from 0.3.0 during an outage
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x4 stale _ 0x13" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x4 stale _ 9000x13" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x3 stale _ 1x4 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_x7 100x4 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="i1"}', value: 11 }]
+
+  - name: a target with 0.3.0 takes over
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x4 stale" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x4 stale" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "10x20" }
+      - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x3 stale" }
+      - { series: 'raftscope_incident_open{instance="b", incident="i1", severity="error"}', values: "_ 1x10 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 11 }]

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::Value;
 
-use crate::agent::{eventually, stdout_of};
+use crate::agent::{eventually, stdout_of, text};
 use crate::process::Ports;
 
 /// Dropping it is a `kill -9`.
@@ -50,7 +50,7 @@ pub struct Monitoring {
 }
 
 impl Monitoring {
-    /// The rules are the deployed ones. The configurations get this test's addresses, and shorter intervals.
+    /// The files are the deployed ones, with this test's addresses and shorter intervals.
     pub fn start(dir: &Path, followers: &[u16; 3]) -> Self {
         let (Ports { http: prometheus_port, rpc: manager_port, .. }, (webhook_port, notifications)) =
             (Ports::free(), webhook());
@@ -65,7 +65,8 @@ impl Monitoring {
         let local = |port: u16| format!("127.0.0.1:{port}");
         let [one, two, three] = followers.map(local);
         let targets = [("server-1:9650", one), ("server-2:9650", two), ("server-3:9650", three)];
-        copy("raftscope.rules.yml", &[]);
+        let waits = [("for: 30s", "for: 10s"), ("for: 1m", "for: 15s"), ("> 90", "> 15")];
+        copy("raftscope.rules.yml", &waits.map(|(old, new)| (old, new.to_owned())));
         copy(
             "prometheus.yml",
             &[&targets[..], &[("15s", "2s".into()), ("127.0.0.1:9093", local(manager_port))]].concat(),
@@ -108,18 +109,24 @@ impl Monitoring {
             answer["data"]["result"][0]["value"][1].as_str()?.parse::<f64>().ok()
         };
         let is_reached = eventually(|| value().filter(|value| *value == expected)).is_some();
-        assert!(is_reached, "{query} is {:?}, not {expected}\n{:#?}", value(), self.notifications());
+        assert!(is_reached, "{query} is {:?}, not {expected}\n{}", value(), self.transcript());
     }
 
-    pub fn notifications(&self) -> Vec<Value> {
-        self.notifications.lock().unwrap().clone()
+    /// The alerts with this name in all notifications so far.
+    pub fn alerts(&self, name: &str) -> Vec<Value> {
+        let notifications = self.notifications.lock().unwrap();
+        let alerts = notifications.iter().flat_map(|notification| notification["alerts"].as_array().unwrap());
+        alerts.filter(|alert| alert["labels"]["alertname"] == name).cloned().collect()
     }
 
-    /// Waits for the notification with this number; the first is 1. The rules themselves wait for up to a minute.
-    #[track_caller]
-    pub fn notification(&self, number: usize) -> Value {
-        let wait = || eventually(|| self.notifications().get(number - 1).cloned());
-        wait().or_else(wait).unwrap_or_else(|| panic!("no notification {number}: {:#?}", self.notifications()))
+    /// One line for each notification about an incident.
+    pub fn transcript(&self) -> String {
+        let line = |alert: &Value| {
+            let (status, id) = (text(alert, "status"), text(&alert["labels"], "incident"));
+            let time = text(alert, if status == "firing" { "startsAt" } else { "endsAt" });
+            format!("{time} {status} {id} {}\n", text(&alert["annotations"], "summary"))
+        };
+        self.alerts("NomadIncident").iter().map(line).collect()
     }
 
     /// Checks what a follower serves.
