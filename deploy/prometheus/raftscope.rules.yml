@@ -42,11 +42,13 @@ groups:
 
       # The errors that the reference reports. Each incident also counts as an error under its own ID. That keeps its
       # page when all its errors change at once, and it is all that raftscope 0.3.0 reports.
+      # An incident that has taken in an older outage has that outage's ID, so it must not count in this way.
       - record: cluster:raftscope_reported_errors
         expr: |
           (
             raftscope_error_start_index
             or label_replace(raftscope_incident_open{severity="error"}, "error", "$1", "incident", "(.+)")
+              unless on (job, instance, cluster_id, incident) raftscope_error_start_index{predates_cause="true"}
           )
           and on (job, instance, cluster_id) cluster:raftscope_reference
 
@@ -74,7 +76,7 @@ groups:
           )
 
       # The page for the new errors of each incident. It is the first of these that exists:
-      # 1. the page that most of the incident's errors have;
+      # 1. the page that most of the incident's errors have, apart from older outages that it has taken in;
       # 2. an alert with the incident's ID, which earlier rules have opened;
       # 3. the page that raftscope names after the broken object, unless another incident has that page;
       # 4. the incident's ID.
@@ -82,7 +84,8 @@ groups:
         expr: |
           topk by (cluster_id, incident) (1,
             count by (cluster_id, incident, page) (
-              cluster:raftscope_reported_errors * on (cluster_id, error) group_left (page) cluster:raftscope_earlier_pages
+              cluster:raftscope_reported_errors{predates_cause=""}
+              * on (cluster_id, error) group_left (page) cluster:raftscope_earlier_pages
             )
             or on (cluster_id, incident) label_replace(
               group by (cluster_id, incident) (

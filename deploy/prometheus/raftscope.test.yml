@@ -20,6 +20,10 @@ tests:
         values: "_ 1x3 stale"
       - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="i1", text="web: 9 restarts", objects="web", next="raftscope why 1"}'
         values: "_x5 1x4 stale"
+      - series: 'raftscope_incident_info{job="raftscope", instance="b", cluster_id="c", incident="i1", text="web: 2 restarts", cause="ci updated web", explanation="Cause: ci updated web", objects="web", next="raftscope why 1", repair="nomad job revert web 3"}'
+        values: "_ 1x3 stale"
+      - series: 'raftscope_incident_info{job="raftscope", instance="b", cluster_id="c", incident="i1", text="web: 9 restarts", objects="web", next="raftscope why 1"}'
+        values: "_x5 1x4 stale"
     alert_rule_test:
       - { eval_time: 1m15s, alertname: NomadIncident, exp_alerts: [] }
       - eval_time: 2m
@@ -347,7 +351,7 @@ tests:
     input_series:
       - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
       - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
-      - { series: 'raftscope_first_index{instance="b"}', values: "0x7 500x12" }
+      - { series: 'raftscope_first_index{instance="b"}', values: "500x20" }
       - { series: 'raftscope_last_index{instance="b"}', values: "9000x20" }
       - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x4 stale" }
       - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="batch", page="batch"}', values: "_ 100x4 stale" }
@@ -402,6 +406,20 @@ tests:
       - expr: *minutes
         eval_time: 20m
         exp_samples: [{ labels: '{incident="web"}', value: 11 }, { labels: '{incident="i2"}', value: 9 }]
+
+  - name: a drain pages although its incident takes in a job that has a page
+    interval: 1m
+    input_series:
+      - { series: 'raftscope_first_index{instance="a"}', values: "0x20" }
+      - { series: 'raftscope_last_index{instance="a"}', values: "9000x20" }
+      - { series: 'raftscope_incident_open{instance="a", incident="i1", severity="error"}', values: "_ 1x14 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="web"}', values: "_ 100x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="web", page="node", predates_cause="true"}', values: "_x5 100x3 stale" }
+      - { series: 'raftscope_error_start_index{instance="a", incident="i1", error="api", page="node"}', values: "_x5 300x10 stale" }
+    promql_expr_test:
+      - expr: *minutes
+        eval_time: 20m
+        exp_samples: [{ labels: '{incident="web"}', value: 8 }, { labels: '{incident="node"}', value: 11 }]
 
   # The one sample of the earlier alert adds a quarter of a minute.
   - name: an alert that the rules of 0.3.0 have opened keeps its ID

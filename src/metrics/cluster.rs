@@ -111,8 +111,11 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
     for problem in errors {
         let Some(page) = pages.get(&*problem.incident) else { continue };
         series.entry(problem.error_id()).or_insert_with_key(|error| {
-            let start = Series::new(problem.since.index.0 as f64);
-            start.label("error", error).label("incident", &problem.incident).label("page", page)
+            Series::new(problem.since.index.0 as f64)
+                .label("error", error)
+                .label("incident", &problem.incident)
+                .label("page", page)
+                .label("predates_cause", if problem.predates_cause() { "true" } else { "" })
         });
     }
     let help = "The entry at which an open error began, at the latest. `error` and `page` follow from what is broken.";

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use super::IncidentSummary;
+use super::group::Group;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::identity::short_hash;
 use crate::doctor::{Problem, ProblemObject};
@@ -31,9 +32,16 @@ impl Problem {
         };
         short_hash(&[&self.page_id(), fault])
     }
+
+    /// Whether a job was broken already when the cause of its present symptom came, as when a drain hits a job that
+    /// crashes. The job is then part of the drain's incident, but its page is about another fault.
+    pub(crate) fn predates_cause(&self) -> bool {
+        let Some(cause) = self.cause.as_ref().filter(|_| self.object_kind == ProblemObject::Job) else { return false };
+        self.since.index < cause.operation.as_ref().map_or(cause.index, |operation| operation.first.index)
+    }
 }
 
-/// The IDs that the page of an incident can have, from the incident's first problem.
+/// The IDs that the page of an incident can have.
 #[derive(Clone, Debug)]
 pub(super) struct PageName {
     pub id: String,
@@ -42,8 +50,14 @@ pub(super) struct PageName {
 }
 
 impl PageName {
-    pub fn after(founder: &Problem) -> Self {
-        PageName { id: founder.page_id(), alternative: founder.error_id() }
+    /// Names the page after the first problem that the incident's own fault has brought about.
+    pub fn of(group: &Group<'_>) -> Self {
+        let own = group.members.iter().map(|member| member.problem).filter(|problem| !problem.predates_cause());
+        let first = match group.founder.predates_cause() {
+            true => own.min_by_key(|problem| (problem.since.index, &problem.id)).unwrap_or(group.founder),
+            false => group.founder,
+        };
+        PageName { id: first.page_id(), alternative: first.error_id() }
     }
 }
 

@@ -76,7 +76,7 @@ impl IncidentSummary {
                 quoted,
             },
             operation_history: None,
-            page: PageName::after(group.founder),
+            page: PageName::of(group),
         })
     }
 

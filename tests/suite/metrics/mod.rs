@@ -108,6 +108,20 @@ fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
 }
 
 #[test]
+fn a_drain_that_hits_a_broken_job_names_a_page_of_its_own() {
+    let log = fixture("reports/drain-during-crash-loop/raft.tar.gz");
+    let [before, after] = [&["--until", "57", &log][..], &[&log]].map(Metrics::of);
+    let pay = &before.samples("error_start_index")[0].labels;
+    let errors = after.samples("error_start_index");
+    assert_eq!(errors.len(), 3);
+    for Sample { labels, .. } in errors {
+        assert_eq!(labels["incident"], pay["incident"]);
+        assert_ne!(labels["page"], pay["page"]);
+        assert_eq!(labels.contains_key("predates_cause"), labels["error"] == pay["error"]);
+    }
+}
+
+#[test]
 fn the_first_index_is_the_end_of_the_last_gap() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").display().to_string();
