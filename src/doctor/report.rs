@@ -36,6 +36,9 @@ pub struct DoctorReport {
     /// The state of the job that was asked about.
     #[doc(hidden)]
     pub condition: Option<JobCondition>,
+    /// The state that the job would have without its open problems and its recent failures.
+    #[doc(hidden)]
+    pub standing: Option<JobCondition>,
     /// Since when the job or node that was asked about has been healthy.
     #[doc(hidden)]
     pub healthy_since: Option<Mark>,
@@ -57,13 +60,16 @@ impl Serialize for DoctorReport {
             #[serde(skip_serializing_if = "Option::is_none")]
             condition: Option<JobCondition>,
             #[serde(skip_serializing_if = "Option::is_none")]
+            standing: Option<JobCondition>,
+            #[serde(skip_serializing_if = "Option::is_none")]
             healthy_since: Option<Mark>,
             problems: &'r [Problem],
             incidents: I,
         }
-        let DoctorReport { complete, at, condition, healthy_since, ref problems, .. } = *self;
+        let DoctorReport { complete, at, condition, standing, healthy_since, ref problems, .. } = *self;
         let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
-        Document { complete, at, summary, condition, healthy_since, problems, incidents }.serialize(serializer)
+        Document { complete, at, summary, condition, standing, healthy_since, problems, incidents }
+            .serialize(serializer)
     }
 }
 
@@ -82,8 +88,18 @@ impl DoctorReport {
         for incident in &mut incidents {
             incident.operation_history = incident.cause.as_ref().and_then(|cause| operation_history(cause, &path));
         }
-        let (summary, condition, healthy_since) = (None, None, None);
-        DoctorReport { complete, at, problems, summary, condition, healthy_since, is_examined: true, incidents }
+        let (summary, condition, standing, healthy_since) = (None, None, None, None);
+        DoctorReport {
+            complete,
+            at,
+            problems,
+            summary,
+            condition,
+            standing,
+            healthy_since,
+            is_examined: true,
+            incidents,
+        }
     }
 
     /// Adds the backups of this evidence to the suggested commands that replay it.

@@ -41,6 +41,7 @@ impl TrackedJob {
         static NONE: ParentRuns = ParentRuns {
             failing: None,
             last_failed: None,
+            last_launch: Index(0),
             last_success: Index(0),
             longest_success: None,
             live: 0,
@@ -182,6 +183,7 @@ impl HealthRecord {
                 self.backdate(job, state, stored);
                 let (now, tracked) = (self.now, self.job_mut(&job.key));
                 tracked.rollout.load(state.deployments_of(&job.key).map(|row| &**row), tracked.submitted, now);
+                tracked.rollout.load_resubmission(job, state);
             }
         }
         for job in jobs.into_iter().filter(|job| job.periodic.is_some()) {

@@ -2,10 +2,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Mark;
 use super::series::EventSeries;
 use super::thresholds::ROLLBACKS;
-use crate::fsm::row::{Deployment, DeploymentGroup};
+use super::{HealthRecord, Mark};
+use crate::acts::{Act, Action, JobAction};
+use crate::fsm::row::{Deployment, DeploymentGroup, Job};
+use crate::fsm::state::State;
+use crate::types::Index;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Rollout {
@@ -15,8 +18,10 @@ pub struct Rollout {
     pub progressed: Mark,
     /// The last deployment ended with allocations that never became healthy, and nothing was rolled back.
     is_unfinished: bool,
-    /// The automatic rollbacks since the last new version that was deployed successfully.
+    /// The automatic rollbacks since the last new version that was deployed successfully, or the last resubmission.
     pub rollbacks: Option<Box<Rollbacks>>,
+    /// The last entry that submitted the job without a change. After a rollback, that accepts the restored version.
+    pub resubmitted: Index,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -38,6 +43,16 @@ fn total(deployment: &Deployment, number: fn(&DeploymentGroup) -> i64) -> i64 {
 
 fn progress(deployment: &Deployment) -> i64 {
     total(deployment, |group| group.healthy.saturating_add(group.promoted.into()))
+}
+
+impl HealthRecord {
+    /// Notes that a job was submitted without a change, if the act did that.
+    pub fn note_resubmission(&mut self, act: &Act) {
+        let Action::Job(job, JobAction::Resubmitted) = &act.action else { return };
+        if let Some(tracked) = self.jobs.get_mut(&job.key) {
+            tracked.rollout.note_resubmission(self.now.index);
+        }
+    }
 }
 
 impl Rollout {
@@ -67,6 +82,21 @@ impl Rollout {
         } else if deployment.status == "successful" {
             // The version after a failed one is the rollback itself.
             self.rollbacks.take_if(|rollbacks| version > rollbacks.version.saturating_add(1));
+        }
+    }
+
+    fn note_resubmission(&mut self, index: Index) {
+        self.resubmitted = self.resubmitted.max(index);
+        self.rollbacks.take_if(|rollbacks| rollbacks.series.last.index < index);
+    }
+
+    /// A submission without a change leaves only an evaluation in a snapshot. That of `nomad job eval` looks the same.
+    pub(super) fn load_resubmission(&mut self, job: &Job, state: &State) {
+        let submissions = state.evals_of(&job.key).filter(|eval| eval.triggered_by == "job-register");
+        if let Some(last) =
+            submissions.map(|eval| eval.indexes.create).max().filter(|last| *last > job.job_modify_index)
+        {
+            self.note_resubmission(last);
         }
     }
 

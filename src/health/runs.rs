@@ -74,6 +74,8 @@ pub struct ParentRuns {
     pub failing: Option<FailedRuns>,
     /// The newest child that did not succeed, even if later children did.
     pub last_failed: Option<ChildRun>,
+    /// The entry that launched the newest child that was seen before it ended.
+    pub last_launch: Index,
     /// The entry that launched the newest child that succeeded.
     pub last_success: Index,
     /// The longest time that an allocation of a child took to succeed.
@@ -197,6 +199,7 @@ impl HealthRecord {
     pub(super) fn child_changed(&mut self, child: &Job, is_live: bool, state: &State) {
         let now = self.now;
         let Some(runs) = self.runs_of_parent(child, state) else { return };
+        runs.last_launch = runs.last_launch.max(child.indexes.create);
         if child.is_parent() {
             runs.schedules.retain(|schedule| *schedule != child.key);
             runs.schedules.extend(is_live.then(|| child.key.clone()));

@@ -18,7 +18,7 @@ impl Check for FrequentRollbacks {
         plural: Some(PluralPhrase { present: "keep being rolled back", past: "kept being rolled back" }),
         ..CheckInfo::new(
             "frequent_rollbacks",
-            "three automatic rollbacks, each within an hour of the last, until a new version is deployed successfully",
+            "three automatic rollbacks, each within an hour of the last, until a new version is deployed successfully or the restored one is submitted again",
             SeverityRule::Warning,
         )
     };

@@ -102,6 +102,7 @@ impl Tracker {
             self.operations.note(&act);
             self.note_stop(&act);
             self.health.note_launch(&act);
+            self.health.note_resubmission(&act);
             let accessor = act.sender.accessor().to_owned();
             let target = self.health.acts.note(act, now);
             if !accessor.is_empty() {

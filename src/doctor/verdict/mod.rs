@@ -1,8 +1,10 @@
 //! What to say of a job, a node or a volume apart from its problems.
 //!
 //! A [`HealthStanding`] is a function of the record of health. The doctor notes it whenever it changes, and a ledger stores
-//! these notes, so a log and its ledger give the same verdict. `standing.rs` derives it, and `words.rs` words it.
+//! these notes, so a log and its ledger give the same verdict. `standing.rs` derives it, `words.rs` words it, and
+//! `condition.rs` reduces it to one word.
 
+mod condition;
 mod standing;
 mod words;
 
@@ -16,7 +18,7 @@ use super::name_list::NameList;
 use super::targets::CheckTarget;
 use super::tracker::storage::VolumeHolder;
 use super::view::{ClusterView, Occasion};
-use super::{DoctorReport, Mark, Problem, ProblemObject};
+use super::{DoctorReport, Mark, ProblemObject};
 use crate::acts::Subject;
 use crate::fsm::state::State;
 use crate::health::HealthRecord;
@@ -26,22 +28,7 @@ use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::supply::Supply;
 use crate::types::Index;
 
-/// The state of one job in a word, for programs such as the gate of a deploy pipeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum JobCondition {
-    Healthy,
-    /// The servers have put an older version back, and it works.
-    RolledBack,
-    Deploying,
-    Starting,
-    Finished,
-    /// The job was stopped, purged or scaled to 0, or no node is meant to run it.
-    Idle,
-    Warning,
-    Error,
-}
+pub use condition::JobCondition;
 
 /// How an object stands. Ledgers store this type, so a new field needs a default.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -91,6 +78,9 @@ pub(crate) struct Working {
     steady: Option<Mark>,
     supply: Option<Supply>,
     rollback: Option<DeploymentReverted>,
+    /// Somebody has submitted the version that the rollback restored, so it is the wanted one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_resubmitted: bool,
     restart: Option<LastRestart>,
 }
 
@@ -113,6 +103,17 @@ pub(crate) struct ParentStanding {
     failed: Option<FailedChild>,
     /// How many seconds after its time the last launch came, if it was late.
     late_by: Option<i64>,
+    /// `None` if a run of the current version has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    trial: Option<VersionTrial>,
+}
+
+/// How far the current version of a parent is from its first finished run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum VersionTrial {
+    NotLaunched,
+    Launched,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -380,7 +381,9 @@ impl Verdict {
         }
         // An all-clear needs complete evidence.
         let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
-        report.condition = self.condition(report);
+        let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));
+        report.condition = of_job.and_then(|standing| standing.condition(report));
+        report.standing = of_job.filter(|_| report.complete).and_then(HealthStanding::condition_without_problems);
         if is_clear || is_idle || !report.is_examined {
             let since = self.healthy_since(report);
             report.summary = Some(self.sentence(since, report.at));
@@ -401,39 +404,6 @@ impl Verdict {
         let kind = if let Subject::Job(_) = self.subject { ProblemObject::Job } else { ProblemObject::Node };
         let own = report.problems.iter().filter(|problem| problem.object_kind == kind);
         Some(own.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
-    }
-
-    /// `None` if a problem could hide in missing evidence, or if the subject is not a job.
-    fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
-        let standing = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)))?;
-        // A version that is still being deployed may be the repair of an older problem.
-        let may_be_repaired = |problem: &Problem| {
-            let &HealthStanding::Deploying { version, submitted, .. } = standing else { return false };
-            let mut causes = problem.stages.iter().map(|stage| &stage.cause).chain([&problem.cause]).flatten();
-            causes.all(|cause| cause.version != Some(version))
-                && (problem.since.index < submitted || problem.since.or_earlier)
-        };
-        let own = report.problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
-        Some(match (standing, own.filter(|problem| !may_be_repaired(problem)).map(Problem::is_open_error).max()) {
-            (HealthStanding::Idle(idle), None | Some(false)) if idle.reason == IdleReason::WithoutNodes => {
-                JobCondition::Idle
-            }
-            (HealthStanding::Idle(idle), _) if idle.reason != IdleReason::WithoutNodes => JobCondition::Idle,
-            (_, Some(true)) => JobCondition::Error,
-            (_, Some(false)) => JobCondition::Warning,
-            _ if !report.complete => return None,
-            (HealthStanding::Working(working), _) if !working.is_steady(report.at) => JobCondition::Warning,
-            (HealthStanding::Working(working), _) if working.rollback.is_some() => JobCondition::RolledBack,
-            (HealthStanding::Working(_) | HealthStanding::Running { .. } | HealthStanding::Parent(_), _) => {
-                JobCondition::Healthy
-            }
-            (HealthStanding::Deploying { .. }, _) => JobCondition::Deploying,
-            (HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_), _) => JobCondition::Starting,
-            (HealthStanding::Degraded { .. }, _) => JobCondition::Warning,
-            (HealthStanding::Ended(Some(end)), _) if end.outcome == RunOutcome::Succeeded => JobCondition::Finished,
-            (HealthStanding::Ended(Some(_)), _) => JobCondition::Error,
-            _ => return None,
-        })
     }
 }
 

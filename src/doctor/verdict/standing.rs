@@ -1,6 +1,8 @@
 //! Derives the standing of a job, a node or a volume from the record of health.
 
-use super::{FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Working};
+use super::{
+    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working,
+};
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
 use crate::acts::versions::KeptVersion;
@@ -89,6 +91,9 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let submitted = if is_older { replayed_from.at_the_latest() } else { tracked.submitted };
     let failed =
         runs.last_failed.as_ref().map(|run| FailedChild { id: run.child.id.to_string(), end: run.end.clone() });
+    let last_ended = runs.last_failed.iter().map(|run| run.launch).fold(runs.last_success, Index::max);
+    let trial =
+        if runs.last_launch > row.job_modify_index { VersionTrial::Launched } else { VersionTrial::NotLaunched };
     HealthStanding::Parent(Box::new(ParentStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
         live_runs: runs.live,
@@ -96,15 +101,19 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         has_succeeded: runs.last_success > Index(0),
         failed,
         late_by: runs.late_by,
+        trial: (last_ended < row.job_modify_index).then_some(trial),
     }))
 }
 
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
     let tracked = cluster.health.job(&row.key);
     let supply = Supply::of(row, &tracked.allocs, SupplyMeasure::Running);
-    // A new version has no deployment until the scheduler has seen it.
-    let is_unanswered =
-        || cluster.state.evals_of(&row.key).any(|eval| eval.status == "pending" && eval.triggered_by == "job-register");
+    // A new version has no deployment until the scheduler has seen it. Without deployments, an evaluation waits for each
+    // step of a rolling update.
+    let is_unanswered = || {
+        let mut pending = cluster.state.evals_of(&row.key).filter(|eval| eval.status == "pending");
+        pending.any(|eval| eval.triggered_by == "job-register" || eval.triggered_by == "rolling-update")
+    };
     if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active()) || is_unanswered() {
         return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply };
     }
@@ -127,11 +136,13 @@ fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>)
         return HealthStanding::idle(IdleReason::WithoutNodes, None);
     }
     let recovery = outage.and_then(|outage| outage.recovery).filter(|recovery| recovery.probation.is_positive());
+    let rollback = deployment_reverted::rolled_back(&job).map(|failed| DeploymentReverted::of(&job, failed));
     HealthStanding::Working(Box::new(Working {
         since: tracked.allocs.whole_since.unwrap_or(cluster.now.at_the_latest()),
         steady: recovery.map(|recovery| recovery.at.after(recovery.probation.unsigned_abs())),
         supply,
-        rollback: deployment_reverted::rolled_back(&job).map(|failed| DeploymentReverted::of(&job, failed)),
+        is_resubmitted: rollback.is_some() && tracked.rollout.resubmitted > row.job_modify_index,
+        rollback,
         restart: last_restart(&job),
     }))
 }

@@ -32,6 +32,7 @@ pub enum Condition {
     Idle,
     Warning,
     Error,
+    Untried,
 }
 
 #[derive(Deserialize)]

@@ -42,6 +42,15 @@ fn contradiction(history: History<'_>, key: &JobKey, answer: &Answer, condition:
             require(history.deployments_of(key).iter().any(|row| row.was_reverted()), || "it never was".into())?;
             is_all_clear().and(is_healthy(history, key, active?))
         }
+        Condition::Untried => {
+            let job = active?;
+            require(job.periodic.is_some() && !problems.is_empty(), || "it is no parent with a problem".into())?;
+            let has_tried = |run: &BatchRun<'_>| {
+                run.job.create_index > job.job_modify_index
+                    && !matches!(run.state, RunState::UnderWay | RunState::Unknown)
+            };
+            require(!runs(history, key).iter().any(has_tried), || "a run of its version has ended".into())
+        }
         Condition::Deploying => {
             let job = now.job(key).ok_or("it is gone")?;
             let is_deploying = now.deployments.iter().any(|row| job.is(&row.namespace, &row.job) && row.is_active())

@@ -82,3 +82,42 @@ fn an_object_that_no_check_looks_at_gets_no_all_clear() {
     let answer = run_to(3, &["doctor", "oncall", &fixture("reports/role-lost-policy/raft.tar.gz")]).stdout;
     assert!(answer.contains("was not examined") && !answer.contains("No matching problem"), "{answer}");
 }
+
+const DEPLOYS: &str = "reports/gate-verdicts/raft.tar.gz";
+
+/// The keys `condition` and `standing`.
+fn conditions(evidence: &str, options: &[&str]) -> [Value; 2] {
+    let report = report(evidence, options);
+    ["condition", "standing"].map(|key| report[key].clone())
+}
+
+#[test]
+fn a_rollback_is_reported_until_the_restored_version_is_submitted_again() {
+    let at = |index| conditions(DEPLOYS, &["web", "--until", index]);
+    assert_eq!(at("75"), ["rolled_back"; 2]);
+    // Entry 76 is `nomad job eval`.
+    assert_eq!(at("79"), ["rolled_back"; 2]);
+    // The third rollback is a warning of its own.
+    assert_eq!(at("111"), ["warning", "rolled_back"]);
+    assert_eq!(at("114"), ["healthy"; 2]);
+
+    assert_verdict("reports/gate-verdicts/rolled-back.snap", &["web"], "rolled_back", "was reverted to version 4");
+    assert_verdict("reports/gate-verdicts/git-revert.snap", &["prod/gb"], "healthy", "was reverted to version 0");
+}
+
+#[test]
+fn the_failed_runs_of_an_older_version_stay_an_open_problem_but_do_not_decide_the_condition() {
+    let at = |index| conditions(DEPLOYS, &["nightly", "--until", index]);
+    assert_eq!(at("19"), ["healthy", "untried"]);
+    assert_eq!(at("31"), ["error", "healthy"]);
+    // The new version is submitted at entry 32, and launched at entry 33. That run fails at entry 42.
+    assert_eq!([at("32"), at("41")], [["untried"; 2]; 2]);
+    assert_eq!(at("42"), ["error", "healthy"]);
+    assert_verdict("reports/gate-verdicts/periodic-repair.snap", &["prod/gp"], "untried", "failed in its last 2 runs");
+}
+
+#[test]
+fn a_rolling_update_without_a_deployment_is_deploying() {
+    assert_verdict(DEPLOYS, &["agent", "--until", "70"], "deploying", "is being deployed");
+    assert_verdict(DEPLOYS, &["agent"], "healthy", "runs on 2 of 2 nodes");
+}
