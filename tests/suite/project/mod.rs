@@ -2,6 +2,8 @@
 
 mod architecture;
 mod deploy;
+#[cfg(unix)]
+mod gate;
 mod generator;
 mod manual;
 #[cfg(unix)]

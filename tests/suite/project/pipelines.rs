@@ -158,12 +158,29 @@ fn every_shell_example_runs() {
     }
 }
 
+fn pipeline(name: &str) -> Value {
+    let text = fs::read_to_string(root().join(format!("docs/ci/{name}.yml"))).unwrap();
+    serde_saphyr::from_str(&text).unwrap_or_else(|e| panic!("{e}\n{text}"))
+}
+
+#[test]
+fn every_command_of_the_deploy_pipelines_runs() {
+    let (github, gitlab) = (pipeline("github-deploy"), pipeline("gitlab-deploy"));
+    let steps = github["jobs"]["deploy"]["steps"].as_array().unwrap().iter().filter_map(|step| step["run"].as_str());
+    let script = gitlab["deploy"]["script"].as_array().unwrap().iter().filter_map(Value::as_str);
+    for lines in [Vec::from_iter(steps), Vec::from_iter(script)] {
+        let runner = Runner::without_raftscope();
+        // `gate.rs` tests the gate itself.
+        fs::write(runner.path("docs/ci/gate.sh"), "command -v raftscope >/dev/null && echo \"$@\"").unwrap();
+        fs::write(runner.path("bin/nomad"), "#!/bin/sh\n[ \"$1 $2 $3\" = 'job run -detach' ]").unwrap();
+        let line = |line| runner.run_to(0, &format!("GATE_TOKEN=secret\n{line}"), "");
+        assert_eq!(String::from_iter(lines.into_iter().map(line)), "prod/pay 600\n");
+    }
+}
+
 #[test]
 fn the_pipelines_are_yaml_and_every_command_in_them_runs() {
-    let [github, gitlab]: [Value; 2] = ["github", "gitlab"].map(|name| {
-        let text = fs::read_to_string(root().join(format!("docs/ci/{name}.yml"))).unwrap();
-        serde_saphyr::from_str(&text).unwrap_or_else(|e| panic!("{e}\n{text}"))
-    });
+    let [github, gitlab] = ["github", "gitlab"].map(pipeline);
 
     let steps = github["jobs"]["audit"]["steps"].as_array().unwrap();
     assert!(steps.iter().all(|step| step["run"].is_string() != step["uses"].is_string()), "{steps:#?}");

@@ -1,0 +1,12 @@
+# Deploys a job, and fails with the reason if it does not work. The runner needs `nomad`, and ~/.cargo/bin on its PATH.
+# Set NOMAD_ADDR, NOMAD_TOKEN, GATE_TOKEN and RAFTSCOPE_GIT_URL in the project's CI/CD variables.
+# GATE_TOKEN is a token with gate.policy.hcl.
+deploy:
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_PIPELINE_SOURCE == "push"
+  # A second deploy would cancel the deployment that the gate waits for.
+  resource_group: deploy-pay
+  script:
+    - cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
+    - nomad job run -detach pay.nomad.hcl
+    - NOMAD_TOKEN="$GATE_TOKEN" sh docs/ci/gate.sh prod/pay 600
