@@ -5,6 +5,10 @@
 //! logs as fast as the followers read, with Nomad's default compactions, until it has written ten times the entries.
 //! `RAFTSCOPE_BENCH_WAL=1` writes a write-ahead log instead of a `raft.db`. With `RAFTSCOPE_BENCH_METRICS=PORT`, the
 //! recorder serves metrics on that port, which are scraped five times a second.
+//!
+//! `RAFTSCOPE_BENCH_LOG=DIR` plays the last `RAFTSCOPE_BENCH_SECONDS` of a real server's raft directory instead, at the
+//! pace at which they were recorded. `RAFTSCOPE_BENCH_SCRAPE_MS` (200) is the pause between two scrapes, and
+//! `RAFTSCOPE_PROGRAM` names another build to measure.
 
 #[allow(dead_code, reason = "each benchmark uses a part of it")]
 #[path = "support/mod.rs"]
@@ -19,9 +23,12 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{sleep, spawn};
 use std::time::{Duration, Instant};
 
+use raftscope::types::Index;
 use rusqlite::{Connection, OpenFlags};
 use support::number;
+use support::recorded_entry::entry_of;
 use support::synth::dispatches::Dispatches;
+use support::synth::history::Entry;
 use support::synth::server::{Backend, StandInServer};
 
 /// Nomad's defaults.
@@ -53,7 +60,8 @@ struct Follower {
 
 impl Follower {
     fn start(name: &'static str, flags: &[String], dir: &Path) -> (Self, Sender<Sighting>) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+        let program = std::env::var_os("RAFTSCOPE_PROGRAM");
+        let mut command = Command::new(program.unwrap_or_else(|| env!("CARGO_BIN_EXE_raftscope").into()));
         command.args(name.split(' ')).args(flags).args(["--quiet", "--format", "ndjson", "raft"]).current_dir(dir);
         let (process, (sender, sightings)) = (command.stdout(Stdio::piped()).spawn().unwrap(), channel());
         (Follower { name, process, sightings, last: Sighting::now(0) }, sender)
@@ -128,7 +136,7 @@ fn scrape(address: &str) {
                 .write_all(b"GET /metrics HTTP/1.0\r\n\r\n")
                 .and_then(|()| io::copy(&mut stream, &mut io::sink()));
         }
-        sleep(2 * TICK);
+        sleep(Duration::from_millis(number("RAFTSCOPE_BENCH_SCRAPE_MS", 200)));
     }
 }
 
@@ -172,19 +180,49 @@ impl Cluster {
             self.dispatch(1);
             written.push(Sighting::now(self.log.index));
         }
-        for (follower, before) in followers.iter_mut().zip(cpu_before) {
-            let share = 100.0 * (follower.cpu_seconds() - before) / began.elapsed().as_secs_f64();
-            let mut delays: Vec<Duration> =
-                written.iter().map(|entry| follower.wait_for(entry.index) - entry.at).collect();
-            delays.sort();
-            let [median, p99, most] =
-                [50, 99, 100].map(|percent| delays[(delays.len() - 1) * percent / 100].as_millis());
-            println!(
-                "{:<27} {share:.1} % of a core; delay: median {median} ms, p99 {p99} ms, most {most} ms",
-                follower.name
-            );
-        }
+        print_load(followers, cpu_before, began, &written);
     }
+}
+
+/// `cpu_before` has the CPU time of each follower at `began`.
+fn print_load(followers: &mut [Follower], cpu_before: Vec<f64>, began: Instant, written: &[Sighting]) {
+    for (follower, before) in followers.iter_mut().zip(cpu_before) {
+        let share = 100.0 * (follower.cpu_seconds() - before) / began.elapsed().as_secs_f64();
+        let mut delays: Vec<Duration> = written.iter().map(|entry| follower.wait_for(entry.index) - entry.at).collect();
+        delays.sort();
+        let [median, p99, most] = [50, 99, 100].map(|percent| delays[(delays.len() - 1) * percent / 100].as_millis());
+        println!(
+            "{:<27} {share:.1} % of a core; delay: median {median} ms, p99 {p99} ms, most {most} ms",
+            follower.name
+        );
+    }
+}
+
+/// Plays the end of a recording beside a recorder. The stand-in server gets the recording's snapshots from the start.
+fn measure_recording(recording: &Path, dir: &Path) {
+    let mut entries = Vec::new();
+    let log = raftscope::replay::open(recording).unwrap().log;
+    log.entries(Index(0)..=Index(u64::MAX), &mut |record| entries.push(entry_of(&record))).unwrap();
+    let time = |entry: &Entry| Duration::from_nanos(entry.appended_at.unwrap().unsigned_abs());
+    let start = time(entries.last().unwrap()) - Duration::from_secs(number("RAFTSCOPE_BENCH_SECONDS", 120));
+    let (earlier, played) = entries.split_at(entries.partition_point(|entry| time(entry) < start));
+    let mut server = StandInServer::new(&dir.join("raft"), Backend::Bolt);
+    earlier.chunks(256).for_each(|batch| server.append(batch));
+    std::os::unix::fs::symlink(recording.join("snapshots").canonicalize().unwrap(), dir.join("raft/snapshots"))
+        .unwrap();
+
+    let mut followers = [Follower::recorder(dir)];
+    followers[0].wait_for(earlier.last().unwrap().index);
+    // The recorder makes its first diagnosis after its first commit.
+    sleep(Duration::from_secs(3));
+    let (cpu_before, began, mut written) = (vec![followers[0].cpu_seconds()], Instant::now(), Vec::new());
+    for batch in played.chunk_by(|a, b| a.appended_at == b.appended_at) {
+        sleep(time(&batch[0]).saturating_sub(start).saturating_sub(began.elapsed()));
+        server.append(batch);
+        written.extend(batch.iter().map(|entry| Sighting::now(entry.index)));
+    }
+    print_load(&mut followers, cpu_before, began, &written);
+    followers[0].print_size(played.len() as u64);
 }
 
 fn main() {
@@ -193,6 +231,9 @@ fn main() {
     let backend =
         if number("RAFTSCOPE_BENCH_WAL", 0) == 0 { Backend::Bolt } else { Backend::Wal { segment_bytes: 64 << 20 } };
     fs::create_dir(&raft).unwrap();
+    if let Some(recording) = std::env::var_os("RAFTSCOPE_BENCH_LOG") {
+        return measure_recording(recording.as_ref(), dir.path());
+    }
     let mut cluster = Cluster { server: StandInServer::new(&raft, backend), log: Dispatches::new(jobs) };
     cluster.dispatch(jobs);
     println!("{backend:?}, {jobs} jobs, snapshots of {} MB", cluster.compact() / 1_000_000);

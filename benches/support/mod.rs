@@ -3,6 +3,8 @@
 //! `log` writes a synthetic `raft.db` with the test suite's generator, `synth`, and keeps it for the next run.
 //! Environment variables set its size or select another log.
 
+#[path = "../../tests/suite/support/recorded_entry.rs"]
+pub mod recorded_entry;
 #[path = "../../tests/suite/support/synth/mod.rs"]
 pub mod synth;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use raftscope::evidence::{LogType, Record};
+use raftscope::evidence::Record;
 use raftscope::follow::{FollowPlan, FollowStep, Follower};
 use raftscope::history::{Event, EventId, History, Scope};
 use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 use super::{BACKENDS, server};
 use crate::support::cases::fixture;
+use crate::support::recorded_entry::entry_of;
 use crate::support::synth::history::{Entry, LogType as Kind};
 use crate::support::synth::server::{Backend, StandInServer};
 
@@ -34,18 +35,7 @@ impl Playback {
     pub fn of(names: &[&str]) -> Self {
         let mut playback = Playback::default();
         for evidence in names.iter().map(|name| replay::open(&fixture(name)).unwrap()) {
-            let mut add = |record: Record<'_>| {
-                let kind = match record.kind {
-                    LogType::Command => Kind::Command,
-                    LogType::Noop => Kind::Noop,
-                    LogType::Configuration => Kind::Configuration,
-                    _ => Kind::Barrier,
-                };
-                let (index, appended_at) = (record.index.0, record.appended_at.map(|at| at.as_nanosecond() as i64));
-                playback
-                    .entries
-                    .insert(index, Entry { index, term: record.term.0, kind, data: record.data.to_vec(), appended_at });
-            };
+            let mut add = |record: Record<'_>| _ = playback.entries.insert(record.index.0, entry_of(&record));
             evidence.log.entries(Index(0)..=Index(u64::MAX), &mut add).unwrap();
             for snapshot in &evidence.snapshots {
                 let mut state = vec![0x80];

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use crate::support::commands::{fixture, planted_secrets};
 use crate::support::declared::{self, DeclaredCommand};
-use crate::support::readable::{readable, readable_files};
+use crate::support::readable::{compressed_in_ledger, readable, readable_files};
 use crate::support::run::{interrupt, raftscope};
 
 /// How every secret of the case begins, and nothing else in it does.
@@ -420,6 +420,20 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
         assert!(text.contains(shown), "{line} {evidence} lacks {shown}");
         assert_eq!(secrets.iter().find(|secret| text.contains(**secret)), None, "{line} {evidence}");
     }
+}
+
+#[test]
+fn no_checkpoint_has_a_secret_that_a_client_quoted() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("secrets/canaries.tar.xz"));
+    let ledger = dir.path().join("ledger.db");
+    let last = raftscope(["info", "--jq", ".last_index", &log]).stdout.trim().parse::<u64>().unwrap();
+    let mut kept = String::new();
+    for until in (20..=last).step_by(10) {
+        raftscope(["audit", "--db", ledger.to_str().unwrap(), "--until", &until.to_string(), &log]);
+        kept += &compressed_in_ledger(&ledger);
+    }
+    assert!(kept.contains("\"tracker\"") && kept.contains("invalid syntax"));
+    assert_eq!(Regex::new("canary[0-9A-Za-z]+|59f7c817-28d7").unwrap().find(&kept).map(|found| found.as_str()), None);
 }
 
 /// The search would find each: in the words of the log, or in base64.

@@ -11,6 +11,7 @@ pub mod dice;
 pub mod findings;
 pub mod memory;
 pub mod readable;
+pub mod recorded_entry;
 pub mod restart_log;
 pub mod rows;
 pub mod run;

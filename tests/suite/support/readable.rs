@@ -22,7 +22,8 @@ pub fn readable(bytes: &[u8]) -> String {
     all
 }
 
-/// The name and the readable text of every file below a folder. For Parquet, that includes its compressed rows.
+/// The name and the readable text of every file below a folder. That includes the compressed parts of Parquet files
+/// and ledgers.
 pub fn readable_files(folder: &Path) -> Vec<(String, String)> {
     let of_path = |path: &Path| match path.is_dir() {
         true => readable_files(path),
@@ -38,5 +39,15 @@ fn readable_file(path: &Path) -> String {
         let rows = parquet::file::reader::SerializedFileReader::try_from(path).unwrap().into_iter();
         return rows.fold(readable(&bytes), |text, row| text + &row.unwrap().to_string());
     }
-    readable(&bytes)
+    let is_ledger = bytes.starts_with(b"SQLite format 3");
+    readable(&bytes) + &if is_ledger { compressed_in_ledger(path) } else { String::new() }
+}
+
+/// Returns the checkpoints and the revisions of problems as text.
+pub fn compressed_in_ledger(path: &Path) -> String {
+    let ledger = rusqlite::Connection::open(path).unwrap();
+    let mut query =
+        ledger.prepare("SELECT doctor FROM checkpoint UNION ALL SELECT block FROM problem_revision").unwrap();
+    let blocks = query.query_map([], |row| row.get::<_, Vec<u8>>(0)).unwrap();
+    blocks.map(|block| readable(&zstd::decode_all(&*block.unwrap()).unwrap())).collect()
 }
