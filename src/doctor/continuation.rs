@@ -3,10 +3,12 @@
 //! A *checkpoint* is all that a doctor remembers after one entry. A doctor that comes to the same entry takes that
 //! memory in place of its own, and from there on says exactly what the earlier one would have said.
 //!
-//! There may be no such checkpoint: the ledger is from another release, the log has lost that entry or its state, or
-//! the cluster was rebuilt. The doctor then *adopts* the problems that were open, and keeps their IDs and starts.
+//! If that entry is older than every snapshot, the replay has no state for it. The doctor then takes only what it would
+//! have learned from a longer log. It *adopts* the problems that were open, and so keeps their IDs and starts.
+//!
+//! Adoption is also all there is if no checkpoint fits: after an upgrade, a gap or a rebuild.
 
-use std::mem::replace;
+use std::mem::{replace, take};
 
 use serde::{Deserialize, Serialize};
 
@@ -15,13 +17,12 @@ use super::schedule::{Agenda, Schedule};
 use super::tracker::Tracker;
 use super::verdict::StandingLog;
 use super::view::{ClusterView, Occasion};
-use super::{Doctor, Mark, Problem};
+use super::{Doctor, Problem};
 use crate::fsm::state::State;
 use crate::types::Index;
 
 #[derive(Serialize)]
 struct MemoryToSave<'d> {
-    now: Mark,
     tracker: &'d Tracker,
     episodes: &'d Episodes,
     schedule: &'d Schedule,
@@ -30,7 +31,6 @@ struct MemoryToSave<'d> {
 
 #[derive(Deserialize)]
 struct SavedMemory {
-    now: Mark,
     tracker: Tracker,
     episodes: Episodes,
     schedule: Schedule,
@@ -51,21 +51,22 @@ impl Doctor<'_> {
     /// Returns the doctor's memory as JSON, without the problems that have ended. `state` is that of the replay.
     pub(crate) fn checkpoint(&mut self, state: &State) -> serde_json::Result<Vec<u8>> {
         self.tracker.health.redact_messages(state, &self.stored);
-        let Doctor { now, tracker, episodes, schedule, standings, .. } = &*self;
-        serde_json::to_vec(&MemoryToSave { now: *now, tracker, episodes, schedule, standings })
+        let Doctor { tracker, episodes, schedule, standings, .. } = &*self;
+        serde_json::to_vec(&MemoryToSave { tracker, episodes, schedule, standings })
     }
 
-    /// The entry of the state from which the doctor's memory is unbroken.
-    pub(crate) fn remembers_from(&self) -> Index {
-        self.tracker.health.replayed_from.index
-    }
-
-    /// Takes the memory in a checkpoint of the entry that was examined last. After an error, nothing has changed.
-    pub(crate) fn resume(&mut self, checkpoint: &str) -> serde_json::Result<()> {
+    /// Takes the memory in a checkpoint of the entry `at`, if that was the last entry. After an error, nothing has changed.
+    pub(crate) fn resume(&mut self, at: Index, checkpoint: &str) -> serde_json::Result<()> {
+        if !self.tracker.health.has_reached(at) {
+            return Ok(());
+        }
         let saved: SavedMemory = serde_json::from_str(checkpoint)?;
         let replayed = replace(&mut self.tracker, saved.tracker);
         self.tracker.health.complete_from(replayed.health);
-        self.now = saved.now;
+        if self.now.index != at {
+            self.tracker.health = take(&mut self.tracker.health).without_counts();
+            return Ok(());
+        }
         self.episodes = saved.episodes;
         self.schedule = saved.schedule;
         self.standings = saved.standings;

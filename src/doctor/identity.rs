@@ -8,8 +8,9 @@ use sha2::{Digest, Sha256};
 
 use super::cause::ActChange;
 use super::checks::CheckId;
-use super::{Problem, ProblemCause};
+use super::{Mark, Problem, ProblemCause};
 use crate::health::capacity::LowestCapacity;
+use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::types::{Index, JobKey};
 
 /// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.
@@ -95,6 +96,13 @@ impl Problem {
     /// In a gap, a problem can have ended and come back for another reason. A restore brings back only what was before.
     pub(crate) fn has_cause_after(&self, entry: Index) -> bool {
         self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore())
+    }
+
+    /// Whether garbage collection has removed the problem's job, so that no state at `later` can show the problem,
+    /// although it is still open then.
+    pub(crate) fn outlasts_its_job_at(&self, later: Mark) -> bool {
+        let collected = self.links.facts.as_ref().and_then(|facts| facts.job_collected);
+        self.open && collected.is_some_and(|at| later.is_within(COLLECTED_JOB_MEMORY, at))
     }
 
     /// Returns the cause of a problem that a later replay describes anew. That replay may not see the cause, so the

@@ -59,10 +59,9 @@ impl Revisions {
         }
     }
 
-    /// Drops the revisions of a problem that turns out to have another ID, unless they have been taken already.
-    pub fn withdraw(&mut self, key: &EpisodeKey, id: &str) {
+    /// Forgets the last revision of an episode that has turned out to be a stage of another.
+    pub fn forget(&mut self, key: &EpisodeKey) {
         self.latest.remove(key);
-        self.list.retain(|revision| revision.problem.id != id);
     }
 
     pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {

@@ -142,11 +142,10 @@ impl TrackedAlloc {
     }
 
     /// Completes a record that only reports have filled.
-    fn adopt(&mut self, placed: Mark, stored: &StoredValues<'_>) {
+    fn adopt(&mut self, placed: Mark) {
         self.placed = placed;
         for task in &mut self.tasks {
             if let Some(run) = &mut task.run {
-                run.word(|| stored.job(self.job?));
                 run.version = self.version;
                 run.first_attempt.iter_mut().for_each(|attempt| attempt.placed = placed.index);
             }
@@ -154,6 +153,14 @@ impl TrackedAlloc {
                 good.placed = placed.index;
                 good.started = if good.lasted.is_some() { good.started } else { placed };
             }
+        }
+    }
+
+    /// A failure that was reported before the job was known has no message yet.
+    fn word_failures(&mut self, stored: &StoredValues<'_>) {
+        let runs = self.tasks.iter_mut().filter_map(|task| task.run.as_mut());
+        for run in runs.filter(|run| run.message().is_none()) {
+            run.word(|| stored.job(self.job?));
         }
     }
 
@@ -298,8 +305,9 @@ impl HealthRecord {
             tracked.job = alloc.job.as_ref().map(|job| job.origin);
             tracked.version = alloc.job.as_ref().map_or(0, |job| job.version);
             if tracked.placed.index == Index(0) {
-                tracked.adopt(placed, stored);
+                tracked.adopt(placed);
             }
+            tracked.word_failures(stored);
             tracked.set_status(alloc.client_status.as_str(), changed);
             let stopped = alloc.is_server_terminal().then_some(Mark { index: alloc.alloc_modify_index, ..changed });
             tracked.stopped = tracked.stopped.or(stopped);

@@ -6,6 +6,7 @@
 use std::mem::take;
 
 use super::HealthRecord;
+use super::jobs::TrackedJob;
 use super::stored::StoredValues;
 use crate::fsm::state::State;
 
@@ -33,5 +34,22 @@ impl HealthRecord {
         }
         self.coverage = replayed.coverage;
         self.listener = replayed.listener;
+    }
+
+    /// Keeps only what stays true while entries without a state change the cluster: what the requests have shown, and
+    /// what happened in the past. The next snapshot supplies the rest, as it does after the first entries of any log.
+    pub fn without_counts(self) -> HealthRecord {
+        let HealthRecord { mut allocs, jobs, mut providers, removed_nodes, acts, coverage, listener, now, .. } = self;
+        for alloc in allocs.values_mut() {
+            alloc.phase = None;
+            alloc.interrupted = None;
+        }
+        providers.values_mut().for_each(|providers| providers.retain(|provider| provider.withdrawn.is_some()));
+        let jobs = jobs.into_iter().map(|(key, job)| {
+            let TrackedJob { unplaced, failed_evals, worked_before_collection, .. } = *job;
+            (key, Box::new(TrackedJob { unplaced, failed_evals, worked_before_collection, ..TrackedJob::default() }))
+        });
+        let jobs = jobs.collect();
+        HealthRecord { allocs, jobs, providers, removed_nodes, acts, now, ..HealthRecord::new(coverage, listener) }
     }
 }

@@ -30,6 +30,8 @@ pub struct ActHistory<'b> {
     /// The operations among all acts, listed or not. This is `None` unless somebody sets it before the replay runs.
     pub operations: Option<OperationList>,
     pub(super) reader: ActReader<'b>,
+    /// The object that somebody asked about.
+    subject: Option<Subject>,
     /// Keeps only the requests that were refused with this error.
     error: Option<ErrorText>,
     /// How well each of them fits it.
@@ -57,6 +59,7 @@ impl<'b> ActHistory<'b> {
             acts,
             operations: None,
             reader,
+            subject: None,
             error: None,
             error_fits: HashMap::new(),
             folding: Folding::Restarts,
@@ -79,6 +82,7 @@ impl<'b> ActHistory<'b> {
     /// The same for somebody's question, with what the snapshot shows of the time before the log.
     pub fn answering(wanted: &Wanted, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         let mut history = ActHistory::with_older_acts(wanted.subject.as_ref(), replay, bodies, wanted.scope());
+        history.subject.clone_from(&wanted.subject);
         history.folding = Folding::of(wanted, replay.since().unwrap_or_default());
         if let Some(Subject::Job(job)) = &wanted.subject {
             history.shortfalls.record(RecordCoverage::OneJob(job.clone()), bodies);
@@ -214,6 +218,9 @@ impl Subscriber for ActHistory<'_> {
     fn restore(&mut self, restored: Rebased<'_>) {
         self.restarts.restore(restored);
         self.shortfalls.load(restored.state, restored.index);
+        if let Some(subject) = self.subject.as_ref().filter(|_| restored.before.jobs().next().is_none()) {
+            self.reader.before_rebuild(restored, subject);
+        }
         self.reader.restore(restored);
         self.collect();
     }

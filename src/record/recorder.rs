@@ -52,6 +52,8 @@ pub struct Recorder<'b> {
     committed: Option<Vec<Problem>>,
     /// The entry of the checkpoint that the doctor is to resume from.
     checkpoint: Option<Index>,
+    /// The entries of the snapshots that the log had when the replay began.
+    snapshots: Vec<Index>,
     pacing: CheckpointPacing,
     /// The doctor has adopted the ledger's open problems.
     has_adopted: bool,
@@ -96,6 +98,7 @@ impl<'b> Recorder<'b> {
             count_revisions,
             committed,
             checkpoint,
+            snapshots: replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().index).collect(),
             pacing: CheckpointPacing::default(),
             has_adopted: false,
             has_diagnosed: false,
@@ -128,16 +131,20 @@ impl<'b> Recorder<'b> {
         [&mut self.writer, &mut self.doctor, &mut self.history]
     }
 
-    /// Lets the doctor go on from what the ledger knows, if the replay has come to that point.
-    fn continue_from_ledger(&mut self, state: &State) {
-        let now = self.doctor.now().index;
-        if let Some(checkpoint) =
-            self.checkpoint.take_if(|at| *at == now).and_then(|at| self.writer.read_checkpoint(at))
+    /// Gives the doctor the checkpoint of this entry, if there is one.
+    fn resume_at(&mut self, entry: Index) {
+        if self.checkpoint.take_if(|at| *at == entry).is_some()
+            && let Some(checkpoint) = self.writer.read_checkpoint(entry)
         {
             self.hand_over();
             // If the checkpoint cannot be parsed, adopting the problems still keeps their IDs and starts.
-            let _ = self.doctor.resume(&checkpoint);
+            let _ = self.doctor.resume(entry, &checkpoint);
         }
+    }
+
+    /// Lets the doctor go on from what the ledger knows, if the replay has come to that point.
+    fn continue_from_ledger(&mut self, state: &State) {
+        self.resume_at(self.doctor.now().index);
         if !self.has_adopted
             && let Some(recorded) = self.writer.problems_to_adopt()
         {
@@ -150,7 +157,7 @@ impl<'b> Recorder<'b> {
     fn write_checkpoint(&mut self, state: &State) {
         let (now, began) = (self.doctor.now().index, Instant::now());
         if !self.pacing.has_saved(now) && self.writer.accepts_checkpoint(now) {
-            self.writer.write_checkpoint(self.doctor.checkpoint(state), self.doctor.remembers_from());
+            self.writer.write_checkpoint(self.doctor.checkpoint(state), self.doctor.replayed_from());
             self.pacing.note_saved(now, began);
         }
     }
@@ -284,6 +291,10 @@ impl Subscriber for Recorder<'_> {
 
     fn unreplayed(&mut self, record: &Record<'_>) {
         self.subscribers().into_iter().for_each(|subscriber| subscriber.unreplayed(record));
+        // The entry of a snapshot is about to get its state.
+        if !self.snapshots.contains(&record.index) {
+            self.resume_at(record.index);
+        }
         if self.is_handover_due() {
             self.hand_over();
         }

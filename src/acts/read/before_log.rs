@@ -24,6 +24,7 @@ use crate::fsm::id::{Id, Word};
 use crate::fsm::row::{Alloc, Eval, Job, Node};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, global};
+use crate::replay::Rebased;
 use crate::replay::clock::EntryTime;
 use crate::rows::StateRow;
 use crate::types::{Index, JobKey};
@@ -78,6 +79,16 @@ impl ActReader<'_> {
         }
         self.acts.sort_by_key(|act| act.at.index);
         self.in_gaps = self.acts.split_off(self.acts.partition_point(|act| act.at.index < self.first_entry));
+    }
+
+    /// Adds what the backup of a rebuild shows of `subject`. The new cluster's log has none of the old one's entries.
+    pub fn before_rebuild(&mut self, restored: Rebased<'_>, subject: &Subject) {
+        let first_entry = std::mem::replace(&mut self.first_entry, restored.index);
+        let in_gaps = std::mem::take(&mut self.in_gaps);
+        self.before_log(restored.state, Some(subject));
+        self.acts.retain(|act| act.at.index > self.at.index);
+        self.first_entry = first_entry;
+        self.in_gaps = in_gaps;
     }
 
     fn older_jobs(&mut self, state: &State) {

@@ -15,6 +15,7 @@ use crate::doctor::targets::CheckTarget;
 use crate::doctor::view::ClusterView;
 use crate::doctor::{Problem, ProblemObject, ProblemSeverity};
 use crate::fsm::id::Id;
+use crate::health::acts::ActTarget;
 use crate::types::{Index, JobKey};
 
 /// Returns what a recorded problem is about. The other kinds of objects have no symptom that a snapshot can lack.
@@ -67,7 +68,7 @@ impl Episodes {
             }
         }
         for key in adopted.iter().filter(|key| key.topic == ProblemTopic::Outage) {
-            self.discard_stages_of(key, &adopted);
+            self.discard_stages_of(key, &adopted, cluster);
         }
         let examples = adopted.iter().filter_map(|key| self.open.get(key)?.example.clone());
         BTreeSet::from_iter(examples).into_iter().collect()
@@ -78,23 +79,23 @@ impl Episodes {
     }
 
     /// Without the start of an outage, this replay may have taken one of its stages for a problem of its own.
-    fn discard_stages_of(&mut self, outage: &EpisodeKey, adopted: &BTreeSet<EpisodeKey>) {
-        let checks = Vec::from_iter(self.open.get(outage).into_iter().flat_map(Episode::checks));
+    fn discard_stages_of(&mut self, outage: &EpisodeKey, adopted: &BTreeSet<EpisodeKey>, cluster: &ClusterView<'_>) {
+        let mut checks = Vec::from_iter(self.open.get(outage).into_iter().flat_map(Episode::checks));
+        let in_record = cluster.health.job(&outage.object).allocs.outage.as_ref();
+        if in_record.is_some_and(|outage| !outage.is_over(cluster.now)) {
+            checks.extend(CheckId::ALL.iter().filter(|check| check.info().role == CheckRole::Deployment));
+        }
         for check in checks {
             let key = EpisodeKey { topic: ProblemTopic::Check(check), object: outage.object.clone() };
             let target = CheckTarget::Job(key.object.clone());
             let is_of_job = self.open.get(&key).is_some_and(|own| own.example.as_ref() == Some(&target));
             if is_of_job && !adopted.contains(&key) {
-                self.withdraw_revisions(&key);
+                if let Some(revisions) = &mut self.revisions {
+                    revisions.forget(&key);
+                }
                 self.open.remove(&key);
                 self.of_target.entry(target).or_default().retain(|other| *other != key);
             }
-        }
-    }
-
-    fn withdraw_revisions(&mut self, key: &EpisodeKey) {
-        if let Some((revisions, own)) = self.revisions.as_mut().zip(self.open.get(key)) {
-            revisions.withdraw(key, &own.id);
         }
     }
 
@@ -118,7 +119,6 @@ impl Episodes {
         cluster: &ClusterView<'_>,
     ) -> Option<()> {
         let (facts, replayed_from) = (problem.facts_or_older()?, cluster.health.replayed_from.index);
-        self.withdraw_revisions(key);
         if !self.open.contains_key(key) {
             let target = target_of(&problem, CheckId::named(&problem.check)?)?;
             self.of_target.entry(target.clone()).or_default().push(key.clone());
@@ -137,6 +137,15 @@ impl Episodes {
             episode.collected.get_or_insert(known_through.next());
         }
         episode.job_collected = episode.job_collected.or(facts.job_collected.filter(|at| at.index <= known_through));
+        // A job that is gone, although no entry has stopped or purged it, was collected.
+        let acts = cluster.health.acts.on(&ActTarget::Job(key.object.clone()));
+        if cluster.state.job(&key.object).is_none()
+            && cluster.tracker.heard_after <= known_through
+            && acts.iter().all(|act| act.at.index <= known_through)
+            && known_through < replayed_from
+        {
+            episode.job_collected.get_or_insert(cluster.now.at_the_latest());
+        }
         Some(())
     }
 }

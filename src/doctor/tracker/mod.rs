@@ -55,6 +55,8 @@ pub(super) struct Tracker {
     pub scheduler: TrackedScheduler,
     /// The last entry that deleted a volume claim. Only the server knows which claim that was.
     pub claim_deleted: Index,
+    /// The tracker has seen every entry after this one, with or without a state.
+    pub heard_after: Index,
     /// The last restore of a backup.
     pub restored: Option<Mark>,
     /// The nodes that the cluster did not have before that restore.
@@ -76,7 +78,7 @@ impl Tracker {
     fn start_over_unless_at(&mut self, index: Index) {
         if !self.health.has_reached(index) {
             let Tracker { health, tokens, voters, .. } = std::mem::take(self);
-            *self = Tracker { health, tokens, voters, ..Tracker::default() };
+            *self = Tracker { health, tokens, voters, heard_after: index, ..Tracker::default() };
         }
     }
 

@@ -15,12 +15,12 @@ use crate::types::Index;
 const RELEASE: &str = env!("CARGO_PKG_VERSION");
 
 impl LedgerWriter<'_> {
-    /// Returns the entry of the newest checkpoint that is part of the replay's history, at or after its base. If its
-    /// doctor began earlier than this replay does, the ledger keeps its problems up to that entry.
+    /// Returns the entry of the newest checkpoint that is part of the replay's history. If the replay has a state
+    /// there, and the checkpoint's doctor began earlier, the ledger keeps its problems up to that entry.
     pub(crate) fn choose_checkpoint(&mut self, replay: &Replay) -> Result<Option<Index>, LedgerError> {
         let base = int(replay.base.index().0);
         let find = || {
-            let sql = "SELECT idx, base_idx < ?1 FROM checkpoint WHERE idx >= ?1 AND raftscope = ?2 ORDER BY idx DESC";
+            let sql = "SELECT idx, base_idx < ?1 AND idx >= ?1 FROM checkpoint WHERE raftscope = ?2 ORDER BY idx DESC";
             for (idx, is_older) in self.ledger.conn.rows(sql, params![base, RELEASE], |row| row.try_into())? {
                 if self.shares_entry(index(idx), replay)? {
                     return Ok(Some((idx, is_older)));
@@ -53,11 +53,11 @@ impl LedgerWriter<'_> {
     /// Returns the checkpoint of the entry that the replay has come to. A run that already knows more than the ledger
     /// gets none, and neither does a run whose checkpoint is damaged: the recorded problems are enough to go on.
     pub(crate) fn read_checkpoint(&self, at: Index) -> Option<String> {
-        if self.end != int(at.0) || self.problems_from().is_some() {
+        if self.problems_from().is_some() {
             return None;
         }
         let block: Vec<u8> =
-            self.ledger.conn.value("SELECT doctor FROM checkpoint WHERE idx = ?", [self.end]).ok()??;
+            self.ledger.conn.value("SELECT doctor FROM checkpoint WHERE idx = ?", [int(at.0)]).ok()??;
         io::read_to_string(zstd::Decoder::new(&*block).ok()?).ok()
     }
 

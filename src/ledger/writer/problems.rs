@@ -220,7 +220,9 @@ impl LedgerWriter<'_> {
         }
         let mut changed = Vec::new();
         for account in accounts.values_mut() {
-            account.merge(start, end);
+            let is_hidden =
+                end.is_some() && account.new.last().map_or(Ok(false), |row| self.is_hidden_later(&row.problem))?;
+            account.merge(start, end.filter(|_| !is_hidden));
             for row in account.kept.iter().filter(|row| !account.new.contains(row)) {
                 conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
             }
@@ -230,6 +232,14 @@ impl LedgerWriter<'_> {
         changed.sort_by_cached_key(|row| (row.id.is_none(), row.found, row.problem.key()));
         changed.into_iter().try_for_each(|row| self.insert_problem(row))?;
         Unrecorded::Problems.filled(conn, index(from), index(self.end))
+    }
+
+    /// Whether a problem is open to the ledger's end, although the runs that recorded the later states could not see it.
+    fn is_hidden_later(&self, problem: &Problem) -> Sqlite<bool> {
+        let conn = &self.ledger.conn;
+        let is_back = "SELECT 1 FROM job_row WHERE idx > ? AND namespace = ? AND job = ? AND status NOT NULL";
+        Ok(problem.outlasts_its_job_at(mark(conn, index(self.last))?)
+            && !conn.has(is_back, params![self.end, problem.namespace, problem.object])?)
     }
 
     /// Returns the ledger's open problems once the replay has come to the entry from which it knows better, or to the

@@ -31,7 +31,7 @@ fn a_ledger_of_another_log_or_of_a_history_that_did_not_happen_is_refused() {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--rules", "2.0.5", "--db", &db, &fixture("healthy")]);
-    refused(&["audit", "--rules", "2.0.5", "--db", &db, &fixture("last_index")], &[&db, "--db"]);
+    refused(&["audit", "--rules", "2.0.5", "--db", &db, &fixture("last_index")], &[&db, "name another file"]);
     // A question about other rules changes nothing that is known.
     run_to(1, &["audit", "--rules", "1.0.3", "--db", &db, &fixture("healthy")]);
     assert_eq!(

@@ -194,7 +194,7 @@ fn entries_that_a_new_leader_replaced_are_removed() {
 fn refused(result: Result<(Ledger, Option<(Index, Index)>), LedgerError>, with: &str) {
     let error = result.map(drop).unwrap_err();
     assert!(matches!(error.problem, LedgerProblem::OtherCluster(_)), "{error}");
-    assert!(error.to_string().contains(with) && error.to_string().contains("--db"), "{error}");
+    assert!(error.to_string().contains(with) && error.to_string().contains("name another file"), "{error}");
 }
 
 #[test]

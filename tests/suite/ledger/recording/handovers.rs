@@ -29,12 +29,13 @@ fn add(ledger: &TestLedger, log: &str, entries: usize) {
     recorder.finish(replay.state(), &mut audit.finish(replay.state()), ()).unwrap();
 }
 
-/// A query for the rows of each table. SQLite reuses the IDs of deleted rows, so those are left out.
+/// A query for the rows of each table. SQLite reuses the IDs of deleted rows, so those are left out. A
+/// checkpoint lists its hash maps in no fixed order, so only its entry is compared.
 fn every_table(ledger: &TestLedger) -> String {
     ledger.ask(
         "SELECT format('SELECT %s FROM %s ORDER BY %s', group_concat(c.name), t.name, group_concat(c.name))
            FROM sqlite_schema t, pragma_table_info(t.name) c
-          WHERE t.type = 'table' AND t.name != 'problem_revision' AND c.name != 'id' GROUP BY t.name",
+          WHERE t.type = 'table' AND t.name != 'problem_revision' AND c.name NOT IN ('id', 'doctor') GROUP BY t.name",
     )
 }
 

@@ -44,10 +44,9 @@ fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
     let whole = ledger_of(&[&[&log]]);
     let payments = "crash_loop|payments|228||206|contractor";
     assert!(whole.ask(PROBLEMS).contains(payments) && !ledger_of(&[late]).ask(PROBLEMS).contains(payments));
-    ledger_of(&[early, late]).assert_like(&whole, &[PROBLEMS]);
-    // A run that begins with the backup finds no trace of the collected job `import-ledger`, so its problem ends there.
-    let expected = whole.ask(PROBLEMS).replace("import-ledger|129||", "import-ledger|129|437|");
-    assert_eq!(ledger_of(&[late, early]).ask(PROBLEMS), expected);
+    for runs in [[early, late], [late, early]] {
+        ledger_of(&runs).assert_like(&whole, &[PROBLEMS]);
+    }
 }
 
 #[test]

@@ -106,6 +106,24 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
 }
 
 #[test]
+fn errors_go_on_if_the_next_log_has_the_missed_entries_but_no_state_for_them() {
+    let playback = Playback::of(&[COLLECTIONS]);
+    let unstopped = record_with_stops(&playback, &[playback.last_index()], &mut Dice(1), |_| ());
+    for (stop, base) in [(665, 774), (1057, 1156), (1698, 1794)] {
+        let stopped = record_with_stops(&playback, &[stop], &mut Dice(1), |_| ());
+        add(&stopped, playback.compacted(base, 150, base + 50).path());
+        let errors = |ledger| {
+            let problems = diagnosis(ledger, base + 50).into_iter().filter(|one| one["object"].is_string());
+            let open = problems.filter(|one| one["open"] == true && one["severity"] == "error");
+            let older = open.filter(|one| one["since"]["index"].as_u64() <= Some(stop));
+            BTreeSet::from_iter(older.map(|one| format!("{} {} {}", one["object"], one["id"], one["cause"]["index"])))
+        };
+        assert_eq!(errors(&stopped), errors(&unstopped), "stopped at entry {stop}");
+        assert!(errors(&stopped).len() > 5);
+    }
+}
+
+#[test]
 fn a_damaged_checkpoint_and_that_of_another_release_are_passed_over() {
     let playback = Playback::of(&[COLLECTIONS]);
     let stops = [playback.snapshot_indexes()[5] + 9, playback.snapshot_indexes()[7]];
