@@ -3,6 +3,7 @@
 //! `log` writes a synthetic `raft.db` with the test suite's generator, `synth`, and keeps it for the next run.
 //! Environment variables set its size or select another log.
 
+#[allow(dead_code, reason = "only the benchmark of followers uses it")]
 #[path = "../../tests/suite/support/recorded_entry.rs"]
 pub mod recorded_entry;
 #[path = "../../tests/suite/support/synth/mod.rs"]

@@ -435,7 +435,10 @@ mod tests {
             "Templates": [{"EmbeddedTmpl": "A=1\nopen sesame\n"}],
         });
         let job = Row::from(json!({"TaskGroups": [{"Tasks": [task]}]}));
-        let message = ClientMessage("/opt/app/serve hunter2hunter2:\n'open sesame' https://me:pw@host/a".into());
+        let message = ClientMessage {
+            text: "/opt/app/serve hunter2hunter2:\n'open sesame' https://me:pw@host/a".into(),
+            redacted: None,
+        };
         let hidden = "[Config#1]/serve [args#2]: '[EmbeddedTmpl#3]' https://[Credential#4]@host/a";
         assert_eq!(message.without_secrets_of(&job), hidden);
     }
