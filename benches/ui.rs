@@ -33,7 +33,7 @@ fn main() {
     };
     let program = env::var("RAFTSCOPE_BENCH_PROGRAM").unwrap_or_else(|_| env!("CARGO_BIN_EXE_raftscope").into());
     let [has_jobs, has_marks] =
-        ["document.querySelector('tbody tr')", &format!("{BAR}.querySelector('#toggle:enabled')")]
+        ["document.querySelector('tbody tr')", &format!("{BAR}.querySelector('#show-timeline:enabled')")]
             .map(|element| format!("{element} !== null"));
     let wait_until = |browser: &mut Browser, condition: &str| {
         while browser.eval(condition) != true {

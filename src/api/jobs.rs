@@ -4,16 +4,19 @@ use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use serde_json::Value;
 
+use super::callers::Caller;
 use super::job_diff::JobDiffer;
 use super::paging::PageToken;
-use super::reply::{ApiError, ApiResult};
+use super::reply::{ApiError, ApiReply, ApiResult};
 use super::request::invalid;
 use super::{ApiCall, stub_of};
 use crate::fsm::row::Job;
 use crate::fsm::state::fold;
 use crate::fsm::table::TableName;
 use crate::rows::{Row, StateRow};
+use crate::shell;
 use crate::types::JobKey;
 
 const STUB: &str = "ID ParentID Name Namespace Datacenters NodePool Multiregion Type Priority Stop Status \
@@ -94,8 +97,32 @@ pub(super) fn submission(call: &ApiCall<'_>, id: &str) -> ApiResult {
     let version = call.request.number("version")?.ok_or_else(|| invalid("version", "", "a number"))?;
     let files = call.state.row(TableName::JobSubmissions, &key).and_then(|row| row.submissions());
     let file = files.into_iter().flatten().find(|file| file.version == version);
-    let row = call.build(StateRow::Submission(key, *file.ok_or(ApiError::NotFound("job source"))?))?;
-    call.reply_as(&row, TableName::JobSubmissions.secrecy())
+    let row = call.build(StateRow::Submission(key.clone(), *file.ok_or(ApiError::NotFound("job source"))?))?;
+    let reply = call.reply_as(&row, TableName::JobSubmissions.secrecy())?;
+    if call.request.caller != Caller::Page {
+        return Ok(reply);
+    }
+    let mut shown: Value =
+        serde_json::from_slice(&reply.json).map_err(|error| ApiError::Internal(error.to_string()))?;
+    if let Some(source) = shown.get_mut("Source").filter(|source| source.as_str() != Some(row.text("Source"))) {
+        *source = hidden_file_note(call, &key).into();
+    }
+    Ok(ApiReply { json: shown.to_string().into_bytes(), ..reply })
+}
+
+/// What the web UI shows in place of a job's file, whose marker alone would explain nothing.
+fn hidden_file_note(call: &ApiCall<'_>, key: &JobKey) -> String {
+    let job = format!("job:{}/{}", key.namespace, key.id);
+    let path = call.api.path.to_string_lossy();
+    let [job, path] = [&*job, &*path].map(shell::quote);
+    format!(
+        "# The job's file is hidden, because it can contain secrets.\n\
+         # \"Full Definition\" shows the job without its secrets.\n\
+         # This command prints the job as it was at this moment, with its secrets:\n\n\
+         raftscope spec --until {} {job} {path}{}\n",
+        call.index,
+        shell::backup_options(&call.api.replay.evidence)
+    )
 }
 
 /// Only jobs record the cluster's region.

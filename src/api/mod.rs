@@ -41,6 +41,7 @@ mod variables;
 mod volumes;
 
 use std::cell::RefCell;
+use std::path::{Path, PathBuf};
 
 #[doc(hidden)]
 pub use port::ApiPort;
@@ -64,11 +65,20 @@ pub struct ReadApi {
     redactor: RefCell<Redactor>,
     callers: Callers,
     configurations: RaftConfigurations,
+    /// The evidence as the user named it, for the commands that pages suggest.
+    path: PathBuf,
 }
 
 impl ReadApi {
     pub fn new(replay: Replay, redactor: Redactor) -> Self {
-        ReadApi { replay, redactor: redactor.into(), callers: Callers::default(), configurations: Default::default() }
+        let (callers, configurations) = Default::default();
+        ReadApi { replay, redactor: redactor.into(), callers, configurations, path: "PATH".into() }
+    }
+
+    /// Sets the path of the evidence in the commands that pages suggest.
+    #[doc(hidden)]
+    pub fn suggesting(self, path: &Path) -> Self {
+        ReadApi { path: path.to_owned(), ..self }
     }
 
     /// Whether a client kept waiting for a change until it got an error.

@@ -66,6 +66,7 @@ const ROUTES: &[Route] = &[
     route("namespace/*", "", Named(namespaces::read)),
     // The web UI sends a path, which servers ignore.
     route("vars", "filter prefix per_page next_token path", List(variables::list)),
+    route("var/*", "", Named(variables::read)),
     route("acl/policies", "prefix", List(policies::list)),
     route("acl/policy/self", "", NotServed),
     route("acl/policy/*", "", Named(policies::read)),
@@ -126,7 +127,6 @@ fn refusal(path: &str) -> Option<ApiError> {
         ["client" | "allocation", .., "checks"] => ApiError::NotRecorded("the results of health checks"),
         ["client", .., "exec" | "gc"] => ApiError::ReadOnly,
         ["client" | "agent" | "status" | "event", ..] => ApiError::NotRecorded("the live state of an agent"),
-        ["var", ..] => ApiError::Encrypted,
         _ => return None,
     })
 }

@@ -2,8 +2,9 @@
 
 use serde_json::json;
 
+use super::callers::Caller;
 use super::paging::PageToken;
-use super::reply::{ApiReply, ApiResult};
+use super::reply::{ApiError, ApiReply, ApiResult};
 use super::{ApiCall, stub_of};
 use crate::fsm::table::{RowKey, TableName};
 use crate::rows::Row;
@@ -15,6 +16,18 @@ pub(super) fn list(call: &ApiCall<'_>) -> ApiResult {
     let page = call.reply_page(keys, |key| PageToken::Name(key.clone()), |key| stub(call, key))?;
     // `nomad var list` prints this index with a page of JSON.
     Ok(ApiReply { index: call.state.table_indexes().get("variables").copied(), ..page })
+}
+
+/// A page gets the variable without its items. A program would take that for an empty variable, so it gets an error.
+pub(super) fn read(call: &ApiCall<'_>, path: &str) -> ApiResult {
+    if call.request.caller != Caller::Page {
+        return Err(ApiError::Encrypted);
+    }
+    let mut row = stub(call, &call.request.job_key(path))?;
+    row.set("Items", json!({}));
+    let caveat =
+        Some("the keys and values of a variable are encrypted in the log, so only its path and times are shown");
+    Ok(ApiReply { caveat, ..call.reply(&row)? })
 }
 
 fn stub(call: &ApiCall<'_>, key: &RowKey) -> ApiResult<Row> {

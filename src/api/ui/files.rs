@@ -21,6 +21,17 @@ const MEDIA_TYPES: &[(&str, &str)] = &[
     (".ttf", "font/ttf"),
 ];
 
+/// A browser reads the rules for view transitions before it draws anything, so these styles go before the body.
+const PAGE_STYLE: &str = concat!("<style>", include_str!("page/page.css"), "</style>");
+
+const TIME_BAR: &str = concat!(
+    "<div id=\"raftscope\"><template><style>",
+    include_str!("page/bar.css"),
+    "</style>",
+    include_str!("page/bar.html"),
+    "</template></div><script src=\"/raftscope/page.js\"></script>"
+);
+
 pub struct UiFiles {
     agent: UiAgent,
     /// An agent answers with this for every path that is not a file.
@@ -74,6 +85,7 @@ fn linked_files(page: &str) -> impl Iterator<Item = &str> {
 fn with_time_bar(page: &str) -> Option<String> {
     linked_files(page).find(|path| path.ends_with(".js"))?;
     let body = page.find("<body")?;
-    let (before, after) = page.split_at(body + page[body..].find('>')? + 1);
-    Some([before, include_str!("page/bar.html"), after].concat())
+    let (head, rest) = page.split_at(body);
+    let (body_tag, content) = rest.split_at(rest.find('>')? + 1);
+    Some([head, PAGE_STYLE, body_tag, TIME_BAR, content].concat())
 }

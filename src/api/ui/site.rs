@@ -35,11 +35,13 @@ const MOMENT_HEADER: &str = "x-raftscope-at";
 const BAR_PATH: &str = "/raftscope/bar";
 const MARKS_PATH: &str = "/raftscope/marks";
 
+/// The files share one scope, and each uses names of those before it.
 const SCRIPT: &str = concat!(
     "'use strict';\n{\n",
     include_str!("page/notices.js"),
     include_str!("page/requests.js"),
     include_str!("page/links.js"),
+    include_str!("page/steps.js"),
     include_str!("page/bar.js"),
     "}\n"
 );
@@ -86,6 +88,8 @@ struct BarContent<'s> {
     source: &'s str,
     warnings: &'s [String],
     now: TimedEntry,
+    /// The time of `now`, from which the page counts relative times.
+    unix_milliseconds: Option<i64>,
     first: TimedEntry,
     last: TimedEntry,
     previous_entry: Option<Index>,
@@ -237,6 +241,7 @@ impl UiSite {
             source: &replay.evidence.window.path,
             warnings: &self.warnings,
             now: timed(index)?,
+            unix_milliseconds: moments::time_of(index, replay)?.map(|at| at.time.as_millisecond()),
             first: timed(range.first())?,
             last: timed(range.last())?,
             previous_entry: range.before(index),

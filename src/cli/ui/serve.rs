@@ -45,6 +45,6 @@ impl UiCommand {
         let marks = PendingMarks::find(at_base, self.types.0.clone(), range.clone());
         let redactor = if self.unsafe_show_secrets { Redactor::showing() } else { Redactor::hiding() };
         let start = until.unwrap_or(range.last());
-        Ok((UiSubject { api: ReadApi::new(replay, redactor), states, range, start }, marks))
+        Ok((UiSubject { api: ReadApi::new(replay, redactor).suggesting(path), states, range, start }, marks))
     }
 }

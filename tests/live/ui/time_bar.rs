@@ -59,7 +59,8 @@ pub fn steps_through_acts(browser: &mut Browser, ui: &ServedUi, index: u64) {
 pub fn stays_on_its_own_address(browser: &mut Browser, ui: &ServedUi, allocation: &str) {
     browser.visit(&format!("http://{}/ui/{allocation}", ui.host()));
     page::await_text(browser, "127.0.0.1:");
-    page::await_bar_text(browser, "does not hold live statistics");
+    let statistic = "getComputedStyle(document.querySelector('.primary-metric'), '::after').content";
+    assert!(browser.eval(statistic).to_string().contains("does not hold live statistics"));
     assert_eq!(browser.eval("[...document.links].filter((a) => a.origin !== location.origin).map(String)"), json!([]));
     assert_eq!(browser.eval("document.querySelector('td a[title*=\"does not open\"]') !== null"), true);
     let stop = "fetch('/v1/job/web', {method: 'DELETE'}).then((response) => response.status)";

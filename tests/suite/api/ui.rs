@@ -2,8 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
+use std::process::Command;
 
-use percent_encoding::percent_decode_str;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -12,6 +13,8 @@ use super::port::assert_only_the_owner_gets_in;
 use super::{Answer, MONDAY, Served, at};
 use crate::support::commands::{fixture, planted_secrets};
 use crate::support::served_ui::{ServedUi, ui_command};
+
+const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
 
 /// Its agent ignores SIGTERM.
 const NOMAD: &str = r#"case "$*" in
@@ -163,6 +166,54 @@ fn the_bar_has_the_acts_and_incidents_around_its_moment() {
         let answer = site.get(typed, "/raftscope/bar");
         assert!(answer.status == 400 && answer.body.contains(words), "{typed}: {}", answer.body);
     }
+}
+
+#[test]
+fn the_bar_accepts_the_moments_that_pages_show() {
+    let site = Site::start("night-1/server.tar.gz", &["--tz", "Europe/Berlin"]);
+    let now = |typed: &str| {
+        let typed = utf8_percent_encode(typed, NON_ALPHANUMERIC).to_string();
+        site.get(&typed, "/raftscope/bar").json()["now"].take()
+    };
+    let wanted = now("2026-12-25T00:42:13Z");
+    assert_eq!(wanted["time"], "2026-12-25 01:42:13 CET");
+    for typed in [
+        "Dec 25 00:42:13 +0000",
+        "Dec 24, '26 19:42:13 -0500",
+        "Dec 25, 2026 01:42:13",
+        "2026-12-25 01:42:13 CET",
+        "about 2026-12-25 01:42:13 CET",
+    ] {
+        assert_eq!(now(typed), wanted, "{typed}");
+    }
+    for typed in ["entry 166", "Entry 166", "2026-12-25 01:40:46 CET, entry 166", "01:40:46, entry 166 or earlier"] {
+        assert_eq!(now(typed)["index"], 166, "{typed}");
+    }
+    for typed in ["entry", "entry 0", "entry 9999", "Dec 32 00:42:13", "Dec 26 00:42:13 +0000"] {
+        assert_eq!(site.get(typed, "/raftscope/bar").status, 400, "{typed}");
+    }
+    let time: jiff::Timestamp = "2026-12-25T00:40:46Z".parse().unwrap();
+    assert_eq!(site.bar("166")["unixMilliseconds"].as_i64().unwrap() / 1000, time.as_second());
+}
+
+#[test]
+fn a_page_learns_what_the_log_has_of_a_variable_and_of_a_hidden_file() {
+    let site = Site::start(VAULT_NIGHT, &[]);
+    let path = "/v1/var/nomad%2Fjobs%2Fkafka-bridge?namespace=data";
+    let answer = site.get("700", path);
+    assert_eq!(json!([answer.json()["ModifyIndex"], answer.json()["Items"]]), json!([620, {}]));
+    assert!(answer.header("x-raftscope-caveat").unwrap().contains("encrypted"));
+    assert_eq!(site.get("700", "/v1/var/missing").status, 404);
+    let of_program = |path| Answer::over_tcp(site.ui.host(), &format!("GET {path}"), &[&site.token_header()]);
+    assert_eq!(of_program(path).status, 501);
+
+    let path = "/v1/job/cart/submission?namespace=shop&version=0";
+    assert!(of_program(path).json()["Source"].as_str().unwrap().starts_with("[Source#"));
+    let note = site.get("700", path).json()["Source"].take();
+    let command = shlex::split(note.as_str().unwrap().lines().last().unwrap()).unwrap();
+    let printed = Command::new(env!("CARGO_BIN_EXE_raftscope")).args(&command[1..]).output().unwrap().stdout;
+    let file = Site::start(VAULT_NIGHT, &["--unsafe-show-secrets"]).get("700", path).json()["Source"].take();
+    assert_eq!(String::from_utf8(printed).unwrap(), file);
 }
 
 #[test]

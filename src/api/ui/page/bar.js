@@ -7,6 +7,7 @@
  * @property {string} source
  * @property {string[]} warnings
  * @property {TimedEntry} now
+ * @property {?number} unixMilliseconds The time of `now`.
  * @property {TimedEntry} first
  * @property {TimedEntry} last
  * @property {?number} previousEntry
@@ -20,34 +21,6 @@
  * @property {number} leftOut
  */
 
-/**
- * @param {'bar' | 'marks'} name
- * @param {string} at
- * @returns {Promise<?(BarContent | Marks)>} Null after a notice has said why.
- */
-const fetchPart = async (name, at) => {
-  try {
-    const response = await nativeFetch(`/raftscope/${name}`, { headers: headersFor(at) });
-    if (response.ok) return await response.json();
-    showNotice(refusalReason((name) => response.headers.get(name)));
-  } catch {
-    showNotice('no answer; raftscope has probably ended');
-  }
-  return null;
-};
-
-/**
- * Loads the same page at another moment, if the log has it.
- * @param {string | number} at
- */
-const goTo = async (at) => {
-  dropOldNotices();
-  host.ariaBusy = 'true';
-  const content = await fetchPart('bar', String(at));
-  host.ariaBusy = 'false';
-  if (content) location.assign(atMoment(location.href, String(content.now.index)));
-};
-
 /** @type {(entry: TimedEntry) => string} */
 const entryWords = ({ time, index }) => (time ? `${time}, entry ${index}` : `entry ${index}`);
 
@@ -58,12 +31,31 @@ const markWords = (mark) => `${entryWords(mark)}: ${mark.text}`;
 const isOpenAt = (mark, index) => mark.kind !== 'act' && mark.index <= index && index < (mark.until ?? Infinity);
 
 /**
- * @param {string} id Of its button.
- * @param {?number} index
+ * @param {string} id The ID of the button.
  * @param {string} title
+ * @param {() => void} onclick
  */
-const offerStep = (id, index, title) => {
-  if (index) Object.assign(part(id), { disabled: false, title, onclick: () => goTo(index) });
+const offerStep = (id, title, onclick) => Object.assign(part(id), { disabled: false, title, onclick });
+
+/**
+ * Opens one of the lists above the bar, and closes the others.
+ * @param {?string} id Null closes them all.
+ */
+const openList = (id) => {
+  for (const list of bar.querySelectorAll('.list')) {
+    list.hidden = list.id !== id;
+    part(`show-${list.id}`).ariaExpanded = String(!list.hidden);
+  }
+  bar.querySelector('.list:not([hidden]) .here')?.scrollIntoView({ block: 'center' });
+};
+
+/**
+ * Enables the button of a list that has been filled, and opens the list if it was open before the last move.
+ * @param {string} id
+ */
+const offerList = (id) => {
+  Object.assign(part(`show-${id}`), { disabled: false, onclick: () => openList(part(id).hidden ? id : null) });
+  if (earlierPlace?.list === id) openList(id);
 };
 
 /** @type {(entries: number, content: BarContent) => string} */
@@ -75,7 +67,7 @@ const showTrack = (content) => {
   const track = part('track');
   part('cursor').style.left = trackShare(now.index - first.index, content);
   track.onclick = ({ target, offsetX }) => {
-    if (target === track) goTo(first.index + Math.round((offsetX / track.clientWidth) * (last.index - first.index)));
+    if (target === track) jumpTo(first.index + Math.round((offsetX / track.clientWidth) * (last.index - first.index)));
   };
   part('first').textContent = entryWords(first);
   part('last').textContent = entryWords(last);
@@ -85,40 +77,38 @@ const showTrack = (content) => {
 const showMarks = (content) => {
   const { now, first, last, marks, previousAct, nextAct } = content;
   for (const mark of marks) {
-    const tick = element('i', { className: mark.kind, title: markWords(mark), onclick: () => goTo(mark.index) });
+    const tick = element('i', { className: mark.kind, title: markWords(mark), onclick: () => jumpTo(mark.index) });
     tick.style.left = trackShare(mark.index - first.index, content);
     if (mark.kind !== 'act') tick.style.width = trackShare((mark.until ?? last.index) - mark.index, content);
     part('track').append(tick);
   }
   const here = marks.filter((mark) => mark.index === now.index).map((mark) => mark.text).join('; ');
   Object.assign(part('happened'), { textContent: here, title: here });
-  if (previousAct) offerStep('previous-act', previousAct.index, markWords(previousAct));
-  if (nextAct) offerStep('next-act', nextAct.index, markWords(nextAct));
-  showList(content);
+  if (previousAct) offerStep('previous-act', markWords(previousAct), () => stepTo(previousAct.index));
+  if (nextAct) offerStep('next-act', markWords(nextAct), () => stepTo(nextAct.index));
+  showTimeline(content);
 };
 
 /** @param {BarContent & Marks} content */
-const showList = ({ now, marks, openIncidents, leftOut }) => {
+const showTimeline = ({ now, marks, openIncidents, leftOut }) => {
   /** @type {(mark: TimeMark) => HTMLElement} */
-  const row = (mark) => {
-    const kind = mark.kind === 'act' ? 'act' : isOpenAt(mark, now.index) ? `open ${mark.kind}` : mark.kind;
-    const cells = [mark.time ?? '', `entry ${mark.index}`, kind, mark.text].map((text) => element('span', {}, text));
-    return element('button', { className: mark.kind, onclick: () => goTo(mark.index) }, ...cells);
-  };
-  const here = element('p', { className: 'here' }, `This page: ${entryWords(now)}`);
+  const row = (mark) =>
+    element(
+      'button',
+      { className: `mark ${mark.kind}`, onclick: () => jumpTo(mark.index) },
+      element('span', { className: 'when' }, entryWords(mark)),
+      element('span', { className: 'kind' }, isOpenAt(mark, now.index) ? `open ${mark.kind}` : mark.kind),
+      element('span', { className: 'text' }, mark.text),
+    );
   const rest = leftOut ? `${leftOut} more are far from this moment. ` : '';
-  part('list').append(
+  part('timeline').append(
     ...marks.filter((mark) => mark.index <= now.index).map(row),
-    here,
+    element('p', { className: 'here' }, `This page: ${entryWords(now)}`),
     ...marks.filter((mark) => mark.index > now.index).map(row),
     element('p', {}, `${rest}An incident is described as it was at its end, or at the end of the log.`),
   );
-  const open = `${openIncidents || 'No'} open incident${openIncidents === 1 ? '' : 's'}`;
-  Object.assign(part('toggle'), { disabled: false, textContent: `${open} · list` }).onclick = () => {
-    part('list').hidden = !part('list').hidden;
-    part('toggle').ariaExpanded = String(!part('list').hidden);
-    here.scrollIntoView({ block: 'center' });
-  };
+  part('show-timeline').textContent = `${openIncidents || 'No'} open incident${openIncidents === 1 ? '' : 's'} · list`;
+  offerList('timeline');
 };
 
 /** @param {string} prefix Nomad's UI sets a new title on each page. */
@@ -139,19 +129,19 @@ const show = async (content) => {
   part('entry').textContent = `entry ${now.index}`;
   part('badge').title = `raftscope replays ${source}`;
   part('warnings').append(...warnings.map((warning) => element('li', {}, sentence(warning))));
-  offerStep('previous-entry', previousEntry, `entry ${previousEntry}`);
-  offerStep('next-entry', nextEntry, `entry ${nextEntry}`);
+  if (previousEntry) offerStep('previous-entry', `entry ${previousEntry} (←)`, () => stepByEntry('previousEntry'));
+  if (nextEntry) offerStep('next-entry', `entry ${nextEntry} (→)`, () => stepByEntry('nextEntry'));
   showTrack(content);
-  const marks = await fetchPart('marks', moment);
+  const marks = await worthWaitingFor(fetchPart('marks', moment));
   if (marks) showMarks({ ...content, ...marks });
 };
 
 // Nomad's UI would take typed letters for its shortcuts.
 for (const type of ['keydown', 'keyup', 'keypress']) host.addEventListener(type, (event) => event.stopPropagation());
 part('typed').onkeydown = ({ key, target }) => {
-  if (key === 'Enter' && target.value.trim()) goTo(target.value);
+  if (key === 'Enter' && target.value.trim()) jumpTo(target.value);
 };
 new ResizeObserver(() => {
   document.documentElement.style.setProperty('--raftscope-bar', `${part('bar').offsetHeight}px`);
 }).observe(part('bar'));
-fetchPart('bar', moment).then((content) => content && show(content));
+ownBar.then((content) => content && show(content));

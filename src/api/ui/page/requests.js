@@ -5,6 +5,7 @@ const parameters = new URLSearchParams(location.search);
 if (parameters.has('token')) localStorage.setItem(TOKEN_KEY, parameters.get('token'));
 
 /** As in the URL: an index or a time. Empty for the moment that raftscope started with. */
+// biome-ignore lint/style/useConst: links.js sets it.
 let moment = parameters.get('at') ?? '';
 
 /** @type {Map<string, number>} The index of the last answer for each path. */
@@ -37,6 +38,9 @@ const ownUrl = (address) => {
  */
 const waitsForChange = (url) => Number(url.searchParams.get('index')) >= answeredIndexes.get(url.pathname);
 
+/** @type {(url: URL) => boolean} */
+const isStatistic = (url) => /^\/v1\/client\/(.*\/)?stats$/.test(url.pathname);
+
 /**
  * Passes on to the time bar why an answer is missing or incomplete.
  * @param {URL} url
@@ -50,11 +54,60 @@ const noteAnswer = (url, status, header) => {
   if (status === 404 && id && decodeURIComponent(location.pathname).split(/\/ui\/\w+\//)[1]?.startsWith(id)) {
     showNotice(`the ${kind} ${id} does not exist at this moment`);
   }
+  // page.css gives the reason in the place of each statistic.
+  if (isStatistic(url)) return;
   const reason = status >= 400 && status !== 404 ? refusalReason(header) : header('X-Raftscope-Caveat');
   if (reason) noteReason(url.pathname, reason);
 };
 
 const nativeFetch = window.fetch.bind(window);
+
+/** How many requests await their answers, and when the last answer came. */
+const traffic = { open: 0, lastAnswer: 0 };
+
+/**
+ * @template T
+ * @param {Promise<T>} answer
+ * @returns {Promise<T>}
+ */
+const counted = (answer) => {
+  traffic.open += 1;
+  return answer.finally(() => Object.assign(traffic, { open: traffic.open - 1, lastAnswer: performance.now() }));
+};
+
+/**
+ * Asks raftscope for a part of what it adds to the page.
+ * @param {string} name The path after `/raftscope/`.
+ * @param {string} at
+ * @returns {Promise<?object>} Null after a notice has said why.
+ */
+const fetchPart = async (name, at) => {
+  try {
+    const response = await nativeFetch(`/raftscope/${name}`, { headers: headersFor(at) });
+    if (response.ok) return await response.json();
+    showNotice(refusalReason((name) => response.headers.get(name)));
+  } catch {
+    showNotice('no answer; raftscope has probably ended');
+  }
+  return null;
+};
+
+/** @type {Promise<?BarContent>} */
+const ownBar = counted(fetchPart('bar', moment));
+
+/** Nomad's UI words relative times with Moment.js, whose clock can be replaced. Its timers keep the real clock. */
+const setClock = async () => {
+  await new Promise((resolve) => addEventListener('DOMContentLoaded', resolve));
+  const time = (await ownBar)?.unixMilliseconds;
+  if (!time) return;
+  try {
+    const library = window.require('moment');
+    (library.default ?? library).now = () => time;
+  } catch {
+    showNotice('with this version of Nomad, relative times count from the present', 'warnings');
+  }
+};
+const clockIsSet = setClock();
 
 window.fetch = async (resource, options) => {
   const isRequest = resource instanceof Request;
@@ -64,8 +117,10 @@ window.fetch = async (resource, options) => {
     request.signal.throwIfAborted();
     return new Promise((_, reject) => request.signal.addEventListener('abort', () => reject(request.signal.reason)));
   }
-  headersFor(moment).forEach(([name, value]) => request.headers.set(name, value));
-  const response = await nativeFetch(request);
+  for (const [name, value] of headersFor(moment)) request.headers.set(name, value);
+  const answer = clockIsSet.then(() => nativeFetch(request));
+  // The UI never stops asking for statistics.
+  const response = await (isStatistic(url) ? answer : counted(answer));
   noteAnswer(url, response.status, (name) => response.headers.get(name));
   return response;
 };
@@ -83,9 +138,10 @@ window.XMLHttpRequest = class extends XMLHttpRequest {
   /** @type {XMLHttpRequest['send']} */
   send(body) {
     if (waitsForChange(this.#url)) return;
-    headersFor(moment).forEach(([name, value]) => this.setRequestHeader(name, value));
+    for (const [name, value] of headersFor(moment)) this.setRequestHeader(name, value);
     this.addEventListener('load', () => noteAnswer(this.#url, this.status, (name) => this.getResponseHeader(name)));
     super.send(body);
+    counted(new Promise((resolve) => this.addEventListener('loadend', resolve)));
   }
 };
 
