@@ -16,8 +16,17 @@ const SIGNATURES: &[(&[u8], &str)] = &[
     (b"-----BEGIN PGP MESSAGE", "this file is encrypted with PGP; decrypt it first"),
     (b"Salted__", "this file is encrypted with OpenSSL; decrypt it first"),
     (b"H4sI", "this is a gzip file in base64; decode it first with `base64 -d`"),
-    (b"SQLite format 3\0", "this is a SQLite file, not a raft log; `history` and `spec` read a ledger by its path"),
+    (
+        b"SQLite format 3\0",
+        "this is a SQLite file, not a raft log; a ledger must be given as an uncompressed file, to `doctor`, `history`, \
+         `why`, `spec`, `report`, `info` or `export`",
+    ),
 ];
+
+/// What a server sends in place of a backup if it does not accept the token.
+const TOKEN_REFUSALS: &[&str] = &["Permission denied", "ACL token not found", "ACL token expired"];
+const TOKEN_HINT: &str = "; to take a backup, NOMAD_TOKEN must be a management token or, since Nomad 1.11.3, have the \
+                          operator capability `snapshot-save`";
 
 /// Tables that a printed state can begin with.
 const FIRST_TABLES: &[&str] = &["ACLPolicies", "Allocs", "Deployments", "Evals", "JobSummaries", "Jobs", "Nodes"];
@@ -41,7 +50,8 @@ pub(super) fn describe(head: &[u8], len: Option<u64>) -> String {
             .to_owned();
     }
     if let Some(message) = short_message(head) {
-        return format!("this is a text file, not a log or a backup; it says \"{message}\"");
+        let hint = if TOKEN_REFUSALS.iter().any(|refusal| message.contains(refusal)) { TOKEN_HINT } else { "" };
+        return format!("this is a text file, not a log or a backup; it says \"{message}\"{hint}");
     }
     let what = if len == Some(0) {
         "the file is empty".to_owned()
@@ -98,7 +108,7 @@ mod tests {
     #[test]
     fn an_error_in_place_of_a_backup_is_quoted_without_secrets() {
         let said = |text: &str| describe(text.as_bytes(), None);
-        assert!(said("Permission denied\n").ends_with("it says \"Permission denied\""));
+        assert!(said("Permission denied\n").contains("it says \"Permission denied\""));
         assert!(said("export TOKEN=hunter2 9eb97794-d5357a0fa05a").ends_with("it says \"export … …\""));
         assert!(["hunter2", "two\nlines of text"].iter().all(|text| !said(text).contains("it says")));
     }

@@ -33,8 +33,11 @@ const SUSPECT: u64 = 1 << 30;
 const MOST_FOLD: u64 = 250;
 
 /// The most memory that the xz decoder may use, in bytes. `xz -9` needs half of it, but a file can ask for gigabytes.
-/// zstd has the same limit built in.
 const MOST_MEMORY: u32 = 128 << 20;
+
+/// The largest zstd window, as a power of two. `zstd --long=30` asks for it, and 32-bit systems allow no more. The
+/// decoder only touches as much of the window as it has unpacked.
+const MOST_WINDOW_LOG: u32 = 30;
 
 /// True for a size that `stored` bytes cannot mean in a real log.
 fn is_suspect(size: u64, stored: u64) -> bool {
@@ -46,7 +49,7 @@ fn too_large() -> io::Error {
     io::Error::new(
         io::ErrorKind::FileTooLarge,
         format!(
-            "it grows to more than {MOST_FOLD} times its size, as no log does; if it is yours, unpack it and give what comes out"
+            "it grows to more than {MOST_FOLD} times its size, as no log does; if you trust the file, unpack it first"
         ),
     )
 }
@@ -92,15 +95,25 @@ fn is_tar(head: &[u8]) -> bool {
 pub fn unpack(file: &File, packing: Packing, remarks: &mut Remarks) -> Result<File, EvidenceError> {
     unpack_within(file, packing, remarks).map_err(|error| EvidenceError::Unreadable {
         path: file.path().into(),
-        detail: match error.kind() {
-            io::ErrorKind::FileTooLarge => error.to_string(),
-            io::ErrorKind::OutOfMemory if packing == Packing::Xz => format!(
-                "to unpack it takes more than {} MiB of memory; if it is yours, unpack it and give what comes out",
-                MOST_MEMORY >> 20
+        detail: match (error.kind(), exceeded_memory(&error, packing)) {
+            (io::ErrorKind::FileTooLarge, _) => error.to_string(),
+            (_, Some(limit)) => format!(
+                "unpacking it takes more than {} MiB of memory; if you trust the file, unpack it first",
+                limit >> 20
             ),
             _ => format!("it cannot be unpacked: {error}; copy it again"),
         },
     })
+}
+
+/// The decoder's memory limit in bytes, if the error is that the file asks for more.
+fn exceeded_memory(error: &io::Error, packing: Packing) -> Option<u32> {
+    match packing {
+        Packing::Xz => (error.kind() == io::ErrorKind::OutOfMemory).then_some(MOST_MEMORY),
+        // The zstd crate passes on only the text of the C library's error.
+        Packing::Zstd => error.to_string().contains("too much memory").then_some(1 << MOST_WINDOW_LOG),
+        _ => None,
+    }
 }
 
 /// Decompresses only the first `len` bytes of a file, or as many as can be read.
@@ -119,7 +132,11 @@ fn decoder(file: &File, packing: Packing) -> io::Result<Box<dyn Read>> {
     Ok(match packing {
         Packing::Bzip2 => Box::new(bzip2::bufread::MultiBzDecoder::new(source)),
         Packing::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(source)),
-        Packing::Zstd => Box::new(zstd::stream::read::Decoder::with_buffer(source)?),
+        Packing::Zstd => {
+            let mut decoder = zstd::stream::read::Decoder::with_buffer(source)?;
+            decoder.window_log_max(MOST_WINDOW_LOG)?;
+            Box::new(decoder)
+        }
         Packing::Xz => Box::new(lzma_rust2::XzReader::new_mem_limit(source, true, MOST_MEMORY >> 10)),
         Packing::Utf16 => {
             let big = file.read_up_to(0, 1)? == [0xfe];

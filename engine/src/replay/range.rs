@@ -100,7 +100,7 @@ impl LogMoment {
 
     /// The entry that this moment means as the end of a range, whether or not that entry has a state.
     pub(super) fn entry_among(self, times: &LogTimes) -> Option<Index> {
-        self.last(times, EntryBounds { first: Index(1), oldest: Index(1) }, ()).ok()
+        self.last(times, EntryBounds::since(Index(1)), ()).ok()
     }
 
     /// The last instant of a range that ends at this moment, which means `time`.
@@ -120,15 +120,18 @@ impl LogMoment {
     }
 
     fn last(self, times: &LogTimes, bounds: EntryBounds, notes: impl Notes) -> Result<Index, Error> {
-        let (EntryBounds { first, oldest }, last) = (bounds, times.last);
+        let (EntryBounds { first, oldest, .. }, last) = (bounds, times.last);
         let found = match self {
             LogMoment::At(n) if n > last.0 => {
-                return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}")));
+                return Err(Error::Usage(format!("there is no entry {n}; the last one is {last}{}", unix_hint(n))));
             }
             LogMoment::At(n) | LogMoment::AtMost(n) => Index(n).min(last),
             LogMoment::Back(n) => Index(last.0.saturating_sub(n.saturating_sub(1))),
             _ => self.last_by_time(times, first, notes)?,
         };
+        if found < first && bounds.is_snapshot {
+            return Err(Error::OutOfEvidence(times::only_moment(last)));
+        }
         if found < first {
             return Err(Error::OutOfEvidence(format!("the evidence only reaches from entry {first} to {last}")));
         }
@@ -163,7 +166,7 @@ impl LogMoment {
     /// The first entry of a range that starts at this moment. It can be before `bounds`. `None` if all entries are
     /// older.
     fn first(self, times: &LogTimes, bounds: EntryBounds, mut notes: impl Notes) -> Result<Option<Index>, Error> {
-        let (EntryBounds { first, oldest }, last) = (bounds, times.last);
+        let (EntryBounds { first, oldest, .. }, last) = (bounds, times.last);
         let from = match self {
             LogMoment::At(n) if n <= last.0 => Index(n),
             LogMoment::At(_) => self.last(times, bounds, ())?,
@@ -199,6 +202,12 @@ impl LogMoment {
     }
 }
 
+/// A plain number is always an index, but people also copy Unix times, as from the ID of a periodic job's child.
+fn unix_hint(number: u64) -> String {
+    const YEARS_2015_TO_2099: std::ops::Range<u64> = 1_420_070_400..4_102_444_800;
+    if YEARS_2015_TO_2099.contains(&number) { format!("; for a Unix time, write @{number}") } else { String::new() }
+}
+
 /// How far back a moment can reach.
 #[derive(Clone, Copy)]
 pub(super) struct EntryBounds {
@@ -206,11 +215,18 @@ pub(super) struct EntryBounds {
     first: Index,
     /// The first index that the caller can answer for. In a replay, earlier entries lack a state.
     oldest: Index,
+    /// True if the evidence has no entries, so that its only state is that of a snapshot.
+    is_snapshot: bool,
 }
 
 impl EntryBounds {
     pub(super) fn of(log: &dyn Log, oldest: Index) -> Self {
-        EntryBounds { first: log.bounds().map_or(oldest, |(first, _)| first.min(oldest)), oldest }
+        let first = log.bounds().map_or(oldest, |(first, _)| first.min(oldest));
+        EntryBounds { first, oldest, is_snapshot: log.bounds().is_none() }
+    }
+
+    fn since(first: Index) -> Self {
+        EntryBounds { first, oldest: first, is_snapshot: false }
     }
 }
 
@@ -252,7 +268,7 @@ impl Range {
         notes: impl Notes,
     ) -> Result<IndexSpan, Error> {
         let times = if self.has_time() { LogTimes { last, ..times()? } } else { LogTimes::none(last) };
-        self.within(&times, EntryBounds { first: oldest, oldest }, notes)
+        self.within(&times, EntryBounds::since(oldest), notes)
     }
 
     /// Whether one of the two ends is a time.
@@ -294,7 +310,7 @@ impl Range {
         }
         let to = match self.until {
             Some(LogMoment::At(n)) if n > last.0 => {
-                notes.note(format!("there is no entry {n}; the last one, {last}, is used"));
+                notes.note(format!("there is no entry {n}; the last one, {last}, is used{}", unix_hint(n)));
                 last
             }
             Some(until) => until.last(times, bounds, &mut notes)?,
@@ -337,7 +353,7 @@ mod tests {
 
     fn resolved(text: &str, log: &Seconds) -> Result<u64, Error> {
         let moment: LogMoment = text.parse().unwrap();
-        moment.last(&times(log)?, EntryBounds { first: Index(1), oldest: Index(1) }, ()).map(|index| index.0)
+        moment.last(&times(log)?, EntryBounds::since(Index(1)), ()).map(|index| index.0)
     }
 
     /// The first index of `--since` with this text, or `None` for an empty range.

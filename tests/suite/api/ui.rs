@@ -77,7 +77,7 @@ fn it_says_why_it_cannot_start() {
         let text = refusal(folder_with_nomad(script), 2, &[]);
         assert!(text.contains(words), "{text}");
     }
-    assert!(refusal(folder_with_nomad(NOMAD), 3, &["--until", "5"]).contains("only reaches from entry 24"));
+    assert!(refusal(folder_with_nomad(NOMAD), 3, &["--until", "5"]).contains("only one moment, at index 24"));
 }
 
 #[test]

@@ -52,6 +52,25 @@ fn zip_and_bzip2_archives_are_read() {
 }
 
 #[test]
+fn a_zip_with_bzip2_and_a_long_zstd_window_are_read() {
+    let (dir, log) = (tempdir().unwrap(), bytes("healthy/raft.db"));
+    let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+    zip.start_file("raft.db", SimpleFileOptions::default().compression_method(zip::CompressionMethod::Bzip2)).unwrap();
+    zip.write_all(&log).unwrap();
+    // This frame declares a window of 1 GiB, as `zstd --long=30` does. It has raw blocks, and an empty last one.
+    let mut zstd = b"\x28\xb5\x2f\xfd\x00\xa0".to_vec();
+    for block in log.chunks(4096) {
+        zstd.extend(&(block.len() << 3).to_le_bytes()[..3]);
+        zstd.extend(block);
+    }
+    zstd.extend([1, 0, 0]);
+    let entries = |path: &str| run_to(0, &["logs", "--json", path]).json();
+    let expected = entries(&fixture("healthy/raft.db"));
+    assert_eq!(entries(&put(&dir, "raft.zip", &zip.finish().unwrap().into_inner())), expected);
+    assert_eq!(entries(&put(&dir, "raft.db.zst", &zstd)), expected);
+}
+
+#[test]
 fn a_bad_zip_is_refused_or_incomplete() {
     let (dir, log) = (tempdir().unwrap(), bytes("healthy/raft.db"));
     let mut whole = zipped("raft.db", &log);

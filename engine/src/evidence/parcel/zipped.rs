@@ -3,10 +3,13 @@
 use std::io::{self, BufReader};
 use std::path::Path;
 
-use zip::ZipArchive;
 use zip::result::ZipError;
+use zip::{CompressionMethod, ZipArchive};
 
 use super::{EvidenceError, File, MOST_FILES, Parcel, Remarks, Spill, clean};
+
+const METHODS: [CompressionMethod; 3] =
+    [CompressionMethod::STORE, CompressionMethod::DEFLATE, CompressionMethod::BZIP2];
 
 pub(in crate::evidence) fn open_zip(file: &File, remarks: &mut Remarks) -> Result<Parcel, EvidenceError> {
     unpack(file, remarks).map_err(|error| EvidenceError::Unreadable {
@@ -15,6 +18,7 @@ pub(in crate::evidence) fn open_zip(file: &File, remarks: &mut Remarks) -> Resul
             ZipError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => error.to_string(),
             ZipError::Io(error) => format!("it cannot be unpacked: {error}; copy it again"),
             ZipError::InvalidArchive(why) => format!("this zip archive is cut off or damaged ({why}); copy it again"),
+            ZipError::UnsupportedArchive(why) => format!("{why}; unpack it first"),
             other => format!("{other}; unpack it first"),
         },
     })
@@ -29,11 +33,17 @@ fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
     let mut spill = Spill::new();
     let mut members = Vec::new();
     let mut stored = 0_u64;
+    let mut damage = None;
     for number in 0..archive.len().min(MOST_FILES) {
         let mut member = archive.by_index(number)?;
         // Windows PowerShell writes backslashes.
         let name = String::from_utf8_lossy(member.name_raw()).replace('\\', "/");
         let Some(path) = clean(Path::new(&name)).filter(|_| member.is_file()) else { continue };
+        if !METHODS.contains(&member.compression()) {
+            return Err(ZipError::UnsupportedArchive(
+                "this zip archive uses a compression other than deflate or bzip2",
+            ));
+        }
         stored = stored.saturating_add(member.compressed_size());
         if stored > file.len() {
             return Err(ZipError::InvalidArchive("its files overlap".into()));
@@ -41,8 +51,13 @@ fn unpack(file: &File, remarks: &mut Remarks) -> Result<Parcel, ZipError> {
         let start = spill.len;
         if let Err(error) = spill.fill(&mut member, file.len())? {
             remarks.doubts.push(format!("{}/{path} is damaged: {error}", file.path()));
+            damage.get_or_insert(error);
         }
         members.push((path, start..spill.len));
+    }
+    // If nothing could be unpacked, the members would pass for empty files.
+    if let Some(error) = damage.filter(|_| spill.len == 0) {
+        return Err(error.into());
     }
     let unpacked = spill.finish(file.path())?;
     let files = members.into_iter().map(|(path, bytes)| {

@@ -25,6 +25,9 @@ impl FromStr for LogMoment {
         if let Some(time) = text.strip_prefix('@').and_then(iso_time) {
             return Ok(LogMoment::AsOf(time));
         }
+        if let Some(time) = unix_time(text) {
+            return Ok(LogMoment::Time(time));
+        }
         let moment = iso_time(text).map(LogMoment::Time).or_else(|| day_and_clock(&text.to_lowercase()));
         moment.or_else(|| duration(text).map(LogMoment::Ago)).ok_or_else(|| explain(text))
     }
@@ -49,6 +52,11 @@ fn digits(text: &str) -> Option<String> {
     let is_grouped = rest.is_empty() || first.len() <= 3 && rest.iter().all(|group| group.len() == 3);
     let digits = groups.concat();
     (!first.is_empty() && is_grouped && digits.bytes().all(|byte| byte.is_ascii_digit())).then_some(digits)
+}
+
+/// `@1798283130`, as `date -d` takes it.
+fn unix_time(text: &str) -> Option<Timestamp> {
+    Timestamp::from_second(digits(text.strip_prefix('@')?)?.parse().ok()?).ok()
 }
 
 fn iso_time(text: &str) -> Option<Timestamp> {

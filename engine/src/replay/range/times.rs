@@ -21,9 +21,20 @@ pub struct LogTimes {
     pub last: Index,
 }
 
+/// Explains that a backup, or a snapshot without a log, cannot answer for another moment than `index`.
+pub(super) fn only_moment(index: Index) -> String {
+    format!(
+        "a backup or snapshot has only one moment, at index {index}; for another one, give a server's log or another \
+         backup"
+    )
+}
+
 impl LogTimes {
     /// Reads the times of all entries up to `last`. Before Nomad 1.3, only the bodies of some entries have one.
     pub(super) fn read(log: &dyn Log, last: Index) -> Result<Self, Error> {
+        if log.bounds().is_none() && last > Index(0) {
+            return Err(Error::OutOfEvidence(only_moment(last)));
+        }
         let mut times = Vec::new();
         log.entries(Index(0)..=last, &mut |record| {
             times.extend(EntryTime::of_record(&record).map(|at| (record.index, at.time)));
