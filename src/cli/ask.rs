@@ -19,15 +19,16 @@ use super::terminal::Reporter;
 
 #[derive(Args, Debug)]
 pub struct AskFlags {
-    /// A job (`web`, `shop/web`), a node, or the name or ID of anything else; then the log or ledger, `.` by default.
-    /// A prefix settles a shared name, as in `node:web`.
+    /// NAME is a job (`web`, `shop/web`), a node, or the name or ID of another object. If several objects share a name,
+    /// add the kind, as in `node:web`. PATH is a server's data directory, a copy of its log, a backup or a ledger; it
+    /// defaults to the current directory.
     #[arg(value_name = "NAME PATH", allow_negative_numbers = true)]
     pub operands: Vec<PathBuf>,
     /// Look only in this namespace.
     #[arg(long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// Only what this token did or caused: its name or accessor, `server`, `client`, or in a history `job:NAME` for a
-    /// job's workload identities.
+    /// Show only what this sender did or caused. Give a token's name or accessor, `server` or `client`. `history` also
+    /// takes `job:NAME` for a job's workload identities.
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
 }
@@ -39,6 +40,8 @@ pub struct AskedName {
     namespace: Option<String>,
     /// What to say if nothing has the name, where it looks like a misplaced path, moment or filter.
     mistake: Option<String>,
+    /// True if the command selects only jobs.
+    is_job: bool,
 }
 
 /// A name that no object has, and that only a diagnosis can show to be the ID of a page, an incident or a problem.
@@ -63,15 +66,34 @@ impl Selection {
 }
 
 impl AskedName {
+    pub fn new(command: &str, name: &Path, namespace: Option<&str>) -> Result<Self, Error> {
+        let text = name.to_str().ok_or_else(|| Error::Usage(format!("{command}: {} is not text", name.display())))?;
+        Ok(AskedName { text: text.to_owned(), namespace: namespace.map(str::to_owned), mistake: None, is_job: false })
+    }
+
+    /// Limits the lookup to the jobs of `namespace`, or of all namespaces.
+    pub fn of_job(self, namespace: Option<&str>, mistake: Option<String>) -> Self {
+        let namespace = namespace.map(str::to_owned);
+        AskedName { namespace, mistake: self.mistake.or(mistake), is_job: true, text: self.text }
+    }
+
     pub fn find(&self, haystack: Haystack<'_>) -> Result<Subject, Error> {
-        self.confirm(subject::find(&self.text, self.namespace.as_deref(), haystack))
+        let namespace = self.namespace.as_deref();
+        self.confirm(if self.is_job {
+            subject::find_job(&self.text, namespace, haystack).map(Subject::Job)
+        } else {
+            subject::find(&self.text, namespace, haystack)
+        })
     }
 
     fn confirm(&self, found: Result<Subject, Error>) -> Result<Subject, Error> {
         const SHORT_ID: usize = 8;
         // `70` is more likely an index than the beginning of an ID.
         let is_meant = match &found {
-            Ok(Subject::Job(key)) => *key.id == *self.text || key.to_string() == self.text,
+            Ok(Subject::Job(key)) => {
+                let spellings = [key.id.to_string(), key.to_string(), format!("{}@{}", key.id, key.namespace)];
+                spellings.iter().any(|name| *name == self.text || self.text.strip_prefix("job:") == Some(name))
+            }
             Ok(Subject::Node(_, name)) if *name == self.text => true,
             Ok(_) => self.text.len() >= SHORT_ID,
             Err(error) => !matches!(error, Error::Usage(_)),
@@ -83,16 +105,7 @@ impl AskedName {
 impl AskFlags {
     /// The name, if there is one, and the path of the log or ledger.
     pub fn name_and_path(&self, command: &str) -> Result<(Option<AskedName>, PathBuf), Error> {
-        let (name, path) = match &self.operands[..] {
-            [only] if !is_path(only) => (only, PathBuf::from(".")),
-            [name, path] if !is_spelled_as_path(name) => (name, path.clone()),
-            [name, paths @ ..] if paths.len() > 1 && !name.exists() => (name, one_path(command, paths)?),
-            paths => return Ok((None, one_path(command, paths)?)),
-        };
-        let text = name.to_str().ok_or_else(|| Error::Usage(format!("{command}: {} is not text", name.display())))?;
-        let is_misplaced = name.exists() || text.contains('=') || text.parse::<LogMoment>().is_ok();
-        let mistake = one_path(command, &self.operands).err().filter(|_| is_misplaced).map(|error| error.to_string());
-        Ok((Some(AskedName { text: text.to_owned(), namespace: self.namespace.clone(), mistake }), path))
+        name_and_path(command, &self.operands, self.namespace.as_deref())
     }
 
     /// `None` for all of them.
@@ -137,6 +150,39 @@ impl AskFlags {
     }
 }
 
+/// Splits `[NAME] [PATH]`.
+pub fn name_and_path(
+    command: &str,
+    operands: &[PathBuf],
+    namespace: Option<&str>,
+) -> Result<(Option<AskedName>, PathBuf), Error> {
+    let operands = name_first(operands);
+    let (name, path) = match &operands[..] {
+        [only] if !is_path(only) => (only, PathBuf::from(".")),
+        [name, path] if !is_spelled_as_path(name) => (name, path.clone()),
+        [name, paths @ ..] if paths.len() > 1 && !name.exists() => (name, one_path(command, paths)?),
+        paths => return Ok((None, one_path(command, paths)?)),
+    };
+    let is_misplaced = name.exists() || is_misplaced_option(name);
+    let mistake = one_path(command, &operands).err().filter(|_| is_misplaced).map(|error| error.to_string());
+    Ok((Some(AskedName { mistake, ..AskedName::new(command, name, namespace)? }), path))
+}
+
+/// Turns `PATH NAME` into `NAME PATH`, if the second operand cannot be a path and the first is a log or a ledger.
+pub fn name_first(operands: &[PathBuf]) -> Vec<PathBuf> {
+    match operands {
+        [path, name] if !name.exists() && !is_spelled_as_path(name) && super::is_log_or_ledger(path) => {
+            vec![name.clone(), path.clone()]
+        }
+        _ => operands.to_vec(),
+    }
+}
+
+/// True if the operand looks like the value of `--filter` or `--until`.
+pub fn is_misplaced_option(operand: &Path) -> bool {
+    operand.to_str().is_some_and(|text| text.contains('=') || text.parse::<LogMoment>().is_ok())
+}
+
 impl Query {
     /// Looks the name up for `--follow`, which opens the log by itself.
     pub fn look_up_name(&self, path: &Path, reporter: &Reporter) -> Result<(), Error> {
@@ -150,8 +196,8 @@ impl Query {
 /// `--filter` of the commands that print acts.
 #[derive(Args, Debug)]
 pub struct ActFilterFlag {
-    /// Print only matching acts: KEY=VALUE or KEY!=VALUE, with `*` as a wildcard. Keys: job (web, shop/web), parent,
-    /// namespace, node (a name or an ID), alloc, eval, deployment, by, type, term, index (5, 5..9, ~10).
+    /// Print only the acts that match KEY=VALUE or KEY!=VALUE; `*` is a wildcard. The keys are job (web, shop/web),
+    /// parent, namespace, node (a name or an ID), alloc, eval, deployment, by, type, term and index (5, 5..9, ~10).
     #[arg(long, value_name = "KEY=VALUE")]
     filter: Vec<String>,
 }
@@ -185,6 +231,6 @@ fn is_path(operand: &Path) -> bool {
         || holds_log(operand)
 }
 
-fn is_spelled_as_path(operand: &Path) -> bool {
+pub fn is_spelled_as_path(operand: &Path) -> bool {
     operand.has_root() || operand.starts_with(".") || operand.starts_with("..") || operand.as_os_str() == "-"
 }

@@ -9,8 +9,8 @@ use raftscope::ledger::LedgerFile;
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Evidence")]
 pub struct BackupFlag {
-    /// Also use this backup, or the backups in this folder, as states to replay from. That reaches the entries before
-    /// the server's own snapshots. Can be repeated.
+    /// Also replay from this backup, or from the backups in this folder, to see further back than the server's own
+    /// snapshots reach. You can repeat this option.
     #[arg(id = "backup", long, value_name = "FILE_OR_FOLDER")]
     pub paths: Vec<PathBuf>,
 }
@@ -29,11 +29,11 @@ impl BackupFlag {
     }
 }
 
-/// Runs [`BackupFlag::check`] for any command. PATH is always the last operand.
+/// Runs [`BackupFlag::check`] for any command.
 pub fn check(matches: ArgMatches) -> Result<ArgMatches, clap::Error> {
     let Some((_, options)) = matches.subcommand() else { return Ok(matches) };
     let paths = |id: &str| options.try_get_many::<PathBuf>(id).ok().flatten().into_iter().flatten();
-    if let Some(path) = paths("paths").chain(paths("operands")).last() {
+    for path in paths("paths").chain(paths("operands")) {
         let flag = BackupFlag { paths: paths("backup").cloned().collect() };
         flag.check(path).map_err(|text| clap::Error::raw(ErrorKind::ValueValidation, text))?;
     }

@@ -27,14 +27,14 @@ const SHOWN: usize = 20;
   raftscope compare s1/raft s2/raft s3/raft
   raftscope compare --rules 2.0.5 s1/raft s2/raft s3/raft
   raftscope compare --jq '.differences[] | select(.kind == \"corruption\") | .first_index' s1 s2",
-    after_help = "Exit codes: 0 the same wherever they overlap, 1 they differ or are of different clusters, 2 no answer,
-3 nothing in common to compare, or a part that cannot be read."
+    after_help = "`compare` exits with 0 if the logs agree wherever they overlap, and with 1 if they differ or belong to \
+different clusters. It exits with 3 if they do not overlap, or if a part cannot be read."
 )]
 pub struct CompareCommand {
-    /// The log of each server. Each counts as another voter.
+    /// Each PATH is the log of one server, and counts as one voter.
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
-    /// The Nomad version that the servers will start with, such as 2.0.5. By default the one that their logs show.
+    /// Compare the states that this version of Nomad would load, such as 2.0.5. The default is the version in the logs.
     #[arg(long, value_name = "VERSION", default_value = "auto", hide_default_value = true)]
     rules: RulesName,
     /// Continue with a warning when part of the log is missing.

@@ -18,7 +18,7 @@ use super::ledger::judge;
 use super::legacy::export::{ExportFormat, ExportFormatFlag, write_csv, write_ndjson};
 use super::terminal::Reporter;
 
-/// The ledger's tables as Parquet, for DuckDB, Spark, Trino, ClickHouse.
+/// Write a ledger's tables as Parquet, for tools such as DuckDB or Spark.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope export [OPTIONS] -o <DIR> [PATH]",
@@ -30,13 +30,13 @@ use super::terminal::Reporter;
 pub struct ExportCommand {
     #[command(flatten)]
     path: PathArg,
-    /// The folder to write to, which can hold the exports of many servers.
+    /// Write to this folder, which can hold the exports of many servers.
     #[arg(short = 'o', long, value_name = "DIR")]
     output: PathBuf,
-    /// The cluster, for the column of that name; by default its ID, or the folder above the server's.
+    /// Put this name in the column `cluster`. The default is the cluster's ID, or else the folder above the server's.
     #[arg(long, value_name = "NAME")]
     cluster: Option<OwnerName>,
-    /// The server, for the column of that name; by default the folder or file that PATH names.
+    /// Put this name in the column `server`. The default is the name of the folder or file in PATH.
     #[arg(long, value_name = "NAME")]
     server: Option<OwnerName>,
     #[command(flatten)]

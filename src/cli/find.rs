@@ -49,10 +49,10 @@ static FIELDS: &[Field<Hit>] = &[
     Field::text("By", "by"),
 ];
 
-/// When a jq expression first became true, or each value that it had.
+/// Find the entry at which a jq expression first became true.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope find [OPTIONS] EXPR [PATH]",
+    override_usage = "raftscope find [OPTIONS] EXPR [JOB] [PATH]",
     before_help = "Examples:
   raftscope find '.JobSummaries[] | .Children.Running < 0' server/raft
   raftscope find '.Jobs[] | .ID == \"report\" and .Status == \"dead\"' server/raft
@@ -64,8 +64,9 @@ Expressions that begin with a table's rows, such as `.Jobs[] | …`, are fast: t
 whole tables each time that one of these changes."
 )]
 pub struct FindCommand {
-    /// A jq expression, then the log, `.` by default.
-    #[arg(value_name = "EXPR PATH")]
+    /// EXPR is a jq expression. JOB limits the search to one job and its children. PATH is a server's data directory or
+    /// a copy of its log; it defaults to the current directory.
+    #[arg(value_name = "EXPR JOB PATH")]
     operands: Vec<PathBuf>,
     /// Print every value that the expression ever had, each with the entry that set it.
     #[arg(long)]
@@ -77,8 +78,9 @@ pub struct FindCommand {
 }
 
 impl FindCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let ([code], path) = operands::split("find", &self.operands, ["EXPR"])?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let ([code], rest) = operands::split_off("find", &self.operands, ["EXPR"])?;
+        let path = self.query.rows.take_job("find", rest)?;
         let program =
             Program::compile(&code, terminal::plain).map_err(|error| Error::Usage(format!("find: {error}")))?;
         let out = self.output.rows(FIELDS);

@@ -9,7 +9,7 @@ use std::io::{BufWriter, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use clap::{ArgMatches, Args, ValueEnum};
+use clap::{ArgMatches, Args, CommandFactory, ValueEnum};
 use raftscope::audit::report::AuditVerdict;
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::entry::redact::Redactor;
@@ -70,7 +70,7 @@ macro_rules! group {
 
 #[derive(Args, Debug)]
 pub struct PathArg {
-    /// A server's data directory, or any file with a raft log or a snapshot; `.` by default.
+    /// PATH is a server's data directory, a copy of its log, or a backup. It defaults to the current directory.
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
 }
@@ -89,14 +89,22 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
     };
     let [a, b] = [first, second].map(|path| quote(&path.to_string_lossy()).into_owned());
     let is_index = |path: &PathBuf| !path.exists() && path.to_str().is_some_and(|t| t.parse::<LogMoment>().is_ok());
-    let text = if is_index(first) && is_index(second) {
+    // `command` can go on with options. `raftscope PATH` is no subcommand, and has all the options that are advised here.
+    let has_option = |long: &str| {
+        let name = command.split(' ').next().unwrap_or(command);
+        let all = super::Cli::command();
+        all.find_subcommand(name).is_none_or(|own| own.get_arguments().any(|arg| arg.get_long() == Some(long)))
+    };
+    let filter = first.to_str().and_then(|text| text.split_once('=')).filter(|_| !first.exists());
+    let missing = [first, second].into_iter().find(|path| !path.exists() && path.as_os_str() != "-");
+    let text = if is_index(first) && is_index(second) && has_option("since") {
         format!("no moments before the path; write --since {a} --until {b}")
-    } else if is_index(first) {
+    } else if is_index(first) && has_option("until") {
         format!("no moment before the path; write --until {a} {b}")
-    } else if let Some((key, value)) = first.to_str().and_then(|t| t.split_once('=')).filter(|_| !first.exists()) {
+    } else if let Some((key, value)) = filter.filter(|_| has_option("filter")) {
         format!("one PATH; to filter, write --filter {}={} {b}", quote(key), quote(value))
-    } else if !first.exists() && second.exists() && !matches!(command, "info" | "export") {
-        format!("one PATH, and `{a}` is none; to see one job only, write --filter job={a} {b}")
+    } else if let Some(missing) = missing {
+        format!("one PATH, and `{}` is not a file or directory", quote(&missing.to_string_lossy()))
     } else {
         format!("one PATH, but `{a}` and `{b}` are given; run it once for each")
     };
@@ -119,26 +127,25 @@ pub fn all_different(command: &str, paths: &[PathBuf]) -> Result<(), Error> {
 pub struct ReplayFlags {
     #[command(flatten)]
     pub backups: BackupFlag,
-    /// Replay as this version of Nomad, such as 1.0.4. `auto`, the default, infers it from the log;
+    /// Replay as this version of Nomad, such as 1.0.4. The default, `auto`, infers the version from the log.
     /// `reset-child-status` tries a fix that Nomad never shipped.
     #[arg(long, value_name = "VERSION")]
     pub rules: Vec<RulesName>,
-    /// Replay without this entry: an index or a time, as for --until.
+    /// Replay the log without this entry. Give an index or a time, as for --until.
     #[arg(long, value_name = "INDEX", allow_hyphen_values = true)]
     pub skip: Vec<LogMoment>,
-    /// Replay with an entry's body changed by a jq expression, as in '1609: .Job.Status = ""'. The expression sees
-    /// secrets.
+    /// Change an entry's body with a jq expression before the replay, as in '1609: .Job.Status = ""'. The expression
+    /// sees secrets.
     #[arg(long, value_name = "INDEX: JQ", allow_hyphen_values = true, value_parser = patch)]
     pub patch: Vec<(LogMoment, String)>,
-    /// Use only entries that are proven to be committed: by a snapshot, by a later entry, or by the logs of most
-    /// servers.
-    #[arg(long, hide_short_help = true)]
+    /// Use only the entries that a snapshot, a later entry or the logs of most servers prove to be committed.
+    #[arg(long)]
     pub committed_only: bool,
-    /// Continue with a warning when part of the log is missing.
+    /// If part of the log is missing, print a warning instead of exiting with 3.
     #[arg(long)]
     pub allow_incomplete: bool,
-    /// Replay a damaged log with the entries that can be carved from its files, and exit with 3.
-    #[arg(long, hide_short_help = true)]
+    /// Replay a damaged log with the entries that can still be found in its files, and exit with 3.
+    #[arg(long)]
     pub salvage: bool,
     #[command(flatten)]
     pub appended: AppendFlag,
@@ -239,14 +246,14 @@ impl ReplayFlags {
 #[derive(Args, Clone, Copy, Debug, Default)]
 #[command(next_help_heading = "Range")]
 pub struct RangeFlags {
-    /// Start at this entry: an index, -3 (the third last), 15:30, "2026-11-30 15:30", 10m or yesterday (both
-    /// counted from the last entry). Times without a zone are UTC, or in that of --tz.
+    /// Start at this moment, which is written as for --until.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true, value_parser = legacy::range::since)]
     since: Option<LogMoment>,
-    /// Stop after this entry.
+    /// Stop at this moment. Give a time (15:30, "2026-11-30 15:30"), a duration before the last entry (10m), an index
+    /// (1609), or a count from the end (-3 is the third last entry).
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
-    /// Nomad's name for --until. As for Nomad, 0 is the last entry and -3 is three before it.
+    /// This is Nomad's name for --until. As in Nomad, 0 is the last entry and -3 is three entries before it.
     #[arg(long, value_name = "N", allow_hyphen_values = true, conflicts_with = "until", value_parser = nomads_index)]
     last_index: Option<LogMoment>,
     #[command(flatten)]
@@ -269,7 +276,7 @@ pub fn nomads_index(text: &str) -> Result<LogMoment, String> {
 #[derive(Args)]
 struct TypeFlags {
     /// Give a message type this name, as in 78=QuotaUsage.
-    #[arg(long, value_name = "NUMBER=NAME", hide_short_help = true)]
+    #[arg(long, value_name = "NUMBER=NAME")]
     message_type: Vec<String>,
 }
 
@@ -291,8 +298,8 @@ impl TypeNames {
 #[derive(Args)]
 #[command(next_help_heading = "Rows")]
 struct RowFlags {
-    /// Print only rows that match KEY=VALUE or KEY!=VALUE; `*` is a wildcard. Keys: parent, job, namespace, type,
-    /// term, index (5, 5..9, ~10), status, by, eval, alloc, node, deployment.
+    /// Print only the rows that match KEY=VALUE or KEY!=VALUE; `*` is a wildcard. The keys are job, parent, namespace,
+    /// node, alloc, eval, deployment, status, by, type, term and index (5, 5..9, ~10).
     #[arg(long, value_name = "KEY=VALUE", value_parser = filter_of(StatusOwner::Job))]
     filter: Vec<String>,
     /// Print at most N rows.
@@ -337,6 +344,17 @@ impl Selection {
         Selection { filter: Filter::default(), limit: None, types, name: None, takes_ids: false, id: OnceCell::new() }
     }
 
+    /// Narrows the rows to the name before PATH, if there is one.
+    pub fn look_up_name(&self, replay: &mut Replay) -> Result<(), Error> {
+        let Some(name) = &self.name else { return Ok(()) };
+        // A job that is registered after the range is not a typo.
+        let (last, end) = (replay.last(), replay.range.1);
+        replay.range.1 = last;
+        let found = name.find(Haystack::Log(replay));
+        replay.range.1 = end;
+        self.require(name, found)
+    }
+
     /// Whether the filter matches a row about one job at one entry. `last` is the end of the log.
     pub fn wants_job(&self, job: JobFact<'_>, at: &EntryRef, last: Index) -> bool {
         let kind = self.types.lookup(&at.entry).map_or(EntryType::Snapshot, EntryType::Command);
@@ -368,12 +386,8 @@ impl Query {
         let source = self.replay.source(paths, &self.rows.types, reporter)?;
         self.rows.filter.check(&source.evidence)?;
         let mut replay = source.replay(&self.replay.plan(self.range.get(), purpose, &self.rows.types)?, reporter)?;
-        if let Some((name, replay)) = self.rows.name.as_ref().zip(replay.as_mut()) {
-            // A job that is registered after the range is not a typo.
-            let (last, end) = (replay.last(), replay.range.1);
-            replay.range.1 = last;
-            self.rows.require(name, name.find(Haystack::Log(replay)))?;
-            replay.range.1 = end;
+        if let Some(replay) = &mut replay {
+            self.rows.look_up_name(replay)?;
         }
         Ok(replay)
     }
@@ -382,10 +396,10 @@ impl Query {
 #[derive(Args, Default)]
 #[command(next_help_heading = "Output")]
 struct OutputFlags {
-    /// The output format.
+    /// Print the answer in this format.
     #[arg(long, value_name = "FORMAT", value_parser = formats(is_general), ignore_case = true)]
     format: Option<FormatChoice>,
-    /// Short for --format json.
+    /// This is short for --format json.
     #[arg(long, conflicts_with = "format")]
     json: bool,
     /// Indent JSON.
@@ -395,13 +409,13 @@ struct OutputFlags {
     #[arg(long, value_name = "EXPR", allow_hyphen_values = true)]
     jq: Option<String>,
     /// Print strings from --jq without quotes.
-    #[arg(short = 'r', long, requires = "jq", hide_short_help = true)]
+    #[arg(short = 'r', long, requires = "jq")]
     raw_output: bool,
     /// Show tokens, keys, environments and other secrets.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     unsafe_show_secrets: bool,
     /// Do not send long output through $RAFTSCOPE_PAGER, $PAGER or less.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     no_pager: bool,
 }
 
@@ -548,8 +562,8 @@ impl Output {
 
 #[derive(Args)]
 struct LineOutputFlags {
-    /// How to print wrong counts and other findings.
-    #[arg(long, value_name = "FORMAT", ignore_case = true, hide_short_help = true)]
+    /// Print wrong counts and other findings in this format.
+    #[arg(long, value_name = "FORMAT", ignore_case = true)]
     #[arg(value_parser = formats(|format| matches!(format, Format::Table | Format::Ndjson)))]
     format: Option<FormatChoice>,
 }
@@ -570,21 +584,21 @@ impl LineOutput {
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Messages")]
 pub struct MessageFlags {
-    /// When to use colours.
+    /// Choose when to use colours.
     #[arg(long, global = true, value_name = "WHEN")]
     pub color: Option<ColorWhen>,
-    /// The time zone of input and tables: a name such as Europe/Berlin, an offset such as UTC+1, or `local`. The
-    /// default is $RAFTSCOPE_TZ, or UTC. JSON and CSV are always in UTC.
-    #[arg(long = "tz", global = true, value_name = "ZONE", allow_hyphen_values = true, hide_short_help = true)]
+    /// Read and print times in this zone, such as Europe/Berlin, UTC+1 or `local`. The default is $RAFTSCOPE_TZ, or
+    /// else UTC. JSON and CSV are always in UTC.
+    #[arg(long = "tz", global = true, value_name = "ZONE", allow_hyphen_values = true)]
     _zone: Option<String>,
-    /// When to show progress.
-    #[arg(long, global = true, value_name = "WHEN", hide_short_help = true)]
+    /// Choose when to show progress.
+    #[arg(long, global = true, value_name = "WHEN")]
     pub progress: Option<ProgressWhen>,
     /// Print no notes and no progress. `audit` then prints nothing if nothing is wrong.
     #[arg(short = 'q', long, global = true)]
     pub quiet: bool,
     /// Also say how far each replay went.
-    #[arg(short = 'v', long, global = true, conflicts_with = "quiet", hide_short_help = true)]
+    #[arg(short = 'v', long, global = true, conflicts_with = "quiet")]
     pub verbose: bool,
 }
 

@@ -1,66 +1,143 @@
-//! The layout of `--help`: commands by task, one line for each option, and the options for experts last.
+//! Lays out the help. The overview lists the commands by importance, and a command's help shows the options that
+//! matter for it. `raftscope help COMMAND` and the manual pages describe every option.
 
 use std::ffi::OsString;
+use std::fmt::Display;
 
 use clap::builder::PossibleValue;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 
 const GROUPS: &[(&str, &[&str])] = &[
-    ("Find out what is wrong", &["doctor", "audit", "report"]),
-    ("Find out who did what", &["history", "why", "restarts"]),
-    ("Keep the history", &["record"]),
-    ("Go back in time", &["ui", "at", "spec", "state", "diff"]),
-    ("Examine the log", &["info", "logs", "timeline", "find", "compare", "export"]),
+    ("Start with these commands", &["doctor", "history", "spec", "report", "ui"]),
+    ("Examine the state and the log", &["state", "logs", "audit"]),
+    ("More commands", &["why", "record", "at", "diff", "restarts", "timeline", "find", "info", "compare", "export"]),
 ];
 
-/// In columns.
+/// The long names of the options that `COMMAND --help` describes, in order. A command that is not listed here describes
+/// all its options.
+const MAIN_OPTIONS: &[(&str, &str)] = &[
+    ("doctor", "all follow until namespace backup tz format"),
+    ("history", "all by since until follow namespace tz format"),
+    ("spec", "version until json hcl namespace all output"),
+    ("report", "output format since until namespace backup tz"),
+    ("ui", "until port backup tz unsafe-show-secrets"),
+    ("state", "until last-index tables claims filter backup tz format jq"),
+    ("logs", "since until filter limit follow resolve tz format jq"),
+    ("audit", "all prove fail-on exit-zero allow-incomplete until rules follow db format quiet"),
+    ("why", "namespace backup tz format"),
+    ("record", "keep-specs retention metrics-listen backup"),
+    ("at", "tcp backup tz unsafe-show-secrets"),
+    ("diff", "tables filter limit rules tz format"),
+    ("restarts", "id min-running single since until follow namespace tz format"),
+    ("timeline", "since until filter limit tz format"),
+    ("find", "changes since until filter limit tz format"),
+    ("info", "types salvage tz format"),
+    ("compare", "rules allow-incomplete format"),
+    ("export", "output cluster server until"),
+];
+
+/// The help is never wider than this many columns.
 pub const WIDEST: usize = 110;
 
-/// Options that alter a replay. They join those that `-h` hides.
-const FOR_EXPERTS: &[&str] = &["rules", "skip", "patch"];
-const EXPERT_HEADING: &str = "Expert options";
+/// How much a command's help says about the options that are rarely needed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RareOptions {
+    /// `COMMAND -h` only says where to find them.
+    Omitted,
+    /// `COMMAND --help` lists their names.
+    Named,
+    /// `help COMMAND` describes them.
+    Described,
+}
 
-/// The text for a request that clap has answered with `answer`. `typed` is the command line.
+/// Returns the text for a request that clap has answered with `answer`. `typed` is the command line.
 pub fn text(answer: &clap::Error, command: Command, typed: &[OsString]) -> String {
     if answer.kind() == ErrorKind::DisplayVersion {
         return answer.render().to_string();
     }
     let Some(subcommand) = typed.iter().skip(1).find_map(|word| command.find_subcommand(word)) else {
-        let template = format!(
-            "{{before-help}}{{about}}\n\n{{usage-heading}} {{usage}}\n\n{}\n\nOptions of every command:\n{{options}}{{after-help}}",
-            groups(&command)
-        );
-        return command
-            .mut_args(|arg| arg.help_heading(None).hide_short_help(false))
-            .help_template(template)
-            .render_help()
-            .to_string();
+        return overview(command);
     };
-    arranged(subcommand.clone(), &command, !typed.iter().any(|word| word == "-h")).render_help().to_string()
+    let mut before_command = typed.iter().skip(1).take_while(|word| *word != subcommand.get_name());
+    let rare = if before_command.any(|word| word == "help") {
+        RareOptions::Described
+    } else if typed.iter().any(|word| word == "-h") {
+        RareOptions::Omitted
+    } else {
+        RareOptions::Named
+    };
+    arranged(subcommand.clone(), &command, rare).render_help().to_string()
 }
 
-/// clap's long layout takes three lines for each option, so both `-h` and `--help` use the short one.
-fn arranged(subcommand: Command, parent: &Command, with_experts: bool) -> Command {
-    let name = format!("{} {}", parent.get_name(), subcommand.get_name());
-    let mut subcommand = subcommand.bin_name(name).max_term_width(WIDEST).args(parent.get_arguments().cloned());
-    if let Some(whole) = subcommand.get_long_about().filter(|_| with_experts).cloned() {
-        subcommand = subcommand.about(whole);
-    }
-    let is_for_experts = |arg: &&Arg| arg.is_hide_short_help_set() || FOR_EXPERTS.contains(&arg.get_id().as_str());
-    let experts = Vec::from_iter(subcommand.get_arguments().filter(is_for_experts).map(|arg| arg.get_id().clone()));
-    // Changing an option moves it to the end, and its heading with it.
-    for id in experts {
-        subcommand = subcommand.mut_arg(id, |arg| arg.help_heading(EXPERT_HEADING).hide_short_help(!with_experts));
-    }
-    let subcommand = subcommand.mut_args(|arg| described(arg, with_experts));
-    let help = Arg::new("help").short('h').long("help").action(ArgAction::Help).help_heading(None);
-    subcommand.disable_help_flag(true).arg(help.help("Print help; -h leaves out the expert options"))
+fn overview(command: Command) -> String {
+    let line = |name: &&str| Some(format!("  {name:<9} {}\n", sentence(command.find_subcommand(name)?.get_about()?)));
+    let group = |(heading, names): &(&str, &[&str])| {
+        format!("{heading}:\n{}\n", String::from_iter(names.iter().filter_map(line)))
+    };
+    let groups = String::from_iter(GROUPS.iter().map(group));
+    let template = format!(
+        "{{before-help}}{{about}}.\n\n{{usage-heading}} {{usage}}\n\n{groups}Options of every command:\n{{options}}{{after-help}}"
+    );
+    let version = Arg::new("version").short('V').long("version").action(ArgAction::Version);
+    let mut command = command
+        .next_help_heading(None)
+        .mut_args(|arg| described(arg).help_heading(None))
+        .disable_help_flag(true)
+        .disable_version_flag(true)
+        .args([help_flag(), version.help("Print the version.")])
+        .help_template(template);
+    command.render_help().to_string()
 }
 
-/// The values of an option get a line of their own.
-fn described(arg: Arg, in_full: bool) -> Arg {
-    let Some(help) = arg.get_long_help().filter(|_| in_full).or(arg.get_help()).map(ToString::to_string) else {
+/// clap's long layout takes three lines for each option, so every kind of help uses the short one.
+fn arranged(subcommand: Command, parent: &Command, rare: RareOptions) -> Command {
+    let name = subcommand.get_name().to_owned();
+    let main = MAIN_OPTIONS.iter().find(|(command, _)| *command == name).map(|(_, options)| *options);
+    let place = |long: &str| main.map_or(Some(0), |options| options.split(' ').position(|option| option == long));
+    let mut subcommand = subcommand
+        .bin_name(format!("{} {name}", parent.get_name()))
+        .max_term_width(WIDEST)
+        .args(parent.get_arguments().cloned());
+    if let Some(about) = subcommand.get_long_about().or(subcommand.get_about()).map(sentence) {
+        subcommand = subcommand.about(about);
+    }
+    let others = subcommand.get_arguments().filter_map(Arg::get_long).filter(|long| place(long).is_none());
+    let mut others = Vec::from_iter(others.map(|long| format!("--{long}")));
+    others.sort();
+    if let Some(pointer) = pointer(&name, &others, rare) {
+        let own = subcommand.get_after_help().map(|text| format!("{text}\n\n")).unwrap_or_default();
+        subcommand = subcommand.after_help(own + &pointer);
+    }
+    let subcommand = subcommand.mut_args(|arg| {
+        let arg = match arg.get_long().map(place) {
+            None => arg,
+            Some(Some(place)) => arg.help_heading(None).display_order(place),
+            Some(None) => arg.help_heading("Other options").display_order(0).hide(rare != RareOptions::Described),
+        };
+        described(arg)
+    });
+    subcommand.disable_help_flag(true).arg(help_flag())
+}
+
+/// Says where the `others` are described, unless this help describes them itself.
+fn pointer(command: &str, others: &[String], rare: RareOptions) -> Option<String> {
+    let describes = format!("`raftscope help {command}` also describes the options that are rarely needed");
+    match rare {
+        _ if others.is_empty() => None,
+        RareOptions::Described => None,
+        RareOptions::Omitted => Some(format!("{describes}.")),
+        RareOptions::Named => Some(format!("{describes}: {}.", others.join(", "))),
+    }
+}
+
+fn help_flag() -> Arg {
+    Arg::new("help").short('h').long("help").action(ArgAction::Help).help_heading(None).help("Print this help.")
+}
+
+/// Gives an option its whole description, and a line with its values.
+fn described(arg: Arg) -> Arg {
+    let Some(help) = arg.get_long_help().or(arg.get_help()).map(sentence) else {
         return arg;
     };
     let values = arg.get_possible_values();
@@ -72,10 +149,7 @@ fn described(arg: Arg, in_full: bool) -> Arg {
     arg.help(help).hide_possible_values(true)
 }
 
-fn groups(command: &Command) -> String {
-    let line = |name: &&str| Some(format!("  {name:<9} {}\n", command.find_subcommand(name)?.get_about()?));
-    let group = |(heading, names): &(&str, &[&str])| {
-        format!("{heading}:\n{}", String::from_iter(names.iter().filter_map(line)))
-    };
-    Vec::from_iter(GROUPS.iter().map(group)).join("\n").trim_end().to_owned()
+/// Restores the full stop that clap removes from a doc comment.
+fn sentence(text: impl Display) -> String {
+    format!("{}.", text.to_string().trim_end_matches('.'))
 }

@@ -59,13 +59,13 @@ static BUSIEST: &[Field<BusyName>] = &[
     Field::number("Index", "since"),
 ];
 
-/// What a log, a backup or a ledger holds.
+/// Describe what a log, a backup or a ledger holds.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope info [OPTIONS] [PATH]",
     before_help = "Examples:
   raftscope info server/raft
-  raftscope info --types server/raft            which jobs and nodes flood the servers
+  raftscope info --types server/raft   shows which jobs and nodes fill the log
   raftscope info --jq '.terms[].term' server/raft"
 )]
 pub struct InfoCommand {

@@ -36,6 +36,7 @@ mod front;
 mod help;
 mod history;
 mod info;
+mod job_operand;
 mod json_out;
 mod ledger;
 mod legacy;
@@ -65,11 +66,19 @@ use terminal::Reporter;
 
 const EXAMPLES: &str = "\
 Three examples:
-  raftscope doctor server/raft                     what is wrong, since when, and why
-  raftscope history report server/raft             who did what to the job `report`
-  raftscope state --last-index 1608 server/raft    the whole state right after entry 1608";
+  raftscope doctor server/raft           shows what is wrong, since when, and why
+  raftscope history report server/raft   shows who did what to the job `report`
+  raftscope spec report server/raft      prints that job as it was submitted";
 
-/// Reads the raft log of a Nomad server: what is wrong now, and who did what.
+const CLOSING: &str = "\
+PATH is a server's data directory, a copy of its server/raft, a backup, or a ledger that `record` wrote. It defaults \
+to the current directory, and `-` is standard input. `raftscope COMMAND --help` explains a command.
+
+`doctor` exits with 1 if an error is open. `audit` exits with 1 if Nomad's own state has a fault, such as a wrong \
+count. `raftscope PATH` prints a summary and exits as `audit` does, so it can exit with 0 while errors are open. Code 2 \
+means that there is no answer, 3 that evidence is missing, and 130 that the command was interrupted.";
+
+/// Read the raft log of a Nomad server, and show what is wrong and who did what.
 #[derive(Debug, Parser)]
 #[command(
     name = "raftscope",
@@ -77,10 +86,8 @@ Three examples:
     before_help = EXAMPLES,
     max_term_width = help::WIDEST,
     arg_required_else_help = true,
-    override_usage = "raftscope [PATH]\n       raftscope COMMAND [OPTIONS] [PATH]",
-    after_help = "PATH is a server's data directory, a copy of its server/raft, a backup or a ledger.\n\
-                  It is `.` by default, and `-` is standard input. `raftscope COMMAND --help` lists the options.\n\
-                  Exit codes: 0 fine, 1 something is wrong, 2 no answer, 3 incomplete, 130 interrupted."
+    override_usage = "raftscope COMMAND [OPTIONS] [NAME] [PATH]\n       raftscope [PATH]",
+    after_help = CLOSING
 )]
 struct Cli {
     #[command(flatten)]

@@ -17,6 +17,16 @@ pub fn split<const N: usize>(
     given: &[PathBuf],
     names: [&str; N],
 ) -> Result<([String; N], PathBuf), Error> {
+    let (own, paths) = split_off(command, given, names)?;
+    Ok((own, one_path(command, paths)?))
+}
+
+/// Takes the operands that `names` lists, and also returns those after them.
+pub fn split_off<'g, const N: usize>(
+    command: &str,
+    given: &'g [PathBuf],
+    names: [&str; N],
+) -> Result<([String; N], &'g [PathBuf]), Error> {
     let usage = || format!("write `raftscope {command} {} [PATH]`", names.join(" "));
     let Some((own, paths)) = given.split_at_checked(N) else {
         let missing = names.get(given.len()..).unwrap_or_default().join(" and ");
@@ -27,7 +37,7 @@ pub fn split<const N: usize>(
         let text = own.to_str().ok_or_else(|| Error::Usage(format!("{command}: {name} is no text; {}", usage())))?;
         text.clone_into(operand);
     }
-    Ok((operands, one_path(command, paths)?))
+    Ok((operands, paths))
 }
 
 pub fn moment(command: &str, name: &str, text: &str) -> Result<LogMoment, Error> {

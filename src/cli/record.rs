@@ -34,30 +34,30 @@ const USAGE: &str = "write `raftscope record LEDGER PATH`";
   raftscope record --metrics-listen 127.0.0.1:9650 ledger.db /opt/nomad/data"
 )]
 pub struct RecordCommand {
-    /// The SQLite file to write. It is created if it does not exist.
+    /// LEDGER is the SQLite file to write. It is created if it does not exist.
     #[arg(value_name = "LEDGER", value_parser = PathBufValueParser::new().try_map(ledger))]
     ledger: PathBuf,
-    /// The data directory of one Nomad server, or its server/raft.
+    /// PATH is the data directory of one Nomad server, or its server/raft.
     #[arg(value_name = "PATH", required = true)]
     paths: Vec<PathBuf>,
     /// Also save each job's specification, for `spec`. The ledger then holds secrets, and only its owner can read it.
     #[arg(long)]
     keep_specs: bool,
-    /// Remove what is older than this, counted from the last entry: 90d, 52w, 12h.
+    /// Remove rows that are older than this period, such as 90d or 12h. It counts from the last entry.
     #[arg(long, value_name = "PERIOD")]
     retention: Option<Retention>,
     /// Record an entry only when it is proven to be committed. On a quiet cluster, that can take a long time.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     committed_only: bool,
-    /// Replay as this version of Nomad, such as 1.0.4. `auto`, the default, infers it from the log.
+    /// Replay as this version of Nomad, such as 1.0.4. The default, `auto`, infers the version from the log.
     #[arg(long, value_name = "VERSION")]
     rules: Option<RulesName>,
-    /// Also report restarts of jobs that left fewer allocations running than this: a number, or a percentage of the
+    /// Also report job restarts that left fewer allocations running than this number, or than this percentage of the
     /// group's count.
-    #[arg(long, value_name = "N|P%", hide_short_help = true)]
+    #[arg(long, value_name = "N|P%")]
     min_running: Option<Amount>,
     /// Continue with a warning when part of the log is missing.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     allow_incomplete: bool,
     #[command(flatten)]
     types: TypeNames,
@@ -101,7 +101,7 @@ impl RecordCommand {
         let query = Query { replay, range: RangeFlags::default(), rows };
         let options = LedgerOptions { keep_specs: self.keep_specs, retention: self.retention };
         let audit = AuditCommand::following(path, Default::default(), query, self.output.0);
-        audit.recording(self.ledger, options, self.min_running, self.metrics).run(reporter)
+        audit.recording(self.ledger, options, self.min_running, self.metrics).run_on_paths(reporter)
     }
 }
 

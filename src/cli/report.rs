@@ -57,14 +57,13 @@ const LETTERS: usize = 160;
        raftscope report [OPTIONS] --format markdown [NAME] [PATH]",
     before_help = "Examples:
   raftscope report -o report.html server/raft
-  raftscope report --format markdown --tz Europe/Berlin server/raft
-  raftscope report --rules 2.0.5 -o report.html server/raft
-  raftscope report --filter parent=report --prove -o report.html server/raft"
+  raftscope report -o post-mortem.md report server/raft
+  raftscope report --format markdown --tz Europe/Berlin server/raft"
 )]
 pub struct ReportCommand {
     #[command(flatten)]
     ask: AskFlags,
-    /// The file to write; `-` is standard output. Of existing files, only earlier reports are overwritten.
+    /// Write the report to this file; `-` is standard output. An existing file is overwritten only if it is a report.
     #[arg(
         short = 'o',
         long,
@@ -73,10 +72,10 @@ pub struct ReportCommand {
         required_if_eq("format", "html")
     )]
     output: Option<PathBuf>,
-    /// The output format; html by default.
+    /// Write this format. The default is markdown if FILE ends in .md, and otherwise html.
     #[arg(long, value_name = "FORMAT", ignore_case = true)]
     format: Option<ReportFormat>,
-    /// Test each cause: replay without the guilty entry, or with its fault removed, and see if the count is right then.
+    /// Test the cause of each wrong count by replaying the log without that entry, or with its fault removed.
     #[arg(long)]
     prove: bool,
     #[command(flatten)]
@@ -115,10 +114,11 @@ fn fitted(draw: impl Fn(usize) -> String) -> String {
 impl ReportCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.ask.narrow(&mut self.query, "report")?;
-        let mark = if self.is_markdown() { markdown::MARK } else { html::MARK };
+        let marks = [markdown::MARK, html::MARK];
         let is_report = |report: File| {
             let mut first = Vec::new();
-            report.take(mark.len() as u64).read_to_end(&mut first).is_ok() && first == mark.as_bytes()
+            let is_read = report.take(marks.concat().len() as u64).read_to_end(&mut first).is_ok();
+            is_read && marks.iter().any(|mark| first.starts_with(mark.as_bytes()))
         };
         let name = self.output.as_deref().filter(|name| *name != Path::new("-"));
         let create = |name| OutputFile::create(name, is_report).map_err(|e| cannot_write(name, e));
@@ -144,7 +144,9 @@ impl ReportCommand {
     }
 
     fn is_markdown(&self) -> bool {
-        self.format == Some(ReportFormat::Markdown)
+        let extension = self.output.as_deref().and_then(Path::extension).unwrap_or_default();
+        let is_named_so = ["md", "markdown"].iter().any(|known| extension.eq_ignore_ascii_case(known));
+        self.format.map_or(is_named_so, |format| format == ReportFormat::Markdown)
     }
 
     fn of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {

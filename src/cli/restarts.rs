@@ -91,7 +91,7 @@ fn alloc(step: &RestartStep) -> &str {
     alloc.get(..8).unwrap_or(alloc)
 }
 
-/// Each job restart: its batches, and the fewest running allocations.
+/// List job restarts, with their batches and the fewest running allocations.
 ///
 /// A running allocation may not be serving yet: the log has no results of checks.
 #[derive(Args, Debug)]
@@ -105,10 +105,10 @@ fn alloc(step: &RestartStep) -> &str {
 pub struct RestartsCommand {
     #[command(flatten)]
     ask: AskFlags,
-    /// Print the steps of one restart. Takes an ID from the list or from nomad-restart, or its beginning.
+    /// Print the steps of one restart. Give an ID from the list or from nomad-restart, or the beginning of one.
     #[arg(long, value_name = "ID")]
     id: Option<String>,
-    /// Print how long fewer allocations of a group ran than this: a number, or a percentage of its count.
+    /// Show how long a group ran fewer allocations than this number, or than this percentage of its count.
     #[arg(long, value_name = "N|P%")]
     min_running: Option<Amount>,
     /// Also list restarts of single allocations, which look like `nomad alloc restart` and `alloc stop`.

@@ -26,38 +26,41 @@ use super::operands;
 use super::terminal::Reporter;
 use tags::VersionTags;
 
-/// A job's specification as it was submitted, ready for `nomad job run`.
+/// Print a job as it was submitted, even after a purge.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope spec [OPTIONS] JOB [PATH]\n       raftscope spec [OPTIONS] --all -o DIR [PATH]",
     disable_version_flag = true,
     before_help = "Examples:
-  raftscope spec web server/raft > web.nomad.hcl   the job as it is now, or as it was when it was purged
-  raftscope spec web --json server/raft > web.json
+  raftscope spec web server/raft                     prints the latest version
+  raftscope spec web --json server/raft > web.json   saves it for `nomad job run -json web.json`
   raftscope spec web --version 1 server/raft
   raftscope spec web --until 200 server/raft
-  raftscope spec --all -o jobs backup.snap         every job, in a folder for each namespace
-  raftscope spec web --until '2026-11-30 15:30' ledger.db   from what `record --keep-specs` has kept",
-    after_help = "Prints the submitted file if running it gives this job again, otherwise JSON for `nomad job run -json`.
-Secrets in the job are printed as they are, because a job without them does not run. Tokens of the submitter are left out."
+  raftscope spec --all -o jobs backup.snap           writes every job to a file
+  raftscope spec web --until '2026-11-30 15:30' ledger.db",
+    after_help = "`spec` prints the submitted file if running it gives the same job again. Otherwise, as for a job that \
+was run with -var, it prints JSON for `nomad job run -json` and says why.
+
+The output contains the job's secrets, because the job would not run without them. The submitter's tokens are left out."
 )]
 pub struct SpecCommand {
-    /// The job, then the log or ledger, `.` by default.
+    /// JOB is a job's name, as in `web` or `shop/web`. PATH is a server's data directory, a copy of its log, a backup, or
+    /// a ledger that was written with --keep-specs. It defaults to the current directory.
     #[arg(value_name = "JOB PATH")]
     operands: Vec<PathBuf>,
     /// Write every job that people submitted, and print the commands that run them on an empty cluster.
     #[arg(long, requires = "output", conflicts_with = "version")]
     all: bool,
-    /// The folder for --all. No file in it is overwritten.
+    /// Write the files of --all to this folder. No file in it is overwritten.
     #[arg(short = 'o', long, value_name = "DIR", requires = "all")]
     output: Option<PathBuf>,
-    /// The namespace of the job.
+    /// Look only in this namespace.
     #[arg(long, value_name = "NAME")]
     namespace: Option<String>,
-    /// Print the job as it was after this entry: an index, -3, 15:30 or 10m.
+    /// Print the job as it was at this moment, such as 15:30, 10m or 1609.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
-    /// Print this version of the job: its number, or its tag.
+    /// Print the version of the job that has this number or tag.
     #[arg(id = "version", long = "version", value_name = "N|TAG")]
     number_or_tag: Option<String>,
     #[arg(skip)]
@@ -68,7 +71,7 @@ pub struct SpecCommand {
     /// Print JSON for `nomad job run -json`, even if the stored file would do.
     #[arg(long, conflicts_with = "hcl")]
     json: bool,
-    /// The same as --hcl or --json.
+    /// This is another way to write --hcl or --json.
     #[arg(long, value_name = "FORMAT", conflicts_with_all = ["hcl", "json"])]
     format: Option<SpecFormat>,
     #[command(flatten)]
@@ -86,7 +89,7 @@ impl SpecCommand {
         if let Some(folder) = self.output.as_ref().filter(|_| self.all) {
             return self.write_all(folder, reporter);
         }
-        let ([name], path) = operands::split("spec", &self.operands, ["JOB"])?;
+        let ([name], path) = operands::split("spec", &super::ask::name_first(&self.operands), ["JOB"])?;
         let range = Range { since: None, until: self.until };
         self.version = self.number_or_tag.as_ref().and_then(|text| text.parse().ok());
         let tag = self.number_or_tag.clone().filter(|_| self.version.is_none());

@@ -8,6 +8,8 @@ mod claims;
 mod columns;
 mod json;
 
+use std::path::Path;
+
 use clap::Args;
 use raftscope::error::Error;
 use raftscope::fsm::table::{Printed, TableName};
@@ -20,26 +22,28 @@ use raftscope::rows::TablePrinter;
 pub use choice::RowChoice;
 
 use super::exit::Exit;
-use super::flags::{Output, PathArg, Query};
+use super::flags::{Output, Query};
+use super::job_operand::JobOperands;
 use super::legacy::db::LedgerFlag;
 use super::terminal::Reporter;
 
-/// The whole server state right after an entry.
+/// Print the whole state of the server at one moment.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope state [OPTIONS] [PATH]",
+    override_usage = "raftscope state [OPTIONS] [JOB] [PATH]",
     before_help = "Examples:
   raftscope state --last-index 1608 server/raft
-  raftscope state --tables Jobs,JobSummaries --filter job=report --format table server/raft
+  raftscope state --tables Jobs,JobSummaries --format table report server/raft
   raftscope state --jq '.JobSummaries[] | select(.Children.Running < 0) | .JobID' server/raft"
 )]
 pub struct StateCommand {
     #[command(flatten)]
-    path: PathArg,
-    /// Only these tables, as in Jobs,JobSummaries. Some, such as Variables, are printed only if named here; --jq sees all.
+    operands: JobOperands,
+    /// Print only these tables, as in Jobs,JobSummaries. Some tables, such as Variables, are printed only if you name
+    /// them here, but --jq sees them all.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
-    /// Print who holds each CSI volume and dynamic host volume instead: the allocation, its node, and the state of the claim.
+    /// Print the claims on CSI volumes and dynamic host volumes instead, each with its allocation, node and state.
     #[arg(long, conflicts_with = "tables")]
     claims: bool,
     #[command(flatten)]
@@ -60,8 +64,9 @@ impl StateCommand {
         if self.output.style.width.is_none() {
             self.output.by_default(Format::Json);
         }
+        let path = self.query.rows.take_job("state", &self.operands.operands)?;
         if self.claims {
-            return self.print_claims(reporter);
+            return self.print_claims(&path, reporter);
         }
         let mut tables = tables(&self.tables);
         if self.tables.is_empty() {
@@ -70,7 +75,6 @@ impl StateCommand {
         if self.output.style.format == Format::Csv && tables.len() != 1 {
             return Err(Error::Usage("--format csv holds one table; name it, as in --tables Jobs".into()));
         }
-        let path = self.path.one("state")?;
         let Some(mut replay) = self.db.open(&self.query, &path, Purpose::State, reporter)? else {
             self.print_empty(&tables)?;
             return Ok(Exit::Success);
@@ -98,8 +102,8 @@ impl StateCommand {
     }
 
     /// `--filter` and `--since` choose the volumes.
-    fn print_claims(&self, reporter: &Reporter) -> Result<Exit, Error> {
-        let Some(mut replay) = self.db.open(&self.query, &self.path.one("state")?, Purpose::State, reporter)? else {
+    fn print_claims(&self, path: &Path, reporter: &Reporter) -> Result<Exit, Error> {
+        let Some(mut replay) = self.db.open(&self.query, path, Purpose::State, reporter)? else {
             return self.output.rows(claims::FIELDS).finish().map(|()| Exit::Success);
         };
         reporter.run(&mut replay, &mut [])?;

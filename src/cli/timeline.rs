@@ -16,7 +16,8 @@ use raftscope::replay::{Purpose, Rebased, Replayed, Subscriber};
 use raftscope::types::{Index, JobKey, Term};
 
 use super::exit::Exit;
-use super::flags::{Output, PathArg, Query, Selection};
+use super::flags::{Output, Query, Selection};
+use super::job_operand::JobOperands;
 use super::legacy::db::LedgerFlag;
 use super::terminal::Reporter;
 
@@ -48,18 +49,18 @@ fn count(row: &TimelineRow, counter: fn(Children) -> i64) -> Cell {
     }
 }
 
-/// Every index at which a job's status or summary changed.
+/// List each entry that changed a job's status or summary.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope timeline [OPTIONS] [PATH]",
+    override_usage = "raftscope timeline [OPTIONS] [JOB] [PATH]",
     before_help = "Examples:
-  raftscope timeline --filter job=report server/raft
+  raftscope timeline report server/raft
   raftscope timeline --filter parent=report --since 1600 --limit 20 server/raft
   raftscope timeline --format ndjson --rules 1.0.4 server/raft"
 )]
 pub struct TimelineCommand {
     #[command(flatten)]
-    path: PathArg,
+    operands: JobOperands,
     #[command(flatten)]
     db: LedgerFlag,
     #[command(flatten)]
@@ -69,8 +70,8 @@ pub struct TimelineCommand {
 }
 
 impl TimelineCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("timeline")?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.query.rows.take_job("timeline", &self.operands.operands)?;
         let out = self.output.rows(FIELDS);
         let Some(mut replay) = self.db.open(&self.query, &path, Purpose::History, reporter)? else {
             out.write_all([])?;

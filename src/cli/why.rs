@@ -38,8 +38,8 @@ use super::terminal::Reporter;
 /// The length to which Nomad shortens an ID.
 const SHORT_ID: usize = 8;
 
-const WHAT: &str = "An entry, a job, a node, the ID of an allocation, evaluation or incident, an error as the server \
-                    logs it, or a Go panic; then the log, `.` by default";
+const WHAT: &str = "WHAT is an entry, a job, a node, the ID of an allocation, evaluation or incident, an error as the \
+                    server logs it, or a Go panic. PATH is a log or a ledger; it defaults to the current directory";
 
 /// Explain an entry, an allocation, an error or a panic.
 #[derive(Args, Debug)]
@@ -47,9 +47,9 @@ const WHAT: &str = "An entry, a job, a node, the ID of an allocation, evaluation
     override_usage = "raftscope why [OPTIONS] WHAT [PATH]",
     mut_arg("operands", |operands| operands.value_name("WHAT PATH").help(WHAT)),
     before_help = "Examples:
-  raftscope why 1609 server/raft                   what an entry did, and who sent it
-  raftscope why 34b015a4 server/raft               from the request to the allocation, and to its end
-  raftscope why 'max claims reached' server/raft   the requests that ended with this error"
+  raftscope why 1609 server/raft                   shows what an entry did, and who sent it
+  raftscope why 34b015a4 server/raft               traces an allocation from start to end
+  raftscope why 'max claims reached' server/raft   lists the requests with this error"
 )]
 pub struct WhyCommand {
     #[command(flatten)]

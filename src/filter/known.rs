@@ -122,7 +122,8 @@ impl Filter {
         let key = condition.key.name();
         let Some(typed) = value.typed() else { return Ok(()) };
         let hint = suggest::hint(&typed, others.iter().map(String::as_str));
-        Err(Error::Usage(format!("--filter {key}={typed}: not found{hint}")))
+        let limit = if evidence.log.bounds().is_none() { crate::words::BACKUP_LACKS_THE_PAST } else { "" };
+        Err(Error::Usage(format!("--filter {key}={typed}: not found{limit}{hint}")))
     }
 
     /// Lets `by` match a row whose [`Facts::sender`] is the accessor, or without one the name, in place of a secret.

@@ -226,7 +226,8 @@ impl Filter {
     /// True if the filter selects by parent, job or namespace. An entry then needs to be attributed to its jobs.
     #[doc(hidden)]
     pub fn needs_jobs(&self) -> bool {
-        self.conditions.iter().any(|condition| condition.key.identifies_job())
+        matches!(self.subject(), Some(Subject::Job(_)))
+            || self.conditions.iter().any(|condition| condition.key.identifies_job())
     }
 
     pub fn needs_type(&self) -> bool {
@@ -284,15 +285,19 @@ impl Filter {
 
     fn has_wanted_job(&self, facts: &Facts<'_>) -> bool {
         let fits = |job: &JobFact<'_>| self.job_conditions().all(|condition| condition.holds_for(job));
-        self.job_conditions().next().is_none() || facts.jobs.iter().any(fits)
+        let job_subject = self.subject().filter(|subject| matches!(subject, Subject::Job(_)));
+        job_subject.is_none_or(|subject| asked::is_about(facts, subject))
+            && (self.job_conditions().next().is_none() || facts.jobs.iter().any(fits))
     }
 
-    /// Checks everything but the [`Filter::job_conditions`].
+    /// Checks everything that [`Filter::has_wanted_job`] does not check.
     fn matches_apart_from_job(&self, facts: &Facts<'_>, last: Index) -> bool {
         let mut others = self.conditions.iter().filter(|c| c.key.needs_body() && !c.selects_job());
         self.may_match(facts.index, facts.term, facts.kind, last)
             && others.all(|condition| condition.is_in(facts) != condition.negated)
-            && self.subject().is_none_or(|subject| asked::is_about(facts, subject))
+            && self
+                .subject()
+                .is_none_or(|subject| matches!(subject, Subject::Job(_)) || asked::is_about(facts, subject))
     }
 }
 

@@ -16,6 +16,7 @@ use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replay;
 use crate::rows::{self, LogBodies};
 use crate::types::{Index, JobKey, suggest};
+use crate::words::BACKUP_LACKS_THE_PAST;
 
 const JOB_REGISTER: u8 = 4;
 
@@ -24,6 +25,8 @@ const JOB_REGISTER: u8 = 4;
 enum Fit {
     Whole,
     WholeObject,
+    /// `web@shop`, as in the URLs of Nomad's web UI. It yields to an object that has this very name.
+    JobAtNamespace,
     Beginning,
     BeginningOfObject,
 }
@@ -35,12 +38,14 @@ pub(crate) struct Search<'t> {
     found: BTreeMap<Fit, BTreeSet<Subject>>,
     /// For the hint.
     names: BTreeSet<String>,
+    /// True if the evidence has no entries, only a state.
+    is_backup: bool,
 }
 
 impl<'t> Search<'t> {
     pub fn new(text: &'t str, namespace: Option<&'t str>) -> Self {
         let namespace = namespace.filter(|namespace| *namespace != "*");
-        Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new() }
+        Search { text, namespace, found: BTreeMap::new(), names: BTreeSet::new(), is_backup: false }
     }
 
     pub fn through(haystack: Haystack<'_>, text: &'t str, namespace: Option<&'t str>) -> Result<Self, Error> {
@@ -62,6 +67,7 @@ impl<'t> Search<'t> {
 
     fn log(&mut self, replay: &Replay) -> Result<(), Error> {
         let bodies = LogBodies::of(&replay.evidence);
+        self.is_backup = replay.evidence.log.bounds().is_none();
         let mut senders = Senders::out_of(&bodies);
         senders.up_to_base(replay);
         self.state(replay.state(), &bodies)?;
@@ -174,8 +180,13 @@ impl<'t> Search<'t> {
         }
         let is_child_of_text = id.strip_prefix(self.text).is_some_and(|rest| rest.starts_with('/'));
         let is_partial = !is_child_of_text && (id.starts_with(self.text) || id.rsplit('/').next() == Some(self.text));
-        let fit =
-            if self.is_named("job", namespace, id) { Some(Fit::Whole) } else { is_partial.then_some(Fit::Beginning) };
+        let fit = if self.is_named("job", namespace, id) {
+            Some(Fit::Whole)
+        } else if self.text.rsplit_once('@') == Some((id, namespace)) {
+            Some(Fit::JobAtNamespace)
+        } else {
+            is_partial.then_some(Fit::Beginning)
+        };
         self.add(fit, || Subject::Job(job_key(namespace, id)));
         if !id.contains('/') {
             self.suggest(id);
@@ -258,8 +269,10 @@ impl<'t> Search<'t> {
         match found.as_slice() {
             [] => {
                 let hint = suggest::hint(text, self.names.iter().map(String::as_str).filter(|name| *name != text));
-                let place = self.namespace.map_or("this log".to_owned(), |namespace| format!("namespace {namespace}"));
-                Err(Error::Usage(format!("nothing in {place} has the name or ID `{text}`{hint}")))
+                let (evidence, limit) =
+                    if self.is_backup { ("this backup", BACKUP_LACKS_THE_PAST) } else { ("this log", "") };
+                let place = self.namespace.map_or(evidence.to_owned(), |namespace| format!("namespace {namespace}"));
+                Err(Error::Usage(format!("nothing in {place} has the name or ID `{text}`{limit}{hint}")))
             }
             [only] => Ok((*only).clone()),
             [Subject::Token(_, name), ..] if found.iter().all(is_namesake) => {

@@ -36,6 +36,10 @@ pub(crate) fn capitalized(clause: &str) -> String {
     String::from_iter(letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters))
 }
 
+/// Follows the message that a backup or a snapshot does not have some name.
+pub(crate) const BACKUP_LACKS_THE_PAST: &str =
+    "; a backup lacks what was purged before it was taken, but a server's log may still have it";
+
 /// `a, b, c and 4 more`.
 pub(crate) fn first_few(items: &[String]) -> String {
     first_of(items, 8)

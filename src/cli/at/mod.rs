@@ -30,16 +30,17 @@ use child::run_with_api;
 #[command(
     override_usage = "raftscope at [OPTIONS] MOMENT [PATH] [-- COMMAND...]",
     before_help = "Examples:
-  raftscope at 1609 server/raft                    a shell in which nomad sees entry 1609
+  raftscope at 1609 server/raft   opens a shell in which nomad sees entry 1609
   raftscope at 14:05 server/raft -- nomad job status report
   raftscope at -1 backup.snap -- nomad node status",
-    after_help = "Serves Nomad's read API on a private Unix socket, sets NOMAD_ADDR, and exits with the command's exit code."
+    after_help = "`at` serves Nomad's read API on a private Unix socket, and sets NOMAD_ADDR. It exits as the command does."
 )]
 pub struct AtCommand {
-    /// An index, -1 (the last entry), 15:30 or 10m; then the log or backup, `.` by default.
+    /// MOMENT is a time (15:30), a duration before the last entry (10m), an index, or -1 for the last entry. PATH is a
+    /// log or a backup; it defaults to the current directory.
     #[arg(value_name = "MOMENT PATH", allow_negative_numbers = true)]
     operands: Vec<PathBuf>,
-    /// The command and its arguments; $SHELL by default.
+    /// COMMAND is the program to run, with its arguments. It defaults to $SHELL.
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
     /// Serve on a loopback port, for clients that cannot use a Unix socket. NOMAD_TOKEN holds its token.

@@ -34,51 +34,55 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
                        term entry until until_entry type ignore_flag partial last_index detail committed leader_change \
                        cause known";
 
-/// Which counts are wrong now, since when, and which entry did it.
+/// Find jobs whose counts of children are wrong, and the entry that broke them.
+///
+/// Nomad counts the pending, running and dead children of each periodic or parameterized job. `audit` replays the log,
+/// and compares those counts with the children after every entry.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope audit [OPTIONS] [PATH]...",
+    override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
     mut_arg("format", |format| format.value_parser(flags::formats(|_| true))),
     mut_arg("metrics_listen", |address| address.requires("db")),
     before_help = "Examples:
   raftscope audit server/raft
   raftscope audit s1/raft s2/raft s3/raft
-  raftscope audit --all --filter parent=report --rules 1.0.4 server/raft
+  raftscope audit --all --rules 1.0.4 report server/raft
   raftscope audit --fail-on ever --format sarif server/raft > audit.sarif
   raftscope audit --follow server/raft"
 )]
 pub struct AuditCommand {
-    /// A server's data directory, or any file with a raft log or a snapshot; `.` by default. With several servers of a
-    /// cluster, the most up-to-date log is audited, and the others show which of its entries were committed.
-    #[arg(value_name = "PATH")]
+    /// JOB is the whole name of one job; write `job:web` if a file is also called `web`. PATH is a server's data
+    /// directory, a copy of its log, or a backup; it defaults to the current directory. Given several servers of a
+    /// cluster, `audit` checks the most up-to-date log, and uses the others to see which entries were committed.
+    #[arg(value_name = "JOB PATH")]
     paths: Vec<PathBuf>,
     /// Also explain faults that healed, and list refused entries, orphans and odd summaries.
     #[arg(long)]
     all: bool,
-    /// Test each cause: replay without the guilty entry, or with its fault removed, and see if the count is right then.
+    /// Test each cause by replaying the log without that entry, or with its fault removed.
     #[arg(long)]
     prove: bool,
-    /// Also find restarts of jobs that left fewer allocations running than this: a number, or a percentage of
-    /// the group's count.
-    #[arg(long, value_name = "N|P%", hide_short_help = true)]
+    /// Also report job restarts that left fewer allocations running than this number, or than this percentage of the
+    /// group's count.
+    #[arg(long, value_name = "N|P%")]
     min_running: Option<Amount>,
-    /// Keep reading a running server's log, and print new faults until Ctrl-C. With --db, it is `record`.
+    /// Keep reading a running server's log, and print new faults until Ctrl-C. With --db, this works as `record` does.
     #[arg(long, conflicts_with_all = ["prove", "limit"])]
     follow: bool,
     /// Exit with 0 even if something is wrong.
     #[arg(long)]
     exit_zero: bool,
-    /// Exit with 1 if something is wrong now, if it ever was, or only if the ledger of --db did not know it yet.
+    /// Exit with 1 if a count is wrong `now`, if one was `ever` wrong, or only if a fault is `new` to the ledger of --db.
     #[arg(long, value_name = "WHEN", default_value = "now", requires_if("new", "db"))]
     fail_on: FailOn,
-    /// Save the results to this SQLite file. If it exists, new entries are added; it must be of the same cluster.
+    /// Save the results to this ledger, which is a SQLite file. An existing ledger of the same cluster is extended.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["skip", "patch", "append"])]
     db: Option<PathBuf>,
     /// Also save each submitted specification, so that `spec` can give back a job of last month. The file then holds
     /// secrets, and only its owner can read it.
     #[arg(long, requires = "db")]
     keep_specs: bool,
-    /// Remove from the ledger what is older than this, counted from its last entry: 90d, 52w, 12h.
+    /// Remove rows from the ledger that are older than this period, such as 90d or 12h. It counts from the last entry.
     #[arg(long, value_name = "PERIOD", requires = "db")]
     retention: Option<Retention>,
     #[command(flatten)]
@@ -124,11 +128,20 @@ impl AuditCommand {
         AuditCommand { db: Some(ledger), keep_specs, retention, min_running, metrics, ..self }
     }
 
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let paths = servers(&self.paths)?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        self.paths = self.query.rows.take_job_of_servers("audit", &self.paths)?;
+        self.run_on_paths(reporter)
+    }
+
+    /// Runs a command whose operands are all paths.
+    pub(super) fn run_on_paths(self, reporter: &Reporter) -> Result<Exit, Error> {
+        let paths = self.paths.clone();
         match &paths[..] {
             _ if !self.follow => {}
-            [path] if self.query.replay.can_continue(self.query.range.get()) => return self.follow_log(path, reporter),
+            [path] if self.query.replay.can_continue(self.query.range.get()) => {
+                self.query.look_up_name(path, reporter)?;
+                return self.follow_log(path, reporter);
+            }
             _ if self.db.is_some() => {
                 return Err(Error::Usage(
                     "--follow --db records one server's log; give one PATH and no --until".into(),
@@ -245,17 +258,4 @@ pub(super) fn audit_replay(
 ) -> Result<AuditReport, Error> {
     let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run(replay, own);
     record::audit(plan, replay, options, run, reporter)
-}
-
-fn servers(paths: &[PathBuf]) -> Result<Vec<PathBuf>, Error> {
-    if paths.len() < 2 {
-        return Ok(vec![flags::one_path("audit", paths)?]);
-    }
-    // A path that does not exist is more likely an operand of another command.
-    if let Some(missing) = paths.iter().find(|path| path.as_os_str() != "-" && !path.exists()) {
-        let there = paths.iter().find(|path| path.exists()).unwrap_or(missing);
-        flags::one_path("audit", &[missing.clone(), there.clone()])?;
-    }
-    flags::all_different("audit", paths)?;
-    Ok(paths.to_vec())
 }

@@ -11,26 +11,39 @@ use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 
 use super::{DiffCommand, overview};
+use crate::cli::ask::is_spelled_as_path;
 use crate::cli::at::entry_words;
 use crate::cli::exit::Exit;
 use crate::cli::state::{RowChoice, tables};
 use crate::cli::terminal::Reporter;
 
+/// Splits the job off `JOB PATH PATH`.
+pub fn job_and_rest(operands: &[PathBuf]) -> (Option<&Path>, &[PathBuf]) {
+    match operands {
+        [job, paths @ ..] if paths.len() == 2 && !is_moment(job) && !is_spelled_as_path(job) => (Some(job), paths),
+        _ => (None, operands),
+    }
+}
+
+fn is_moment(operand: &Path) -> bool {
+    operand.to_string_lossy().parse::<LogMoment>().is_ok()
+}
+
 /// The operands, if they are two paths. Text that is a moment stays one, even if a file has that name.
 pub fn two_paths(operands: &[PathBuf]) -> Option<[&Path; 2]> {
     let [a, b] = operands else { return None };
-    let is_moment = |path: &PathBuf| path.to_string_lossy().parse::<LogMoment>().is_ok();
     let is_path = |path: &PathBuf| path.exists() || path.to_string_lossy().contains(['/', '.']);
-    (!operands.iter().any(is_moment) && operands.iter().any(is_path)).then_some([a, b])
+    (!operands.iter().any(|operand| is_moment(operand)) && operands.iter().any(is_path)).then_some([a, b])
 }
 
 impl DiffCommand {
     pub(super) fn compare_evidence(&self, [a, b]: [&Path; 2], reporter: &Reporter) -> Result<Exit, Error> {
         self.refuse_range()?;
-        let (old, new) = (self.last_state(a, reporter)?, self.last_state(b, reporter)?);
+        let (mut old, mut new) = (self.last_state(a, reporter)?, self.last_state(b, reporter)?);
         let rows = &self.query.rows;
         // A job that came or went is in only one of them.
         rows.filter.check(&old.evidence).or_else(|_| rows.filter.check(&new.evidence))?;
+        rows.look_up_name(&mut new).or_else(|_| rows.look_up_name(&mut old))?;
         if old.state().cluster_id().zip(new.state().cluster_id()).is_some_and(|(old, new)| old != new) {
             reporter.note(format!("{} and {} are from different clusters", a.display(), b.display()));
         }

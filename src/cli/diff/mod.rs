@@ -24,9 +24,10 @@ use raftscope::types::Index;
 use raftscope::words::times;
 use serde::Serialize;
 
+use super::ask::AskedName;
 use super::at::entry_words;
 use super::exit::Exit;
-use super::flags::{Output, Query, ReplayFlags, one_path};
+use super::flags::{Output, Query, ReplayFlags};
 use super::legacy::diff::{JobApart, jobs_apart};
 use super::state::{RowChoice, tables};
 use super::terminal::Reporter;
@@ -56,7 +57,9 @@ struct RulesDocument<'d> {
 /// Compare two moments, two backups, or the rules of two Nomad versions.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope diff [OPTIONS] A B [PATH]\n       raftscope diff [OPTIONS] PATH PATH\n       raftscope diff [OPTIONS] --rules A --rules B [PATH]",
+    override_usage = "raftscope diff [OPTIONS] A B [JOB] [PATH]
+       raftscope diff [OPTIONS] [JOB] PATH PATH
+       raftscope diff [OPTIONS] --rules A --rules B [JOB] [PATH]",
     before_help = "Examples:
   raftscope diff 1608 1609 server/raft
   raftscope diff -10 -1 --tables Jobs,JobSummaries --json server/raft
@@ -64,10 +67,11 @@ struct RulesDocument<'d> {
   raftscope diff --rules 1.0.3 --rules 2.0.5 --tables JobSummaries server/raft"
 )]
 pub struct DiffCommand {
-    /// Two moments, each as in --until, then the log, `.` by default. Or two backups or logs. With --rules twice, only the log.
-    #[arg(value_name = "A B PATH", allow_negative_numbers = true)]
+    /// A and B are two moments, such as 15:30, 10m or 1609. JOB limits the comparison to one job and its children. PATH
+    /// is a log or a backup; it defaults to the current directory. Given two PATHs, `diff` compares their last states.
+    #[arg(value_name = "A B JOB PATH", allow_negative_numbers = true)]
     operands: Vec<PathBuf>,
-    /// Compare only these tables, as in Jobs,JobSummaries; all by default.
+    /// Compare only these tables, as in Jobs,JobSummaries.
     #[arg(long, value_name = "TABLES", value_delimiter = ',')]
     tables: Vec<TableName>,
     #[command(flatten)]
@@ -77,13 +81,17 @@ pub struct DiffCommand {
 }
 
 impl DiffCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        match self.query.replay.rules.as_slice() {
-            [] | [_] => match evidence::two_paths(&self.operands) {
-                Some(paths) => self.compare_evidence(paths, reporter),
-                None => self.compare_indexes(reporter),
-            },
-            [_, _] => self.compare_rules(reporter),
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        match self.query.replay.rules.len() {
+            0 | 1 => {
+                let (job, paths) = evidence::job_and_rest(&self.operands);
+                let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(reporter) };
+                if let Some(job) = job {
+                    self.query.rows.require_job(AskedName::new("diff", job, None)?, None);
+                }
+                self.compare_evidence(paths, reporter)
+            }
+            2 => self.compare_rules(reporter),
             _ => Err(Error::Usage("diff: --rules is given more than twice; give it twice".into())),
         }
     }
@@ -96,14 +104,15 @@ impl DiffCommand {
         Ok(())
     }
 
-    fn compare_indexes(&self, reporter: &Reporter) -> Result<Exit, Error> {
+    fn compare_indexes(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
         if self.query.replay.rules.is_empty() && self.operands.len() < 2 {
             let text = "diff: name two moments, as in `diff 1608 1609 PATH` or `diff 15:30 15:40 PATH`, or two backups, or give --rules twice";
             return Err(Error::Usage(text.into()));
         }
-        let ([a, b], path) = operands::split("diff", &self.operands, ["A", "B"])?;
+        let ([a, b], rest) = operands::split_off("diff", &self.operands, ["A", "B"])?;
         self.refuse_range()?;
         let ends = [operands::moment("diff", "A", &a)?, operands::moment("diff", "B", &b)?];
+        let path = self.query.rows.take_job("diff", rest)?;
         let tables = tables(&self.tables);
         let replay = self.query.open(&path, Purpose::History, reporter)?;
         let mut replay = replay.ok_or_else(|| Error::OutOfEvidence("there are no entries to compare".into()))?;
@@ -148,8 +157,8 @@ impl DiffCommand {
         Ok(())
     }
 
-    fn compare_rules(&self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = one_path("diff --rules A --rules B", &self.operands)?;
+    fn compare_rules(&mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.query.rows.take_job("diff --rules A --rules B", &self.operands)?;
         let range = self.query.range.get();
         let open = |rules, reporter| {
             let flags = ReplayFlags { rules: vec![rules], ..self.query.replay.clone() };
@@ -159,6 +168,7 @@ impl DiffCommand {
         let [a, b] = self.query.replay.rules[..] else { return Err(Error::Internal("two rule books".into())) };
         let mut replays = [open(a, reporter)?, open(b, &reporter.muted())?];
         self.query.rows.filter.check(&replays[0].evidence)?;
+        self.query.rows.look_up_name(&mut replays[0])?;
         let (base, last) = (replays[0].reached.index, replays[0].range.1);
         let mut progress = reporter.progress("replaying", base.next(), last);
         let tables = tables(&self.tables);

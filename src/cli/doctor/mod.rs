@@ -30,16 +30,17 @@ use text::ProblemText;
 /// The columns of a problem in CSV.
 const COLUMNS: &str = "check severity open namespace object since until seconds outage text cause next id incident";
 
-/// What is wrong with jobs, nodes and the cluster, since when, and why.
+/// Show what is wrong with jobs, nodes and the cluster, since when, and why.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope doctor [OPTIONS] [NAME] [PATH]",
     mut_arg("format", |format| format.value_parser(flags::formats_and_metrics())),
     before_help = "Examples:
-  raftscope doctor server/raft
-  raftscope doctor --all report server/raft
-  raftscope doctor --until 120 --format json server/raft
-  raftscope doctor --format prometheus server/raft"
+  raftscope doctor server/raft                       shows what is wrong now
+  raftscope doctor --all report server/raft          shows every problem that the job `report` had
+  raftscope doctor --until 14:05 server/raft         shows what was wrong at that time
+  raftscope doctor --format prometheus server/raft   prints metrics for alerts",
+    after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics."
 )]
 pub struct DoctorCommand {
     #[command(flatten)]

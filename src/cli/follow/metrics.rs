@@ -13,8 +13,8 @@ pub struct MetricsFlags {
     /// every interface.
     #[arg(long, value_name = "ADDR", requires = "follow")]
     metrics_listen: Option<String>,
-    /// Give series to at most so many incidents, so many problems and so many jobs; 2000 by default.
-    #[arg(long, value_name = "N", hide_short_help = true)]
+    /// Export at most N incidents, N problems and N jobs. The default is 2000.
+    #[arg(long, value_name = "N")]
     metrics_limit: Option<usize>,
 }
 

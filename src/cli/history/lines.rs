@@ -43,16 +43,16 @@ struct Line {
 }
 
 macro_rules! fields {
-    ($($job:expr)?) => {
+    ($job:expr, $what:expr) => {
         &[
             Field::number("Time", "time").shown(|line| line.time.as_str().into()),
             Field::number("Index", "index"),
             Field::hidden("term"),
             Field::hidden("kind"),
             Field::hidden("namespace"),
-            $($job,)?
+            $job,
             Field::hidden("object"),
-            Field::text("What", "text"),
+            $what,
             Field::text("By", "by").shown(|line| Cell::toned(&line.sender, Tone::Dim)),
             Field::hidden("accessor"),
         ]
@@ -60,13 +60,29 @@ macro_rules! fields {
 }
 
 static OF_CLUSTER: &[Field<Line>] =
-    fields!(Field::text("Job", "job").shown(|line| match line.event.namespace.as_str() {
-        "default" | "" => line.event.job.as_str().into(),
-        namespace if line.event.job.is_empty() => namespace.into(),
-        namespace => format!("{namespace}/{}", line.event.job).into(),
-    }));
+    fields!(Field::text("Job", "job").shown(job_cell), Field::text("What", "text").shown(text_cell));
 
-static OF_ONE: &[Field<Line>] = fields!(Field::hidden("job"));
+static OF_ONE: &[Field<Line>] = fields!(Field::hidden("job"), Field::text("What", "text"));
+
+/// The namespace of an event, unless it is the default one.
+fn other_namespace(event: &Event) -> Option<&str> {
+    Some(event.namespace.as_str()).filter(|namespace| !["default", ""].contains(namespace))
+}
+
+fn job_cell(Line { event, .. }: &Line) -> Cell {
+    match other_namespace(event).filter(|_| !event.job.is_empty()) {
+        Some(namespace) => format!("{namespace}/{}", event.job).into(),
+        None => event.job.as_str().into(),
+    }
+}
+
+/// An event without a job, as of a variable or a volume, has no other column that could show its namespace.
+fn text_cell(Line { event, .. }: &Line) -> Cell {
+    match other_namespace(event).filter(|_| event.job.is_empty()) {
+        Some(namespace) => format!("{} (namespace {namespace})", event.text).into(),
+        None => event.text.as_str().into(),
+    }
+}
 
 /// Prints the wanted events of a log or a ledger.
 pub struct EventLines<'p> {

@@ -24,16 +24,16 @@ use super::ledger::{committed, judge, unless_in_gap};
 use super::terminal::Reporter;
 pub use lines::EventLines;
 
-/// Who did what to the cluster, or to one job, node or other object.
+/// Show who did what to the cluster, or to one job, node or other object.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope history [OPTIONS] [NAME] [PATH]",
     mut_arg("since", |since| since.value_parser(follow::since)),
     before_help = "Examples:
-  raftscope history server/raft                  what people and tools did to the cluster
-  raftscope history web server/raft              the life of the job `web`
-  raftscope history 34b015a4 server/raft         the life of an allocation, node, deployment or evaluation
-  raftscope history --by 'Bootstrap Token' server/raft   what this token did"
+  raftscope history server/raft            shows what people and tools did to the cluster
+  raftscope history web server/raft        shows what happened to the job `web`
+  raftscope history 34b015a4 server/raft   does the same for an ID, such as that of an allocation
+  raftscope history --by 'Bootstrap Token' server/raft   shows what this token did"
 )]
 pub struct HistoryCommand {
     #[command(flatten)]

@@ -32,8 +32,8 @@ const BATCH_BODY: &[u8] = b"\x81\xa4Jobs\x81\x82\xa2ID\xa0\xa9Namespace\xa0\xc0"
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct AppendFlag {
-    /// Replay these entries after the last one: lines of `logs --unsafe-show-secrets --format ndjson`.
-    #[arg(long, value_name = "FILE", conflicts_with = "committed_only", hide_short_help = true)]
+    /// Replay the entries in this file after the last one. It holds lines from `logs --unsafe-show-secrets --format ndjson`.
+    #[arg(long, value_name = "FILE", conflicts_with = "committed_only")]
     pub append: Vec<PathBuf>,
 }
 

@@ -15,14 +15,14 @@ use crate::cli::terminal::Reporter;
 #[derive(Args, Debug, Default)]
 pub struct OldAuditFlags {
     /// Also print the counts that `nomad system reconcile summaries` would change.
-    #[arg(long, conflicts_with = "follow", hide_short_help = true)]
+    #[arg(long, conflicts_with = "follow")]
     pub preview_reconcile: bool,
     /// Do not fail on the findings that this file lists.
-    #[arg(long, value_name = "FILE", value_parser = Baseline::read, hide_short_help = true)]
+    #[arg(long, value_name = "FILE", value_parser = Baseline::read)]
     pub baseline: Option<Baseline>,
     /// Write the findings to this file, for --baseline.
     #[arg(long, value_name = "FILE", value_parser = baseline::destination)]
-    #[arg(conflicts_with = "follow", hide_short_help = true)]
+    #[arg(conflicts_with = "follow")]
     pub write_baseline: Option<PathBuf>,
     /// Set by `watch`.
     #[arg(skip)]
@@ -41,7 +41,7 @@ pub struct OldAuditFlags {
 pub struct WatchCommand {
     #[command(flatten)]
     path: PathArg,
-    /// How long to wait between two looks at the log, as in 500ms, 5s or 1m.
+    /// Wait this long between two reads of the log, as in 500ms, 5s or 1m.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = interval)]
     interval: Duration,
     /// Mark the findings that this file lists as known.
@@ -65,6 +65,6 @@ impl WatchCommand {
             return Err(Error::Usage("watch runs until Ctrl-C; leave --limit out".into()));
         }
         let old = OldAuditFlags { baseline: self.baseline, interval: Some(self.interval), ..OldAuditFlags::default() };
-        AuditCommand::following(self.path.one("watch")?, old, self.query, self.output).run(reporter)
+        AuditCommand::following(self.path.one("watch")?, old, self.query, self.output).run_on_paths(reporter)
     }
 }

@@ -15,7 +15,7 @@ use crate::cli::terminal::Reporter;
 #[derive(Args, Debug)]
 pub struct LedgerFlag {
     /// Also save the log's entries and findings to this ledger, as `audit --db` does.
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["skip", "patch"], hide_short_help = true)]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["skip", "patch"])]
     db: Option<PathBuf>,
 }
 

@@ -25,8 +25,8 @@ pub enum ExportFormat {
 
 #[derive(Args, Debug)]
 pub struct ExportFormatFlag {
-    /// What to write: parquet by default, or sqlite if -o is a ledger or ends in .db, .sqlite or .sqlite3.
-    #[arg(long, value_name = "FORMAT", ignore_case = true, hide_short_help = true)]
+    /// Write this format. The default is parquet, or sqlite if -o is a ledger or ends in .db, .sqlite or .sqlite3.
+    #[arg(long, value_name = "FORMAT", ignore_case = true)]
     format: Option<ExportFormat>,
 }
 

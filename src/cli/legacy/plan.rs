@@ -26,34 +26,34 @@ use crate::cli::terminal::Reporter;
 #[command(next_help_heading = "Plan")]
 pub struct PlanFlags {
     /// Print what `nomad job restart` would do after the last entry. No cluster is contacted.
-    #[arg(long, hide_short_help = true, requires = "job", conflicts_with_all = ["id", "min_running", "single"])]
+    #[arg(long, requires = "job", conflicts_with_all = ["id", "min_running", "single"])]
     pub plan: bool,
-    /// The job to restart.
-    #[arg(long, hide_short_help = true, requires = "plan")]
+    /// Plan the restart of this job.
+    #[arg(long, requires = "plan")]
     job: Option<String>,
     /// That of `--namespace`, if several have a job of that name.
     #[arg(skip)]
     pub namespace: Option<String>,
     /// Restart only this task group.
-    #[arg(long, hide_short_help = true, requires = "plan")]
+    #[arg(long, requires = "plan")]
     group: Option<String>,
-    /// Allocations in a batch: a number, or a percentage of those to restart; 1 by default.
-    #[arg(long, hide_short_help = true, requires = "plan", value_name = "N|P%")]
+    /// Restart this number or percentage of the allocations in each batch. The default is 1.
+    #[arg(long, requires = "plan", value_name = "N|P%")]
     batch_size: Option<Amount>,
-    /// The wait between batches, as in 30s or 1m30s.
-    #[arg(long, hide_short_help = true, requires = "plan", value_name = "DURATION", value_parser = nanoseconds)]
+    /// Wait this long between batches, as in 30s or 1m30s.
+    #[arg(long, requires = "plan", value_name = "DURATION", value_parser = nanoseconds)]
     batch_wait: Option<i64>,
     /// Stop and replace allocations instead of restarting their tasks.
-    #[arg(long, hide_short_help = true, requires = "plan")]
+    #[arg(long, requires = "plan")]
     reschedule: bool,
     /// Print the plan as log entries, for --append with --message-type NUMBER=JobRestartRequestType.
-    #[arg(long, hide_short_help = true, requires = "plan")]
+    #[arg(long, requires = "plan")]
     emit: bool,
-    /// With --emit: cancel the restart after this batch.
-    #[arg(long, hide_short_help = true, requires = "emit", value_name = "BATCH", conflicts_with = "pause_after")]
+    /// With --emit, cancel the restart after this batch.
+    #[arg(long, requires = "emit", value_name = "BATCH", conflicts_with = "pause_after")]
     cancel_after: Option<usize>,
-    /// With --emit: pause the restart after this batch.
-    #[arg(long, hide_short_help = true, requires = "emit", value_name = "BATCH")]
+    /// With --emit, pause the restart after this batch.
+    #[arg(long, requires = "emit", value_name = "BATCH")]
     pause_after: Option<usize>,
 }
 

@@ -9,7 +9,7 @@ use crate::cli::flags::nomads_index;
 pub struct FromIndexFlag {
     /// Start at this entry, given as for --last-index.
     #[arg(long, value_name = "N", allow_hyphen_values = true, value_parser = from_index)]
-    #[arg(conflicts_with = "since", hide_short_help = true)]
+    #[arg(conflicts_with = "since")]
     pub from_index: Option<LogMoment>,
 }
 

@@ -8,10 +8,10 @@ use raftscope::types::JobKey;
 #[derive(Args, Debug)]
 pub struct ChartFlags {
     /// Draw this parent job first among those without faults, even if --filter leaves it out.
-    #[arg(long, value_name = "JOB", hide_short_help = true)]
+    #[arg(long, value_name = "JOB")]
     job: Vec<String>,
     /// Draw every parent job, including those that never had a child or that --filter leaves out.
-    #[arg(long, hide_short_help = true)]
+    #[arg(long)]
     all: bool,
 }
 

@@ -18,7 +18,8 @@ use raftscope::types::Index;
 
 use super::backup::BackupFlag;
 use super::exit::Exit;
-use super::flags::{Output, PathArg, RangeFlags, ReplayFlags, Selection};
+use super::flags::{Output, RangeFlags, ReplayFlags, Selection};
+use super::job_operand::JobOperands;
 use super::terminal::Reporter;
 
 mod follow;
@@ -31,34 +32,34 @@ use replayed::ListedLog;
 use row::{LogRow, RowDecoder, SalvageMark};
 use unattributed::Unattributed;
 
-/// The entries of the log, decoded.
+/// Print the decoded entries of the log.
 #[derive(Args, Debug)]
 #[command(
-    override_usage = "raftscope logs [OPTIONS] [PATH]",
+    override_usage = "raftscope logs [OPTIONS] [JOB] [PATH]",
     before_help = "Examples:
-  raftscope logs --filter parent=report --filter type=JobRegister server/raft
+  raftscope logs --filter type=JobRegister report server/raft
   raftscope logs --since 14:05 --until 14:10 --format ndjson server/raft
   raftscope logs --jq '.[] | select(.CommandType == \"JobRegisterRequestType\") | [.Index, .Body.Job.ID]' server/raft"
 )]
 pub struct LogsCommand {
     #[command(flatten)]
-    path: PathArg,
-    /// Show the jobs of entries that name only an allocation, evaluation or deployment. A filter by parent, job or
-    /// namespace finds these entries without this option.
+    operands: JobOperands,
+    /// Show the jobs of entries that name only an allocation, evaluation or deployment. JOB, and a filter by parent,
+    /// job or namespace, find these entries without this option.
     #[arg(long)]
     resolve: bool,
-    /// The Nomad version for --resolve, such as 1.0.4.
+    /// For --resolve, replay as this version of Nomad, such as 1.0.4.
     #[arg(long, value_name = "VERSION", requires = "resolve")]
     rules: Vec<RulesName>,
-    /// Also print entries that the log has dropped and whose bytes are still in the file: older copies, removed and
-    /// replaced entries, and those of damaged pages. They come after the log and are marked.
+    /// Also print the entries that the log has dropped, if their bytes are still in the file. These are older copies,
+    /// removed or replaced entries, and entries on damaged pages. They are marked, and printed after the log.
     #[arg(long, conflicts_with_all = ["resolve", "backup"])]
     salvage: bool,
     /// Keep printing entries as a running server appends them.
     #[arg(long, conflicts_with_all = ["resolve", "salvage"])]
     follow: bool,
     /// Leave out the entries that are not proven to be committed.
-    #[arg(long, conflicts_with = "salvage", hide_short_help = true)]
+    #[arg(long, conflicts_with = "salvage")]
     committed_only: bool,
     #[command(flatten)]
     backups: BackupFlag,
@@ -71,8 +72,9 @@ pub struct LogsCommand {
 }
 
 impl LogsCommand {
-    pub fn run(self, reporter: &Reporter) -> Result<Exit, Error> {
-        let path = self.path.one("logs")?;
+    pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
+        let path = self.rows.take_job("logs", &self.operands.operands)?;
+        self.look_up_job(&path, reporter)?;
         if self.follow {
             return follow::print(self, &path, reporter);
         }
@@ -100,6 +102,16 @@ impl LogsCommand {
             pass.damage(&gap);
         }
         pass.end()
+    }
+
+    fn look_up_job(&self, path: &Path, reporter: &Reporter) -> Result<(), Error> {
+        if self.rows.name.is_none() {
+            return Ok(());
+        }
+        let flags = ReplayFlags { salvage: self.salvage, allow_incomplete: true, ..self.replay_flags() };
+        let replay =
+            flags.open_whole_log(path, replay::range::Range::default(), &self.rows.types, &reporter.muted())?;
+        replay.map_or(Ok(()), |mut replay| self.rows.look_up_name(&mut replay))
     }
 
     fn open(&self, path: &Path, reporter: &Reporter) -> Result<Evidence, Error> {

@@ -19,16 +19,16 @@ use super::terminal::Reporter;
 #[command(
     override_usage = "raftscope ui [OPTIONS] [PATH]",
     before_help = "Examples:
-  raftscope ui server/raft                    prints a URL; the pages show the last entry
+  raftscope ui server/raft                 prints a URL that shows the latest state
   raftscope ui --until 03:12 server/raft
   raftscope ui backup.snap",
-    after_help = "Serves the UI of the `nomad` in your PATH on 127.0.0.1, until you press Ctrl-C."
+    after_help = "`ui` takes the pages from the `nomad` program, which must be installed. It serves them on 127.0.0.1 \
+                  until you press Ctrl-C."
 )]
 pub struct UiCommand {
     #[command(flatten)]
     path: PathArg,
-    /// Open the pages after this entry: an index, -3 (the third last), 15:30 or 10m. The time bar still covers the
-    /// whole log.
+    /// Open the pages at this moment, such as 15:30, 10m or 1609. The time bar still covers the whole log.
     #[arg(long, value_name = "MOMENT", allow_hyphen_values = true)]
     until: Option<LogMoment>,
     /// Listen on this port instead of a random one.

@@ -88,7 +88,7 @@ fn help_begins_with_three_worked_examples_that_work() {
     let told: Vec<(i32, String)> = three.iter().map(|line| run_in(dir.path(), line)).collect();
     assert!(told[0].0 == 1 && told[0].1.contains("report: Running is -18, should be 0"), "{told:?}");
     assert!(told[1].0 == 0 && told[1].1.contains("periodic-1610940918"), "{}", told[1].1);
-    assert!(told[2].0 == 0 && told[2].1.contains("\"JobSummaries\""), "{}", told[2].0);
+    assert!(told[2].0 == 0 && told[2].1.contains("\"Periodic\""), "{}", told[2].1);
 }
 
 #[test]

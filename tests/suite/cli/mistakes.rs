@@ -100,10 +100,86 @@ fn a_file_instead_of_a_directory() {
 fn two_paths_where_one_is_wanted() {
     refused(&["info", &hey(), &fixture("healthy")], &["info takes one PATH", "run it once for each"]);
     refused(&["timeline", &hey(), &fixture("healthy")], &["timeline takes one PATH", "run it once for each"]);
-    refused(&["audit", "horizontal_hey", &hey()], &["`horizontal_hey` is none", "--filter job=horizontal_hey"]);
-    refused(&["timeline", "horizontal_hey", &hey()], &["`horizontal_hey` is none", "--filter job=horizontal_hey"]);
+    refused(&["audit", "1609", &hey()], &["--until 1609"]);
     refused(&["state", "1609", &hey()], &["--until 1609"]);
     refused(&["logs", "parent=report", &hey()], &["--filter parent=report"]);
+}
+
+#[test]
+fn advice_names_only_options_that_the_command_has() {
+    for (command, operand) in [("ui", "web"), ("ui", "job=web"), ("info", "1609"), ("info", "job=web")] {
+        let ran = run_to(2, &[command, operand, &hey()]);
+        one_message(&ran, &[operand, "is not a file or directory"]);
+        assert!(!ran.stderr.contains("--"), "{}", ran.stderr);
+    }
+}
+
+#[test]
+fn a_backup_is_asked_about_the_past() {
+    let backup = fixture("reports/two-backups/tuesday.snap");
+    for (command, option, moment) in
+        [("doctor", "--until", "11:05"), ("history", "--since", "10m"), ("state", "--until", "5")]
+    {
+        one_message(&run_to(3, &[command, "-q", option, moment, &backup]), &["only one moment, at index 38"]);
+    }
+    // The backup still has evaluations of the purged job `billing`, which a filter finds.
+    for command in [&["doctor", "billing"][..], &["spec", "billing"], &["state", "--filter", "job=billing-v1"]] {
+        one_message(
+            &run_to(2, &[command, &["-q", &backup]].concat()),
+            &["billing", "a server's log may still have it"],
+        );
+    }
+}
+
+#[test]
+fn a_unix_time_needs_an_at_sign() {
+    one_message(&run_to(0, &["logs", "--until", "1610940919", "--limit", "1", &hey()]), &["write @1610940919"]);
+    one_message(&run_to(2, &["logs", "--since", "1610940919", &hey()]), &["write @1610940919"]);
+    let last = |moment| run_to(0, &["logs", "--until", moment, "--jq", ".[-1].Index", &hey()]).stdout;
+    assert_eq!(last("@1610940919"), last("2021-01-18T03:35:19Z"));
+}
+
+#[test]
+fn a_file_that_cannot_be_read_gets_its_true_reason() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = |name: &str, bytes: &[u8]| {
+        fs::write(dir.path().join(name), bytes).unwrap();
+        dir.path().join(name).to_str().unwrap().to_owned()
+    };
+    refused(&["doctor", &file("denied.snap", b"Permission denied")], &["management token", "snapshot-save"]);
+    refused(&["doctor", &fixture("ledgers/schema-10-horizontal_hey.db.xz")], &["uncompressed", "`doctor`"]);
+    // A frame with a window of 2 GiB, as `zstd --long=31` writes it, and one raw block.
+    let zstd = file("raft.db.zst", b"\x28\xb5\x2f\xfd\x00\xa8\x19\x00\x00log");
+    refused(&["doctor", &zstd], &["more than 1024 MiB of memory", "unpack it first"]);
+
+    let mut zip = zip::ZipWriter::new(std::io::Cursor::new(Vec::new()));
+    zip.start_file("raft.db", zip::write::SimpleFileOptions::default()).unwrap();
+    std::io::Write::write_all(&mut zip, b"log").unwrap();
+    let mut bytes = zip.finish().unwrap().into_inner();
+    // Both headers of the member name its method, and 14 is LZMA.
+    let central = bytes.windows(4).position(|window| window == b"PK\x01\x02").unwrap();
+    bytes[8] = 14;
+    bytes[central + 10] = 14;
+    refused(&["doctor", &file("raft.zip", &bytes)], &["other than deflate", "unpack it first"]);
+}
+
+#[test]
+fn a_report_takes_its_format_from_the_name_of_its_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let (path, log) = (dir.path().join("pm.md"), fixture("healthy"));
+    let is_html = |options: &[&str]| {
+        run_to(0, &[&["report", "-o", path.to_str().unwrap(), &log], options].concat());
+        fs::read_to_string(&path).unwrap().contains("<html")
+    };
+    assert!(is_html(&["--format", "html"]));
+    assert!(!is_html(&[]));
+}
+
+#[test]
+fn the_namespace_of_a_variable_is_not_shown_as_a_job() {
+    let history = run_to(0, &["history", "--since", "68", "--until", "68", &fixture("night-1/server.tar.gz")]).stdout;
+    let words = history.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains(" 68 variable nomad/jobs/payments created (namespace prod) ci"), "{history}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod bad_input;
 mod help_examples;
 #[cfg(unix)]
 mod interrupted;
+mod job_operand;
 mod mistakes;
 mod options;
 mod output_safety;

@@ -35,7 +35,7 @@ fn csv_numbers_and_nested_json_keep_their_values() {
 fn suggested_commands_are_quoted() {
     assert_eq!(quote("server/raft-1.db"), "server/raft-1.db");
     assert_eq!(quote("a\x1b'b"), r"$'a\033\047b'");
-    refused(&["logs", "a;b $(c)", "."], &["--filter job='a;b $(c)' ."]);
+    refused(&["logs", "job=a;b $(c)", "."], &["--filter job='a;b $(c)' ."]);
     refused(&["logs", "job=web*", "."], &["--filter job='web*' ."]);
     refused(&["logs", "10 minutes ago", "."], &["--until '10 minutes ago' ."]);
 }

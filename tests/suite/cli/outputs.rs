@@ -128,7 +128,7 @@ outputs! {
     rules: ["rules | head"],
     completions: ["completions fish | head"],
     man: ["man | head"],
-    help: ["--help"],
+    help: ["--help", "doctor --help", "spec -h"],
 }
 
 #[test]

@@ -56,6 +56,32 @@ fn help_starts_with_worked_examples() {
 }
 
 #[test]
+fn help_leads_with_five_commands_and_then_the_core_three() {
+    let help = run_to(0, &["--help"]).stdout;
+    let (_, commands) = help.split_once("Start with these commands:").unwrap();
+    let names = commands.lines().filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let first: Vec<_> = names.filter(|name| !name.is_empty()).take(8).collect();
+    assert_eq!(first, ["doctor", "history", "spec", "report", "ui", "state", "logs", "audit"]);
+}
+
+#[test]
+fn a_command_describes_its_main_options_and_help_describes_all() {
+    let described = |args: &[&str]| -> Vec<String> {
+        let help = run_to(0, args).stdout;
+        let headings = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
+        headings.filter_map(|line| Some(line.split_once("--")?.1.split(' ').next()?.to_owned())).collect()
+    };
+    let main = ["all", "follow", "until", "namespace", "backup", "tz", "format", "help"];
+    assert_eq!(described(&["doctor", "--help"]), main);
+    for command in crate::support::declared::commands() {
+        let (main, all) = (described(&[&command.name, "-h"]), described(&["help", &command.name]));
+        assert!(command.options.iter().all(|option| all.contains(&option.name)), "{}: {all:?}", command.name);
+        let is_old = ["watch", "blame", "rules"].contains(&&*command.name);
+        assert!(is_old || main.len() <= 12 && !main.contains(&"patch".into()), "{}: {main:?}", command.name);
+    }
+}
+
+#[test]
 fn completions_and_manual_are_printed() {
     for shell in ["bash", "zsh", "fish"] {
         assert!(run_to(0, &["completions", shell]).stdout.contains("raftscope"));

@@ -1,0 +1,92 @@
+//! Every command that selects a job takes it as an operand, and a path still means what it did.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use crate::support::commands::{fixture, refused, run_to};
+
+/// Runs the program in `dir`, and returns its exit code, its output and its messages.
+fn run_in(dir: &Path, args: &[&str]) -> (i32, String, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_raftscope")).args(args).current_dir(dir).output().unwrap();
+    let text = |bytes| String::from_utf8(bytes).unwrap();
+    (output.status.code().unwrap(), text(output.stdout), text(output.stderr))
+}
+
+#[test]
+fn the_operand_selects_what_a_filter_by_job_selects() {
+    let log = fixture("real-2.0.5/s1");
+    for command in [
+        &["state"][..],
+        &["logs"],
+        &["timeline"],
+        &["find", "--changes", ".Jobs[].Status"],
+        &["diff", "1", "-1"],
+        &["diff", "--rules", "1.0.3", "--rules", "2.0.5"],
+    ] {
+        let run = |selection: &[&str]| run_in(Path::new(&log), &[command, selection].concat());
+        let (code, rows, messages) = run(&["web", &log]);
+        let filtered = run(&["--filter", "job=web", "--filter", "namespace=default", &log]);
+        assert_eq!((code, &rows), (filtered.0, &filtered.1), "{command:?}: {messages}");
+        assert_ne!(rows, run(&[&log]).1, "{command:?}");
+        assert_eq!(rows, run(&["web"]).1, "{command:?}");
+    }
+}
+
+#[test]
+fn a_job_includes_its_children() {
+    let log = fixture("horizontal_hey");
+    let indexes =
+        run_to(0, &["logs", "--since", "1612", "--until", "1612", "--jq", "[.[].Index]", "horizontal_hey", &log]);
+    assert_eq!(indexes.stdout, "[1612]\n");
+    run_to(1, &["audit", "horizontal_hey", &log]);
+    run_to(0, &["audit", "invoice_mailer", &log]);
+}
+
+#[test]
+fn two_backups_are_compared_for_a_job_that_only_one_of_them_has() {
+    let [monday, tuesday] = ["monday", "tuesday"].map(|day| fixture(&format!("reports/two-backups/{day}.snap")));
+    for (job, other) in [("billing", "mailer"), ("mailer", "billing")] {
+        let changes = run_to(1, &["diff", job, &monday, &tuesday]).stdout;
+        assert!(changes.contains(job) && !changes.contains(other), "{changes}");
+    }
+}
+
+#[test]
+fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
+    let log = fixture("real-2.0.5/s1");
+    for command in ["doctor", "history", "why", "spec", "timeline", "audit"] {
+        let run = |operands: [&str; 2]| run_in(Path::new("."), &[command, operands[0], operands[1]]);
+        let usual = run(["prod/etl", &log]);
+        assert_ne!(usual.0, 2, "{command}: {}", usual.2);
+        assert_eq!(run([&log, "prod/etl"]), usual, "{command}");
+        assert_eq!(run(["etl@prod", &log]), usual, "{command}");
+    }
+    refused(&["history", "-q", "etl@default", &log], &["nothing in this log"]);
+}
+
+#[test]
+fn a_path_wins_over_a_job_of_the_same_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = fixture("real-2.0.5/s1/raft.db");
+    fs::copy(&log, dir.path().join("raft.db")).unwrap();
+    fs::create_dir(dir.path().join("web")).unwrap();
+    fs::copy(fixture("healthy/raft.db"), dir.path().join("web/raft.db")).unwrap();
+    let run = |args: &[&str]| run_in(dir.path(), args);
+    assert_eq!(run(&["logs", "web"]), run(&["logs", "./web"]));
+    assert_eq!(run(&["logs", "job:web"]), run(&["logs", "web", "."]));
+    assert_ne!(run(&["logs", "web"]), run(&["logs", "web", "."]));
+    assert_eq!(run(&["audit", "web", "raft.db"]).0, run(&["audit", "./web", "raft.db"]).0);
+    assert_eq!(run(&["audit", "job:web", "raft.db"]).0, run(&["audit", "--filter", "job=web", "raft.db"]).0);
+}
+
+#[test]
+fn a_mistyped_path_is_not_taken_for_the_beginning_of_a_job() {
+    let log = fixture("horizontal_hey");
+    for args in
+        [&["audit", "invoice", &log][..], &["audit", &log, "invoice"], &["audit", "invoice"], &["state", "invoice"]]
+    {
+        let (code, _, messages) = run_in(Path::new(&log), args);
+        assert!(code == 2 && messages.contains("invoice: no such file or directory"), "{args:?}: {messages}");
+    }
+}
