@@ -360,6 +360,10 @@ fn no_secret_is_in_anything_that_any_command_says_or_writes() {
                     let Some(line) = next.lock().unwrap().next() else { break };
                     let said = Said::by(line);
                     let mut found = said.leaks(&prefixes);
+                    // `--keep-specs` asks for the jobs in the ledger as they were submitted, and nowhere else.
+                    if line.iter().any(|word| word == "--keep-specs") {
+                        found.retain(|leak| !leak.starts_with("kept: "));
+                    }
                     if required.contains(line) && !said.is_answer() {
                         found.push(format!("no answer to search: {:?}", said.texts));
                     }
@@ -386,8 +390,10 @@ fn the_search_finds_secrets_on_both_streams_and_in_files() {
         let leaks = Said::by(&line).leaks(&prefixes());
         assert!(leaks.iter().any(|leak| leak.starts_with(place)), "{line:?}: {leaks:?}");
     }
-    let leaks = Said::by(&[words("audit --keep-specs --db OUT/kept"), vec![log]].concat()).leaks(&prefixes());
-    assert!(leaks.iter().any(|leak| leak.starts_with("kept")), "{leaks:?}");
+    for line in ["audit --keep-specs --db OUT/kept", "record OUT/kept --keep-specs"] {
+        let leaks = Said::by(&[words(line), vec![log.clone()]].concat()).leaks(&prefixes());
+        assert!(leaks.iter().any(|leak| leak.starts_with("kept")), "{line}: {leaks:?}");
+    }
 }
 
 /// A real server's log and backup. Its secrets begin with `canary`, which is also the name of a job.
