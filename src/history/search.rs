@@ -182,7 +182,7 @@ impl<'t> Search<'t> {
         let is_partial = !is_child_of_text && (id.starts_with(self.text) || id.rsplit('/').next() == Some(self.text));
         let fit = if self.is_named("job", namespace, id) {
             Some(Fit::Whole)
-        } else if self.text.rsplit_once('@') == Some((id, namespace)) {
+        } else if self.text.strip_prefix("job:").unwrap_or(self.text).rsplit_once('@') == Some((id, namespace)) {
             Some(Fit::JobAtNamespace)
         } else {
             is_partial.then_some(Fit::Beginning)

@@ -61,6 +61,7 @@ fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
         assert_ne!(usual.0, 2, "{command}: {}", usual.2);
         assert_eq!(run([&log, "prod/etl"]), usual, "{command}");
         assert_eq!(run(["etl@prod", &log]), usual, "{command}");
+        assert_eq!(run(["job:etl@prod", &log]), usual, "{command}");
     }
     refused(&["history", "-q", "etl@default", &log], &["nothing in this log"]);
 }
