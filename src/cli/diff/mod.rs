@@ -21,7 +21,7 @@ use raftscope::replay::clock::EntryRef;
 use raftscope::replay::{Purpose, Replay};
 use raftscope::rows::LogBodies;
 use raftscope::types::Index;
-use raftscope::words::times;
+use raftscope::words::{counted, times};
 use serde::Serialize;
 
 use super::ask::AskedName;
@@ -153,7 +153,7 @@ impl DiffCommand {
         };
         let lines: Vec<ChangeLine> = changes.into_iter().filter_map(line).collect();
         self.output.rows(changes::FIELDS).write_all(lines.iter().take(limit))?;
-        note_left_out(all - lines.len(), "changes", reporter);
+        note_left_out(all - lines.len(), "change", reporter);
         Ok(())
     }
 
@@ -233,7 +233,7 @@ impl DiffCommand {
             };
             let end = if fields.is_empty() { "" } else { "\n" };
             self.output.text(&(heading + end))?;
-            note_left_out(left_out, "differences", reporter);
+            note_left_out(left_out, "difference", reporter);
             if fields.is_empty() {
                 return Ok(());
             }
@@ -244,6 +244,9 @@ impl DiffCommand {
 
 fn note_left_out(number: usize, what: &str, reporter: &Reporter) {
     if number > 0 {
-        reporter.note(format!("{number} {what} of nothing but indexes are left out; --format json has them"));
+        reporter.note(format!(
+            "the table omits {} affecting nothing but indexes; see --format json",
+            counted(number, what)
+        ));
     }
 }
