@@ -5,6 +5,7 @@ on:
     - cron: "17 4 * * *"
   workflow_dispatch:
 permissions:
+  actions: read # upload-sarif needs this in a private repository
   contents: read
   security-events: write
 jobs:
