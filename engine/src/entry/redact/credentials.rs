@@ -6,7 +6,7 @@
 //! | a value after `=`, unless it is a number, a boolean or a download option such as `ref` | `?sig=[Credential#1]` |
 //! | after a credential's name: a quoted value, or 8 or more characters with letters and digits | `password: "[Credential#1]"` |
 //! | a bearer token, or a private key in PEM format | `Bearer [Credential#1]` |
-//! | in a message, tag or URL: 16 or more characters with upper case, lower case and digits | `denied: [Credential#1]` |
+//! | in a message, tag or URL: 16 or more characters with upper case, lower case and digits, unless they name a firewall chain of CNI | `denied: [Credential#1]` |
 
 use std::ops::Range;
 
@@ -208,6 +208,7 @@ fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
             let following =
                 part.get(word.as_ptr() as usize - part.as_ptr() as usize + word.len()..).unwrap_or_default();
             if is_token(word.as_bytes())
+                && !is_firewall_chain(word)
                 && !(following.starts_with('.') && words.peek().is_some_and(|next| !next.is_empty()))
             {
                 found.add(name, word);
@@ -225,10 +226,17 @@ pub(super) fn is_token(word: &[u8]) -> bool {
         && has(u8::is_ascii_digit)
 }
 
+/// Whether a word is the name that a CNI plugin gives an iptables chain: `CNI-` or `CNI-DN-`, and then a hash.
+fn is_firewall_chain(word: &str) -> bool {
+    const LONGEST_CHAIN: usize = 28;
+    let hash = ["CNI-DN-", "CNI-SN-", "CNI-"].iter().find_map(|prefix| word.strip_prefix(prefix));
+    word.len() <= LONGEST_CHAIN && hash.is_some_and(|hash| hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
 /// The part of a text before the first letter that ends it.
 fn until(text: &str, ends: impl FnMut(char) -> bool) -> &str {
     text.split(ends).next().unwrap_or_default()
 }
 
 /// Keys whose values say what to fetch and not who fetches it.
-const HARMLESS: &[&str] = &["ref", "depth", "archive", "checksum", "filename", "region", "version"];
+const HARMLESS: &[&str] = &["ref", "depth", "archive", "checksum", "filename", "region", "version", "dc", "wait"];

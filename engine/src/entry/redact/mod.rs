@@ -364,6 +364,15 @@ mod tests {
                 r#"start command path="/a/run" --- args=["/a/run" "pw"]: no"#,
                 r#"start command path="[Command#1]/run" --- args=[[Args#2]]: no"#,
             ),
+            (
+                r#"Template failed: kv.block(a): Get "https://me:pw@consul/v1/kv/a?token=t0p&wait=5s": EOF"#,
+                r#"Template failed: kv.block(a): Get "https://[Credential#1]@consul/v1/kv/a?token=[Credential#2]&wait=5s": EOF"#,
+            ),
+            (
+                r#"Template failed: parsing "https://hooks.test/private": invalid syntax"#,
+                r#"Template failed: parsing "[EmbeddedTmpl#1]": invalid syntax"#,
+            ),
+            ("denied: CNI-a1b2c3d4e5f6a7b8c9d0e1f2a3b4", "denied: [Credential#1]"),
             ("fork/exec /opt/a/run: permission denied", "fork/exec [Command#1]/run: permission denied"),
             (
                 "Template failed to run script /opt/a/run with arguments [-p pw] on change",
@@ -390,6 +399,9 @@ mod tests {
             "Preempted by alloc ID b9a5128e-0b1c-2d3e-aaaa-0123456789ab",
             r#"binary "redis" could not be found"#,
             "Bearer token for the night shift",
+            r#"Template failed: kv.block(geo/db): Get "http://127.0.0.1:8500/v1/kv/geo/db?stale=&wait=60000ms": EOF"#,
+            "running [/usr/sbin/iptables -t nat -N CNI-5f0b7c1d2e3a4b5c6d7e8f90 --wait]: exit status 4",
+            "iptables: chain CNI-DN-5f0b7c1d2e3a4b5c6d7e8 already exists",
         ] {
             assert_eq!(Redactor::hiding().without_credentials(text), text);
         }

@@ -32,16 +32,23 @@ pub(super) fn find<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
     }
 }
 
-/// Every quotation is from the template, or from a value that it read.
+/// A quotation is from the template, or from a value that it read, unless it is the URL of a request that failed.
 fn template_quotes<'t>(mut error: &'t str, found: &mut SpanFinder<'t>) {
     while let Some((before, quote)) = error.find(['"', '`']).map(|at| error.split_at(at)) {
         let (quotation, rest) = quoted(quote);
         // The name of a function is code, and Nomad itself replaces some values.
-        if !before.ends_with(" function ") && quotation != "[redacted]" {
+        if !before.ends_with(" function ") && quotation != "[redacted]" && !is_request(before, quotation) {
             found.add("EmbeddedTmpl", quotation);
         }
         error = rest;
     }
+}
+
+/// Go reports a failed request as `Get "URL": …`. The search for credentials covers that URL like any other.
+fn is_request(before: &str, quotation: &str) -> bool {
+    [": Get ", ": Put ", ": Post "].iter().any(|method| before.ends_with(method))
+        && ["http://", "https://"].iter().any(|scheme| quotation.starts_with(scheme))
+        && !quotation.contains(char::is_whitespace)
 }
 
 /// A command without the file name of its program, if that is too short to count as a secret. Errors about a command
