@@ -140,15 +140,16 @@ groups:
           summary: >-
             {{ $source := printf "cluster:raftscope_page_sources{cluster_id=%q, page=%q}" $labels.cluster_id $labels.incident -}}
             {{ with print "raftscope_incident_info and on (job, instance, cluster_id, incident) " $source | query -}}
-            {{ . | first | label "text" }}
+            {{ or (. | first | label "headline") (. | first | label "text") }}
             {{- else -}}
             Incident {{ $labels.incident }} was open when raftscope last reported
             {{- end }}
-          # raftscope 0.3.0 exports no explanation, and does not say whether its cause is proven.
+          # raftscope 0.3.0 exports no headline, reason or explanation, and does not say whether its cause is proven.
           description: >-
             {{ $source := printf "cluster:raftscope_page_sources{cluster_id=%q, page=%q}" $labels.cluster_id $labels.incident -}}
             {{ with print "raftscope_incident_info and on (job, instance, cluster_id, incident) " $source | query -}}
             {{ $info := . | first -}}
+            {{ with label "reason" $info }}{{ . }}. {{ end -}}
             {{ with label "explanation" $info }}{{ . }}.{{ else }}{{ with label "cause" $info }}What came before: {{ . }}.{{ else }}The cause is unknown.{{ end }}{{ end }}
             Affected: {{ label "objects" $info }}.
             Next: {{ label "next" $info }}

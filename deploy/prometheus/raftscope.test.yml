@@ -48,7 +48,7 @@ tests:
       - { series: 'raftscope_first_index{job="raftscope", instance="a", cluster_id="c"}', values: "100x9" }
       - { series: 'raftscope_incident_open{job="raftscope", instance="a", cluster_id="c", incident="new", severity="error"}', values: "1x9" }
       - { series: 'raftscope_incident_open{job="raftscope", instance="a", cluster_id="c", incident="old", severity="error"}', values: "1x9" }
-      - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="new", text="web fails", suspect="ci updated web", explanation="What came before: ci updated web", objects="web", next="raftscope why 1"}'
+      - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="new", text="web fails: no image", headline="web is down", reason="web fails: no image", suspect="ci updated web", explanation="What came before: ci updated web", objects="web", next="raftscope why 1"}'
         values: "1x9"
       - series: 'raftscope_incident_info{job="raftscope", instance="a", cluster_id="c", incident="old", text="api fails", cause="ci updated api", objects="api", next="raftscope why 2"}'
         values: "1x9"
@@ -58,8 +58,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, cluster_id: c, incident: new }
             exp_annotations:
-              summary: "web fails"
-              description: "What came before: ci updated web. Affected: web. Next: raftscope why 1"
+              summary: "web is down"
+              description: "web fails: no image. What came before: ci updated web. Affected: web. Next: raftscope why 1"
           - exp_labels: { severity: critical, cluster_id: c, incident: old }
             exp_annotations:
               summary: "api fails"

@@ -113,7 +113,8 @@ impl ClientMessage {
 
     /// One line. A short file name of a task's program stays, since most driver errors are about it.
     pub fn without_secrets_of(&self, job: &Row) -> String {
-        const LONGEST: usize = 300;
+        // The telling part of an error is its end, so only an error that is far longer than usual is cut.
+        const LONGEST: usize = 1000;
         let (mut secrets, mut redactor) = (SecretCollector::default(), Redactor::hiding());
         collect_quotable(job, Secrecy::ROW, &mut secrets);
         redactor.enter_record(secrets.finish());

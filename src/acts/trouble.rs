@@ -43,6 +43,15 @@ impl Trouble {
         }
     }
 
+    pub fn message_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Trouble::Exit { .. } | Trouble::OutOfMemory => None,
+            Trouble::Killed { message }
+            | Trouble::NotStarted { message, .. }
+            | Trouble::WaitsForTemplate { message } => message.as_mut(),
+        }
+    }
+
     pub fn of_step(step: &TaskStep, job: impl FnOnce() -> Option<Row>) -> Option<Self> {
         match step {
             TaskStep::Failed(failure) => Some(Trouble::of_failure(failure, job)),

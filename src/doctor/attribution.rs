@@ -1,7 +1,9 @@
 //! What every output says of a cause. Only a proven cause is called the cause; a suspect is what came before.
 
 use jiff::Timestamp;
+use serde::Serialize;
 
+use super::cause::ChangedObject;
 use super::checks::CheckId;
 use super::{ExternalSystem, Incident, Mark, Problem, ProblemCause, ProblemStage};
 use crate::words::{capitalized, times};
@@ -27,6 +29,7 @@ enum CauseFinding<'p> {
 }
 
 /// An attribution in words. A list prints the label and the clause, and running text prints the sentence.
+#[derive(Serialize)]
 pub struct AttributionWords {
     /// `Cause`, or `What came before "crash loop" (since 12:00:03)`.
     pub label: String,
@@ -49,6 +52,25 @@ impl<'p> CauseAttribution<'p> {
 
     pub fn is_unknown(&self) -> bool {
         self.finding == CauseFinding::Unknown
+    }
+
+    /// Returns true if the attribution says no more than that the cause is unknown, or that no cause is shared.
+    pub fn names_nothing(&self) -> bool {
+        matches!(self.finding, CauseFinding::Unknown | CauseFinding::NotShared)
+    }
+
+    /// Returns true if the act is only the node's own report of the problem, such as the missed heartbeat of a dead node.
+    pub(super) fn restates(&self, problem: &Problem) -> bool {
+        self.act().is_some_and(|cause| {
+            let is_about_node = cause.act.as_ref().is_some_and(|act| matches!(act.object, ChangedObject::Node { .. }));
+            let is_own_report =
+                [CheckId::NodeDown, CheckId::DriverUnhealthy].iter().any(|check| check.name() == problem.check);
+            is_about_node
+                && is_own_report
+                && cause.by.is_none()
+                && cause.operation.is_none()
+                && cause.index == problem.since.index
+        })
     }
 
     /// Returns true if a heading that has printed the attributions `known` leaves something for this one to say.

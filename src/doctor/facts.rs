@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::checks::{CheckId, Symptom};
+use super::wording::{Audience, Wording};
 use super::{Mark, Problem, ProblemCause, ProblemStage};
 use crate::health::supply::Supply;
 use crate::types::Index;
@@ -54,31 +55,76 @@ pub(super) struct OtherTargets {
     pub own_start: Option<Index>,
 }
 
+impl StageFacts {
+    pub fn wording(&self, audience: Audience) -> Wording {
+        Wording { tense: if self.until.is_some() { Tense::Past } else { Tense::Present }, audience }
+    }
+}
+
 impl ProblemFacts {
-    fn stage_words(&self, stage: &StageFacts) -> String {
-        let tense = if stage.until.is_some() { Tense::Past } else { Tense::Present };
-        let scope = stage.symptom.scope().filter(|_| !self.is_collected).map(|scope| scope.words(tense));
-        stage.symptom.words(tense) + &scope.unwrap_or_default()
+    pub(super) const RECOVERING: &'static str = "runs again, but not yet steadily";
+
+    pub(super) fn described_stages(&self) -> impl Iterator<Item = &StageFacts> {
+        self.described.iter().filter_map(|position| self.stages.get(*position))
     }
 
-    /// The rest of the sentence that begins with the subject.
-    fn predicate(&self, is_open: bool) -> String {
-        let described = Vec::from_iter(self.described.iter().filter_map(|position| self.stages.get(*position)));
-        let symptoms = Vec::from_iter(described.iter().map(|stage| self.stage_words(stage))).join("; it ");
+    /// True if the problem is still open, although its symptoms have ended.
+    pub(super) fn is_recovering(&self, is_open: bool) -> bool {
+        is_open && self.described_stages().all(|stage| stage.until.is_some())
+    }
+
+    fn scope_words(&self, stage: &StageFacts, audience: Audience) -> String {
+        let scope = stage.symptom.scope().filter(|_| !self.is_collected);
+        scope.map(|scope| scope.words(stage.wording(audience))).unwrap_or_default()
+    }
+
+    fn stage_words(&self, stage: &StageFacts, audience: Audience) -> String {
+        stage.symptom.phrase(stage.wording(audience)).words() + &self.scope_words(stage, audience)
+    }
+
+    /// Adds the symptoms after the first to `text`. A person reads a reason that two of them have only once.
+    fn with_further_symptoms(&self, mut text: String, audience: Audience) -> String {
+        for stage in self.described_stages().skip(1) {
+            let mut phrase = stage.symptom.phrase(stage.wording(audience));
+            phrase.reason.take_if(|reason| audience.wants_brevity() && text.contains(reason.as_str()));
+            let separator = if text.is_empty() { "" } else { "; " };
+            text += &format!("{separator}it {}{}", phrase.words(), self.scope_words(stage, audience));
+        }
+        text
+    }
+
+    /// `is crash-looping: task main ended with exit code 3, 4 restarts; it has a failed deployment …`.
+    pub(super) fn symptoms(&self, audience: Audience) -> String {
+        let first = self.described_stages().next().map(|stage| self.stage_words(stage, audience));
+        self.with_further_symptoms(first.unwrap_or_default(), audience)
+    }
+
+    /// The symptoms without the state of the first, which a headline gives. It is empty if there is nothing else.
+    pub(super) fn details(&self, audience: Audience) -> String {
+        let first = self.described_stages().next().and_then(|stage| {
+            Some(stage.symptom.phrase(stage.wording(audience)).reason? + &self.scope_words(stage, audience))
+        });
+        self.with_further_symptoms(first.unwrap_or_default(), audience)
+    }
+
+    /// The remark that follows the name of a run if other runs had the symptom before it.
+    pub(super) fn own_start(&self) -> String {
+        let start = self.others.as_ref().and_then(|others| others.own_start);
+        start.map(|start| format!(" (since entry {start}, and other runs before it)")).unwrap_or_default()
+    }
+
+    /// `0 of 2 running`, or `at worst 0 of 2 running`.
+    pub(super) fn count(&self, is_open: bool) -> Option<String> {
+        Some(match self.supply.as_ref()? {
+            supply if is_open => supply.words(Tense::Present),
+            supply if supply.is_short() => format!("at worst {}", supply.words(Tense::Past)),
+            supply => supply.words(Tense::Past),
+        })
+    }
+
+    /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
+    pub(super) fn remarks(&self) -> String {
         let mut text = String::new();
-        if let Some(start) = self.others.as_ref().and_then(|others| others.own_start) {
-            text += &format!(" (since entry {start}, and other runs before it)");
-        }
-        text += &match is_open && described.iter().all(|stage| stage.until.is_some()) {
-            true => format!(" runs again, but not yet steadily: it {symptoms}"),
-            false => format!(" {symptoms}"),
-        };
-        match &self.supply {
-            Some(supply) if is_open => text += &format!("; {}", supply.words(Tense::Present)),
-            Some(supply) if supply.is_short() => text += &format!("; at worst {}", supply.words(Tense::Past)),
-            Some(supply) => text += &format!("; {}", supply.words(Tense::Past)),
-            None => {}
-        }
         if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
             text += &format!("; the same goes for {}", counted(count, if are_runs { "other run" } else { "other" }));
         }
@@ -86,6 +132,13 @@ impl ProblemFacts {
             text += "; garbage collection has removed the job";
         }
         text
+    }
+
+    /// The rest of the sentence that begins with the subject.
+    pub(super) fn predicate(&self, is_open: bool, audience: Audience) -> String {
+        let recovery = if self.is_recovering(is_open) { format!(" {}: it", Self::RECOVERING) } else { String::new() };
+        let count = self.count(is_open).map(|count| format!("; {count}")).unwrap_or_default();
+        format!("{}{recovery} {}{count}{}", self.own_start(), self.symptoms(audience), self.remarks())
     }
 }
 
@@ -100,20 +153,23 @@ impl Problem {
         self.links.facts.clone().or_else(|| ProblemFacts::of_sentence(self).map(Arc::new))
     }
 
-    /// Returns the two parts of `text`, if the problem has facts.
-    pub(crate) fn subject_and_predicate(&self) -> Option<(&str, String)> {
-        self.links.facts.as_ref().map(|facts| (&*facts.subject, facts.predicate(self.open)))
+    /// Returns `text` with its times in the reader's zone.
+    pub(crate) fn local_text(&self) -> String {
+        match &self.links.facts {
+            Some(facts) => facts.subject.clone() + &facts.predicate(self.open, Audience::Page),
+            None => self.text.clone(),
+        }
     }
 
     /// Makes the problem's sentences from its facts. A problem that an older release stored keeps its text.
     pub(crate) fn worded(mut self) -> Self {
         if let Some(facts) = &self.links.facts {
-            self.text = facts.subject.clone() + &facts.predicate(self.open);
+            self.text = facts.subject.clone() + &facts.predicate(self.open, Audience::Program);
             self.stages = Vec::from_iter(facts.stages.iter().map(|stage| ProblemStage {
                 check: stage.symptom.check().name().to_owned(),
                 since: stage.since,
                 until: stage.until,
-                text: format!("{} {}", facts.subject, facts.stage_words(stage)),
+                text: format!("{} {}", facts.subject, facts.stage_words(stage, Audience::Program)),
                 cause: stage.cause.clone(),
             }));
         }

@@ -12,6 +12,7 @@ use super::diagnosis::{CauseScope, Diagnosis};
 use super::links::SharedError;
 use super::name_list::NameList;
 use super::view::CheckedNode;
+use super::wording::Wording;
 use super::{Mark, ProblemObject, causes};
 use crate::acts::tasks::{TaskFailure, TaskWait};
 use crate::entry::body::details::{AllocDetails, GroupDetails, JobDetails};
@@ -22,7 +23,7 @@ use crate::health::stored::named;
 use crate::health::tasks::{FailureRun, TrackedTask};
 use crate::health::thresholds::{LONG_RETRY_DELAY, TIME_TO_START};
 use crate::rows::Row;
-use crate::words::{Tense, counted, times};
+use crate::words::{Tense, counted};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]
@@ -51,7 +52,7 @@ struct FailingShare {
 
 impl FailureScope {
     /// The words that follow the symptom, each part with its separator.
-    pub fn words(&self, tense: Tense) -> String {
+    pub fn words(&self, wording: Wording) -> String {
         let share = self.share.as_ref().map(|FailingShare { failing, wanted, group }| {
             let group = group.as_ref().map(|name| format!(" in group {name}")).unwrap_or_default();
             format!("in {failing} of {}{group}", counted(wanted, "allocation"))
@@ -61,8 +62,8 @@ impl FailureScope {
         if !text.is_empty() {
             text.insert_str(0, "; ");
         }
-        if let (Some(time), Tense::Present) = (self.next_attempt, tense) {
-            text += &format!("; the next attempt is at {}", times::in_utc(time));
+        if let (Some(time), Tense::Present) = (self.next_attempt, wording.tense) {
+            text += &format!("; the next attempt is at {}", wording.time(time));
         }
         text
     }

@@ -3,8 +3,8 @@
 //! [`Doctor`] subscribes to a replay. It keeps the record of each job's health, and notes in `tracker/` what else the
 //! state forgets. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
 //! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
-//! problems. A [`DoctorReport`] groups the problems into `incidents/`. `continuation.rs` lets a doctor go on where an
-//! earlier one stopped.
+//! problems. A [`DoctorReport`] groups the problems into `incidents/`, and `incident_view.rs` words them for people.
+//! `continuation.rs` lets a doctor go on where an earlier one stopped.
 
 mod attribution;
 mod cause;
@@ -16,9 +16,12 @@ mod continuation;
 mod diagnosis;
 mod episode;
 mod episodes;
+mod excerpt;
 mod facts;
 mod failures;
+mod headline;
 mod identity;
+mod incident_view;
 mod incidents;
 mod links;
 #[cfg(test)]
@@ -41,6 +44,7 @@ mod verdict;
 mod view;
 mod waits;
 mod watch;
+mod wording;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,7 +69,11 @@ pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
 pub(crate) use checks::wrong_count;
 pub(crate) use continuation::RecordedProblems;
 use episodes::Episodes;
+#[doc(hidden)]
+pub use headline::ViewHeadline;
 pub(crate) use identity::ProblemKey;
+#[doc(hidden)]
+pub use incident_view::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
 #[doc(hidden)]
 pub use incidents::IdPrefix;
 pub use incidents::Incident;

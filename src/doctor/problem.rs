@@ -7,7 +7,12 @@ use super::{ExternalSystem, Mark, ProblemCause};
 use crate::words::time_span;
 
 /// In nanoseconds.
-const SECOND: i64 = 1_000_000_000;
+pub(super) const SECOND: i64 = 1_000_000_000;
+
+/// `8 s`, `12 min`.
+pub(super) fn seconds_in_words(seconds: i64) -> String {
+    time_span(seconds.saturating_mul(SECOND))
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -194,13 +199,7 @@ impl Problem {
 
     /// `8 s`, `12 min`.
     pub fn duration(&self) -> Option<String> {
-        self.seconds.map(|seconds| time_span(seconds.saturating_mul(SECOND)))
-    }
-
-    /// Whether `text` describes it as something that has ended. One that a ledger closed can lack such a text.
-    #[doc(hidden)]
-    pub fn is_in_past_tense(&self) -> bool {
-        self.links.is_in_past_tense || self.check == Problem::WRONG_COUNT
+        self.seconds.map(seconds_in_words)
     }
 
     /// As a ledger keeps it: with its facts, and with what groups it.

@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use super::Mark;
 use super::checked_job::{CheckedAlloc, CheckedJob};
 use super::links::SharedError;
+use super::wording::Wording;
 use crate::acts::short;
 use crate::acts::tasks::TaskWait;
 use crate::health::needs::TaskStage;
 use crate::types::Index;
-use crate::words::{Tense, times};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -88,7 +88,8 @@ impl AllocWait {
         }
     }
 
-    pub fn words(&self, tense: Tense) -> String {
+    pub fn words(&self, wording: Wording) -> String {
+        let tense = wording.tense;
         let (has, waits) = (tense.has(), tense.pick("waits", "waited"));
         match self {
             AllocWait::Unreported { alloc } => format!("its client {has} not reported on allocation {alloc}"),
@@ -108,10 +109,12 @@ impl AllocWait {
             }
             AllocWait::Restart { task, due, is_routine } => {
                 let exit = if *is_routine { "exited with 0, and " } else { "" };
-                let time = due.map(|time| format!(" at {}", times::in_utc(time))).unwrap_or_default();
+                let time = due.map(|time| format!(" at {}", wording.time(time))).unwrap_or_default();
                 format!("task {task} {exit}{waits} for its restart{time}")
             }
-            AllocWait::Step { task, message } => format!("the last event of task {task} {} \"{message}\"", tense.is()),
+            AllocWait::Step { task, message } => {
+                format!("the last event of task {task} {} \"{}\"", tense.is(), wording.message(message))
+            }
         }
     }
 

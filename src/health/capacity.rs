@@ -69,6 +69,11 @@ impl LowestCapacity {
         LowestCapacity { nanos: self.nanos_by(at), since: None, ..self }
     }
 
+    /// True if the job is at this capacity now, and has not been above it since it fell this low.
+    pub fn is_unbroken(self) -> bool {
+        self.since.is_some() && self.nanos == 0
+    }
+
     /// How long the job had been at this capacity by then.
     pub fn nanos_by(self, end: Mark) -> i64 {
         self.nanos.saturating_add(self.since.and_then(|since| end.since(since)).unwrap_or_default().max(0))

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use super::Observation;
 use super::families::{Families, Series, unix_seconds};
-use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity};
+use crate::doctor::{Capacity, DoctorReport, Incident, Problem, ProblemSeverity, ViewClock};
 use crate::types::JobKey;
 use crate::words::first_of;
 
@@ -63,16 +63,21 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
         let proven = incident.cause.filter(|cause| cause.is_proven());
         let suspect = incident.cause.filter(|cause| !cause.is_proven());
-        let attributions = incident.attributions().into_iter();
-        let sentences = attributions.map(|one| one.words(None).sentence);
-        let repairs = incident.repairs();
+        let mut view = incident.view(ViewClock { now: report.at, today: None });
+        // A label that grows with time would begin a new series at every scrape.
+        view.headline.lasted = None;
+        // Without an explanation, the rules would take the series for one of 0.3.0.
+        let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
+        let explanation = Vec::from_iter(attributions.iter().map(|one| one.words(None).sentence)).join(". ");
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))
+            .text("headline", &view.headline.to_string())
+            .text("reason", view.reason.as_deref().unwrap_or_default())
             .text("cause", proven.map_or("", |cause| &cause.text))
             .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
             .text("suspect", suspect.map_or("", |cause| &cause.text))
-            .text("explanation", &Vec::from_iter(sentences).join(". "))
-            .text("repair", if let [only] = repairs[..] { only } else { "" })
+            .text("explanation", &explanation)
+            .text("repair", if let [only] = view.repairs[..] { only } else { "" })
             .text("objects", &first_of(&names, NAMES))
             .text("next", incident.next_command().unwrap_or_default())
     });

@@ -11,6 +11,7 @@ use crate::acts::{Act, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
 use crate::types::{Index, JobKey};
 use crate::words::Event;
+use crate::words::times::{self, TimeStyle};
 
 #[derive(Debug)]
 pub struct PostMortem {
@@ -147,6 +148,22 @@ impl PostMortem {
         let problems = self.doctor.problems.iter().filter(|problem| problem.check != Problem::WRONG_COUNT);
         let marks = problems.flat_map(|problem| [problem.cause.as_ref().map(|cause| cause.at()), Some(problem.since)]);
         marks.flatten().filter(|mark| !mark.or_earlier).map(|mark| mark.index)
+    }
+
+    /// The words that follow "This report": `covers 2026-11-30 15:30:00 to 15:40:00 UTC, entries 1 to 90`.
+    pub(super) fn extent(&self) -> String {
+        let end = self.doctor.at;
+        match (self.start.filter(|start| start.index < end.index), end.time) {
+            (Some(Mark { index, time: Some(from), .. }), Some(to)) => {
+                format!("covers {}, entries {index} to {}", times::span(from, to), end.index)
+            }
+            (Some(start), Some(to)) => {
+                format!("covers entries {} to {}, up to {}", start.index, end.index, TimeStyle::Full.of(to))
+            }
+            (Some(start), None) => format!("covers entries {} to {}", start.index, end.index),
+            (None, Some(time)) => format!("shows the cluster at {}, entry {}", TimeStyle::Full.of(time), end.index),
+            (None, None) => format!("shows the cluster at entry {}", end.index),
+        }
     }
 
     pub(super) fn open(&self) -> impl Iterator<Item = &Problem> {

@@ -1,80 +1,89 @@
-//! Incidents and their problems in words, on as few lines as they allow.
+//! Lays out the views of incidents for a terminal or a pipe.
 
-use jiff::Timestamp;
 use raftscope::doctor::{
-    CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity,
+    CauseAttribution, DoctorReport, Incident, IncidentView, Mark, Problem, ProblemObject, ProblemSeverity, ProblemView,
+    ViewClock, ViewPeriod,
 };
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::times::{self, TimeStyle};
 use raftscope::words::{self, counted};
 
+use super::screen::{IncidentDetail, share_lines};
 use crate::cli::terminal;
 
 /// Longer lines are hard to read.
-const LONGEST: usize = 110;
+const LONGEST: usize = 120;
 /// Without `--all`, an incident lists up to `PER_INCIDENT` problems. If it has more, it lists up to `NAMES` names
 /// instead.
 const PER_INCIDENT: usize = 4;
 const NAMES: usize = 3;
-/// If the terminal is too short for any layout, `IN_FULL` incidents keep their causes. Up to `HEADLINES` more get a
-/// headline.
-const IN_FULL: usize = 3;
+/// A list of headlines counts the incidents beyond this number.
 const HEADLINES: usize = 12;
-
-/// How much is said of an incident.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Detail {
-    /// No suggested command, no further problems, and no empty line.
-    Short,
-    Usual,
-    /// Every problem.
-    All,
-}
 
 pub struct ProblemText<'t> {
     report: &'t DoctorReport,
     style: &'t Style,
-    /// Other times need no date and zone if they have those of this one.
-    reference: Option<Timestamp>,
+    clock: ViewClock,
     pub text: String,
 }
 
 impl<'t> ProblemText<'t> {
     pub fn new(report: &'t DoctorReport, style: &'t Style) -> Self {
-        ProblemText { report, style, reference: report.at.time, text: String::new() }
+        ProblemText { report, style, clock: report.clock(), text: String::new() }
     }
 
     /// For output that has no totals, which would give the date and the zone.
     pub fn with_full_times(self) -> Self {
-        ProblemText { reference: None, ..self }
+        ProblemText { clock: ViewClock { today: None, ..self.clock }, ..self }
+    }
+
+    fn views(&self, open: bool) -> Vec<IncidentView<'t>> {
+        self.report.incidents(open).iter().map(|incident| incident.view(self.clock)).collect()
     }
 
     pub fn open(&mut self, all: bool) {
         const TOTALS_AND_PROMPT: usize = 3;
-        let incidents = self.report.incidents(true);
-        let height = terminal::height().filter(|_| !all && self.style.width.is_some());
-        let start = self.text.len();
-        let fits = |text: &str| height.is_none_or(|height| text.lines().count() + TOTALS_AND_PROMPT <= height);
-        incidents.iter().for_each(|incident| self.incident(incident, if all { Detail::All } else { Detail::Usual }));
-        let most = incidents.len().min(height.unwrap_or(0));
-        for in_full in (1..=most).rev().chain([IN_FULL.min(incidents.len())]) {
-            if fits(&self.text) {
-                break;
-            }
-            self.text.truncate(start);
-            let (first, rest) = incidents.split_at(in_full);
-            first.iter().for_each(|incident| self.incident(incident, Detail::Short));
-            if !rest.is_empty() {
-                self.heading("Also open (--all has the causes):");
-            }
-            self.headlines(rest, "--all");
+        let (views, start) = (self.views(true), self.text.len());
+        for view in &views {
+            self.incident(view, if all { IncidentDetail::All } else { IncidentDetail::Usual });
         }
+        let height = terminal::height().filter(|_| !all && self.style.width.is_some());
+        let room = height.map(|height| height.saturating_sub(TOTALS_AND_PROMPT));
+        if let Some(room) = room.filter(|room| self.text.lines().count() > *room) {
+            self.text.truncate(start);
+            self.shortened(&views, room);
+        }
+    }
+
+    /// Prints as much of the incidents as `room` lines hold, and says that there is more.
+    fn shortened(&mut self, views: &[IncidentView<'_>], room: usize) {
+        let height = |position: usize, detail| {
+            let mut trial = ProblemText { text: String::new(), ..*self };
+            if let Some(view) = views.get(position) {
+                trial.incident(view, detail);
+            }
+            trial.text.lines().count()
+        };
+        let are_errors = Vec::from_iter(views.iter().map(|view| view.severity == ProblemSeverity::Error));
+        let details = share_lines(room.saturating_sub(1), &are_errors, height);
+        for (view, detail) in views.iter().zip(&details) {
+            self.incident(view, *detail);
+        }
+        let omitted = are_errors.iter().zip(&details).filter(|(_, detail)| **detail == IncidentDetail::Omitted);
+        let omitted = Vec::from_iter(omitted.map(|(is_error, _)| *is_error));
+        let kind = if omitted.contains(&true) { "" } else { " with only warnings" };
+        self.heading(&match omitted.len() {
+            0 => "Details are left out; see --all.".to_owned(),
+            count => format!("Left out: details, and {}{kind}; see --all.", counted(count, "incident")),
+        });
     }
 
     /// The open problems of a report that has only those that have changed.
     pub fn news(&mut self) {
-        self.report.incidents(true).iter().for_each(|incident| self.incident(incident, Detail::Usual));
+        for view in self.views(true) {
+            self.incident(&view, IncidentDetail::Usual);
+        }
     }
 
     fn heading(&mut self, words: &str) {
@@ -82,12 +91,10 @@ impl<'t> ProblemText<'t> {
         self.text.push('\n');
     }
 
-    /// One line for each incident; `more` is what to type for the rest.
+    /// The headline and the reason of each incident; `more` is what to type for the rest.
     pub fn headlines(&mut self, incidents: &[Incident<'_>], more: &str) {
         for incident in incidents.iter().take(HEADLINES) {
-            let Some(first) = incident.problems.first() else { continue };
-            let text = if incident.is_whole { incident.text } else { &first.text };
-            self.signed(0, worst(incident).unwrap_or(first), text);
+            self.incident(&incident.view(self.clock), IncidentDetail::Reason);
         }
         let rest: Vec<&Problem> = incidents.iter().skip(HEADLINES).flat_map(|i| i.problems.iter().copied()).collect();
         if !rest.is_empty() {
@@ -99,82 +106,88 @@ impl<'t> ProblemText<'t> {
     }
 
     pub fn resolved(&mut self) {
-        let incidents = self.report.incidents(false);
-        if !incidents.is_empty() {
+        let views = self.views(false);
+        if !views.is_empty() {
             self.heading("Ended:");
         }
-        incidents.iter().for_each(|incident| self.incident(incident, Detail::All));
-    }
-
-    fn incident(&mut self, incident: &Incident<'_>, detail: Detail) {
-        let (Some(worst), Some((first, others))) = (worst(incident), incident.problems.split_first()) else { return };
-        let is_one_object =
-            others.iter().all(|other| (&other.namespace, &other.object) == (&first.namespace, &first.object));
-        if is_one_object || (!incident.is_whole && others.len() < PER_INCIDENT) {
-            let is_all_of_it = incident.is_whole && incident.objects == 1 && first.open;
-            self.signed(0, worst, &if is_all_of_it { incident.text.to_owned() } else { headline(first) });
-            self.line(2, &self.span(first));
-            let attributions = first.attributions();
-            attributions.iter().for_each(|attribution| self.attribution(2, attribution));
-            for other in others.iter().filter(|_| detail != Detail::Short) {
-                self.member(other, &attributions);
-            }
-            if incident.objects > 1 && !incident.is_whole && first.open {
-                self.line(2, &format!("Part of an incident: {}.", incident.text));
-            }
-        } else {
-            self.shared(incident, worst, detail);
-        }
-        if detail != Detail::Short {
-            self.commands(incident, detail);
+        for view in &views {
+            self.incident(view, IncidentDetail::All);
         }
     }
 
-    /// An incident of several objects.
-    fn shared(&mut self, incident: &Incident<'_>, worst: &Problem, detail: Detail) {
-        let is_listed = detail == Detail::All || (detail == Detail::Usual && incident.problems.len() <= PER_INCIDENT);
-        let lead = if incident.open && !worst.open { "Earlier problems of an open incident: " } else { "" };
-        self.signed(0, worst, &format!("{lead}{}", incident.text));
-        let names = if is_listed { String::new() } else { format!(": {}", words::first_of(incident.names, NAMES)) };
-        let since = incident.cause.filter(|_| incident.names_cause).map_or(incident.since, ProblemCause::at);
-        self.line(2, &format!("{} {}{names}", if incident.names_cause { "at" } else { "since" }, self.mark(since)));
-        let attributions = incident.attributions();
-        for attribution in attributions.iter().filter(|one| !incident.names_cause && !one.is_unknown()) {
+    fn incident(&mut self, view: &IncidentView<'_>, detail: IncidentDetail) {
+        if detail >= IncidentDetail::Headline {
+            self.signed(0, view.is_open.then_some(view.severity), &view.headline.to_string());
+        }
+        if detail >= IncidentDetail::Reason {
+            self.reason(2, view.reason.as_deref());
+        }
+        let is_few = view.names.is_empty() || view.members().len() + usize::from(view.lead.is_some()) <= PER_INCIDENT;
+        let lists_members = detail == IncidentDetail::All || (detail == IncidentDetail::Usual && is_few);
+        if detail >= IncidentDetail::Causes {
+            self.times_and_causes(view, if lists_members { &[] } else { view.names });
+        }
+        if lists_members {
+            for member in view.members() {
+                self.member(&member);
+            }
+        }
+        if detail >= IncidentDetail::Usual {
+            if let Some(whole) = &view.part_of {
+                self.line(2, &format!("Part of an incident: {whole}."));
+            }
+            self.commands(view, detail);
+        }
+    }
+
+    fn reason(&mut self, indent: usize, reason: Option<&str>) {
+        if let Some(reason) = reason {
+            self.line(indent, reason);
+        }
+    }
+
+    fn times_and_causes(&mut self, view: &IncidentView<'_>, names: &[String]) {
+        let mut times = self.period(view.period);
+        if let Some(start) = view.earlier_start {
+            times += &format!("; the incident began at {}", self.mark(start));
+        }
+        if let Some(cause) = view.cause_in_headline.filter(|cause| cause.index != view.period.since.index) {
+            times += &format!(" (the cause was at {})", self.mark(cause));
+        }
+        if !names.is_empty() {
+            times += &format!(": {}", words::first_of(names, NAMES));
+        }
+        self.line(2, &times);
+        for attribution in view.attributions.iter().filter(|_| view.cause_in_headline.is_none()) {
             self.attribution(2, attribution);
         }
-        // The heading can be the sentence of the first problem.
-        let members = incident
-            .problems
-            .iter()
-            .filter(|problem| is_listed && (!problem.open || incident.quoted != Some(&problem.id)));
-        members.for_each(|problem| self.member(problem, &attributions));
     }
 
-    /// Prints a problem under a heading that has already printed the attributions `known`.
-    fn member(&mut self, problem: &Problem, known: &[CauseAttribution<'_>]) {
-        self.signed(2, problem, &format!("{} ({})", headline(problem), self.span(problem)));
-        for attribution in problem.attributions().iter().filter(|own| own.adds_to(known)) {
+    fn member(&mut self, member: &ProblemView<'_>) {
+        let (problem, period) = (member.problem, self.period(member.period));
+        self.signed(2, problem.open.then_some(problem.severity), &format!("{} ({period})", member.headline));
+        self.reason(4, member.reason.as_deref());
+        for attribution in &member.attributions {
             self.attribution(4, attribution);
         }
     }
 
     fn attribution(&mut self, indent: usize, attribution: &CauseAttribution<'_>) {
-        let words = attribution.words(self.reference);
+        let words = attribution.words(self.clock.today);
         let at = words.at.map(|at| format!(" ({})", self.mark(at))).unwrap_or_default();
         self.line(indent, &format!("{}{at}.", words.sentence));
     }
 
     /// Prints the suggested command of an incident, and the repairs of its problems.
-    fn commands(&mut self, incident: &Incident<'_>, detail: Detail) {
-        let repairs = incident.repairs();
-        if let Some(next) = incident.next_command().filter(|next| !repairs.contains(next)) {
+    fn commands(&mut self, view: &IncidentView<'_>, detail: IncidentDetail) {
+        if let Some(next) = view.next {
             self.command("Next", next, Tone::Dim);
         }
-        let shown = if detail == Detail::All { repairs.len() } else { PER_INCIDENT };
-        for repair in repairs.iter().take(shown) {
+        let shown = if detail == IncidentDetail::All { view.repairs.len() } else { PER_INCIDENT };
+        for repair in view.repairs.iter().take(shown) {
             self.command("Repair", repair, Tone::Plain);
         }
-        if let more @ 1.. = repairs.len().saturating_sub(shown) {
+        if let more @ 1.. = view.repairs.len().saturating_sub(shown) {
             self.line(2, &format!("and {}; see --all", counted(more, "more repair")));
         }
         self.text.push('\n');
@@ -188,21 +201,14 @@ impl<'t> ProblemText<'t> {
 
     /// `2 incidents with 3 errors and 1 warning`; `None` if no problem is open.
     pub fn open_count(&self) -> Option<String> {
-        let open = self.report.problems.iter().filter(|problem| problem.open).count();
-        let problems = match self.report.problems.iter().filter(|problem| problem.is_open_error()).count() {
-            _ if open == 0 => return None,
-            0 => counted(open, "warning"),
-            errors if errors == open => counted(open, "error"),
-            errors => format!("{} and {}", counted(errors, "error"), counted(open - errors, "warning")),
-        };
-        let incidents = self.report.incidents(true).len();
-        Some(if incidents < open { format!("{} with {problems}", counted(incidents, "incident")) } else { problems })
+        let totals = self.report.totals();
+        let (problems, incidents) = (totals.open_words()?, counted(totals.incidents, "incident"));
+        Some(if totals.incidents < totals.open() { format!("{incidents} with {problems}") } else { problems })
     }
 
     /// `unlisted` open problems do not match the filter or exceed the limit.
     pub fn totals(&mut self, unlisted: usize, all: bool) {
-        let DoctorReport { problems, complete, at, .. } = self.report;
-        let open = problems.iter().filter(|problem| problem.open).count();
+        let DoctorReport { complete, at, .. } = self.report;
         let mut words = match self.open_count() {
             Some(count) => count,
             None if !complete => "Nothing was found".to_owned(),
@@ -214,8 +220,8 @@ impl<'t> ProblemText<'t> {
         if unlisted > 0 {
             words += &format!(" Not listed: {}.", counted(unlisted, "open problem"));
         }
-        if problems.len() > open && !all {
-            words += &format!(" {} ended; see --all.", counted(problems.len() - open, "earlier problem"));
+        if let Some(ended) = self.report.totals().ended_words().filter(|_| !all) {
+            words += &format!(" {ended}; see --all.");
         }
         if !complete {
             words += " Part of the evidence is missing or unreadable, so a problem could hide there.";
@@ -224,27 +230,26 @@ impl<'t> ProblemText<'t> {
     }
 
     /// `for 2 min, since 00:41:07, entry 232`.
-    fn span(&self, problem: &Problem) -> String {
-        let at_least = if problem.since.or_earlier { "at least " } else { "" };
-        let lasted = problem.duration().filter(|_| !problem.since.or_earlier || problem.seconds > Some(0));
-        let lasted = lasted.map(|lasted| format!("for {at_least}{lasted}, ")).unwrap_or_default();
-        match problem.until {
-            Some(until) => format!("{lasted}from {}, until {}", self.mark(problem.since), self.mark(until)),
-            None => format!("{lasted}since {}", self.mark(problem.since)),
+    fn period(&self, period: ViewPeriod) -> String {
+        let lasted = period.length().map(|length| format!("for {length}, ")).unwrap_or_default();
+        match period.until {
+            Some(until) => format!("{lasted}from {}, until {}", self.mark(period.since), self.mark(until)),
+            None => format!("{lasted}since {}", self.mark(period.since)),
         }
     }
 
     /// The date appears only if it is not that of the last entry.
     fn mark(&self, Mark { index, time, or_earlier }: Mark) -> String {
-        let time = time.map(|time| format!("{}, ", times::beside(time, self.reference))).unwrap_or_default();
+        let time = time.map(|time| format!("{}, ", times::beside(time, self.clock.today))).unwrap_or_default();
         format!("{time}entry {index}{}", if or_earlier { " or earlier" } else { "" })
     }
 
-    fn signed(&mut self, indent: usize, problem: &Problem, words: &str) {
-        let (sign, tone) = match problem.severity {
-            _ if !problem.open => ("-", Tone::Dim),
-            ProblemSeverity::Error => ("✗", Tone::Bad),
-            ProblemSeverity::Warning => ("!", Tone::Doubtful),
+    /// `severity` is `None` for something that has ended.
+    fn signed(&mut self, indent: usize, severity: Option<ProblemSeverity>, words: &str) {
+        let (sign, tone) = match severity {
+            None => ("-", Tone::Dim),
+            Some(ProblemSeverity::Error) => ("✗", Tone::Bad),
+            Some(ProblemSeverity::Warning) => ("!", Tone::Doubtful),
         };
         let at = self.text.len() + indent;
         self.line(indent + 2, words);
@@ -260,19 +265,6 @@ impl<'t> ProblemText<'t> {
             self.text += &format!("{:indent$}{line}\n", "");
         }
     }
-}
-
-/// The mark keeps an ended problem that is worded in the present tense from reading as open.
-fn headline(problem: &Problem) -> String {
-    if problem.open || problem.is_in_past_tense() {
-        problem.text.clone()
-    } else {
-        format!("[resolved] {}", problem.text)
-    }
-}
-
-fn worst<'p>(incident: &Incident<'p>) -> Option<&'p Problem> {
-    incident.problems.iter().copied().min_by_key(|problem| problem.severity)
 }
 
 /// `2 problems of prod/cache`, `397 problems of 199 jobs`.

@@ -34,7 +34,15 @@ impl Check for AwaitingPromotion {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let healthy = counted(self.canaries, "healthy canary allocation");
-        format!("{} for promotion: version {} {} {healthy}", tense.pick("waits", "waited"), self.version, tense.has())
+        format!("{} for promotion", tense.pick("waits", "waited"))
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(format!(
+            "version {} {} {}",
+            self.version,
+            tense.has(),
+            counted(self.canaries, "healthy canary allocation")
+        ))
     }
 }

@@ -29,7 +29,11 @@ impl Check for CannotStart {
     }
 
     fn words(&self, tense: Tense) -> String {
-        format!("{}: {}", tense.pick("fails", "failed"), self.failure)
+        tense.pick("fails", "failed").to_owned()
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(wording.failure(&self.failure))
     }
 
     fn scope(&self) -> Option<&FailureScope> {

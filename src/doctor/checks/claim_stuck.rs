@@ -25,6 +25,7 @@ impl Check for ClaimStuck {
             SeverityRule::Error,
         )
     };
+    const BEFORE_REASON: &'static str = "; ";
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         row.volume()?;
@@ -54,12 +55,15 @@ impl Check for ClaimStuck {
     }
 
     fn words(&self, tense: Tense) -> String {
+        format!("{} a stuck claim, held by {}", tense.has(), self.holder)
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
         let attempts = match self.releases {
             0 => String::new(),
             1 => "; 1 entry tried to release it".to_owned(),
             releases => format!("; {releases} entries tried to release it"),
         };
-        let (holder, status) = (&self.holder, self.status.as_deref().unwrap_or("gone"));
-        format!("{} a stuck claim, held by {holder}; the allocation {} {status}{attempts}", tense.has(), tense.is())
+        Some(format!("the allocation {} {}{attempts}", tense.is(), self.status.as_deref().unwrap_or("gone")))
     }
 }

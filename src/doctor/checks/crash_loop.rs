@@ -36,11 +36,15 @@ impl Check for CrashLoop {
     }
 
     fn words(&self, tense: Tense) -> String {
+        format!("{} crash-looping", tense.is())
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
         let often = match self.restarts {
             restarts if restarts.saturating_add(1) >= self.failures as u64 => counted(restarts, "restart"),
             _ => format!("{} failures in a row", self.failures),
         };
-        format!("{} crash-looping: {}, {often}", tense.is(), self.failure)
+        Some(format!("{}, {often}", wording.failure(&self.failure)))
     }
 
     fn scope(&self) -> Option<&FailureScope> {

@@ -51,12 +51,20 @@ impl Check for DeploymentFailed {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let anyway = if self.works_anyway {
-            tense.pick("; all its tasks run in that version", "; all its tasks ran in that version")
-        } else {
-            ""
-        };
-        format!("{} a failed deployment {}{anyway}", tense.has(), self.deployment)
+        let remark = self.remark(tense).filter(|_| !self.deployment.has_reason());
+        format!("{} a failed deployment {}{}", tense.has(), self.deployment, remark.unwrap_or_default())
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(self.deployment.reason(wording)? + self.remark(wording.tense).unwrap_or_default())
+    }
+}
+
+impl DeploymentFailed {
+    /// The clause that ends the sentence if the job works all the same.
+    fn remark(&self, tense: Tense) -> Option<&'static str> {
+        let words = tense.pick("; all its tasks run in that version", "; all its tasks ran in that version");
+        self.works_anyway.then_some(words)
     }
 }
 
@@ -84,19 +92,25 @@ impl FailedDeployment {
         });
         FailedDeployment { version: failed.job_version, reason, failure, unhealthy }
     }
+
+    fn has_reason(&self) -> bool {
+        self.failure.is_some() || self.unhealthy.is_some()
+    }
+
+    /// `task app ended with exit code 1`.
+    pub(super) fn reason(&self, wording: Wording) -> Option<String> {
+        if let Some(failure) = &self.failure {
+            return Some(wording.failure(failure));
+        }
+        let UnhealthyAlloc { alloc, message } = self.unhealthy.as_ref()?;
+        Some(format!("its client called allocation {alloc} unhealthy (\"{}\")", wording.message(message)))
+    }
 }
 
-/// `of version 3 (progress deadline): task app ended with exit code 1`.
+/// `of version 3 (progress deadline)`.
 impl fmt::Display for FailedDeployment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "of version {} ({})", self.version, self.reason)?;
-        match (&self.failure, &self.unhealthy) {
-            (Some(failure), _) => write!(f, ": {failure}"),
-            (_, Some(UnhealthyAlloc { alloc, message })) => {
-                write!(f, ": its client called allocation {alloc} unhealthy (\"{message}\")")
-            }
-            _ => Ok(()),
-        }
+        write!(f, "of version {} ({})", self.version, self.reason)
     }
 }
 

@@ -49,4 +49,8 @@ impl Check for DeploymentReverted {
     fn words(&self, _: Tense) -> String {
         format!("was reverted to version {} after the failed deployment {}", self.stable, self.deployment)
     }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        self.deployment.reason(wording)
+    }
 }

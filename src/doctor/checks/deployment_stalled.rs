@@ -67,8 +67,7 @@ impl Check for DeploymentStalled {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let DeploymentStalled { version, reason, healthy, wanted, .. } = self;
-        let state = match reason {
+        let state = match self.reason {
             _ if self.is_retry => format!(
                 "not recovered from a deployment that never became healthy, and {}",
                 tense.pick("deploys", "deployed")
@@ -76,17 +75,18 @@ impl Check for DeploymentStalled {
             StallReason::JustStarted { .. } => "a delayed deployment of".to_owned(),
             _ => "a stalled deployment of".to_owned(),
         };
+        format!("{} {state} version {}", tense.has(), self.version)
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
         let older = match self.outdated {
             0 => String::new(),
             number => {
-                format!("; an older version still {} in {}", tense.pick("runs", "ran"), counted(number, "allocation"))
+                let runs = wording.tense.pick("runs", "ran");
+                format!("; an older version still {runs} in {}", counted(number, "allocation"))
             }
         };
-        format!(
-            "{} {state} version {version}: {}; {healthy} of {wanted} healthy{older}",
-            tense.has(),
-            reason.words(tense)
-        )
+        Some(format!("{}; {} of {} healthy{older}", self.reason.words(wording), self.healthy, self.wanted))
     }
 }
 
@@ -172,9 +172,10 @@ impl<'e> Stall<'e> {
 }
 
 impl StallReason {
-    fn words(&self, tense: Tense) -> String {
+    fn words(&self, wording: Wording) -> String {
+        let tense = wording.tense;
         match self {
-            StallReason::Starting(wait) => wait.words(tense),
+            StallReason::Starting(wait) => wait.words(wording),
             StallReason::JustStarted { alloc } => format!("allocation {alloc} {} only just started", tense.has()),
             StallReason::NotHealthy { alloc, is_manual } => {
                 let verdict = if *is_manual { "been marked as healthy" } else { "passed its health checks" };

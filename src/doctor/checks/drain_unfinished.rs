@@ -45,13 +45,15 @@ impl Check for DrainUnfinished {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let deadline =
-            self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", times::in_utc(time)));
-        let left = match self.holders.is_empty() {
-            true => String::new(),
-            false => format!(": it still {} {}", tense.pick("runs", "ran"), self.holders),
-        };
-        format!("{} ({deadline}){left}", tense.pick("has not finished draining", "was draining"))
+        tense.pick("has not finished draining", "was draining").to_owned()
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        (!self.holders.is_empty()).then(|| format!("it still {} {}", tense.pick("runs", "ran"), self.holders))
+    }
+
+    fn aside(&self, wording: Wording) -> Option<String> {
+        Some(self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", wording.time(time))))
     }
 }
 

@@ -72,7 +72,11 @@ impl Check for DriverUnhealthy {
 
     fn words(&self, tense: Tense) -> String {
         let what = if self.has_none { "no working driver" } else { "a driver that does not work" };
-        format!("{} {what}: {}", tense.has(), self.drivers)
+        format!("{} {what}", tense.has())
+    }
+
+    fn reason(&self, _: Wording) -> Option<String> {
+        Some(self.drivers.to_string())
     }
 }
 

@@ -42,11 +42,12 @@ impl Check for EvalsFailing {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let reason = match &self.reason {
-            Some(reason) if reason.starts_with("maximum attempts") => format!(": {reason}, as after rejected plans"),
-            Some(reason) => format!(": {reason}"),
-            None => String::new(),
-        };
-        format!("{} {}{reason}", tense.has(), counted(self.count, "failed evaluation"))
+        format!("{} {}", tense.has(), counted(self.count, "failed evaluation"))
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let reason = self.reason.as_ref()?;
+        let hint = if reason.starts_with("maximum attempts") { ", as after rejected plans" } else { "" };
+        Some(format!("{}{hint}", wording.message(reason)))
     }
 }

@@ -71,15 +71,18 @@ impl Check for FrequentRestarts {
     }
 
     fn words(&self, tense: Tense) -> String {
+        format!("{} restarting", tense.pick("keeps", "kept"))
+    }
+
+    fn reason(&self, _: Wording) -> Option<String> {
         let FrequentRestarts { tasks, count, .. } = self;
         let noun = if tasks.len() == 1 { "task" } else { "tasks" };
         let at_least = if self.is_partial { "at least " } else { "" };
         let when = if self.has_one_reason && self.last.reason != RestartReason::Crash { "each" } else { "the last" };
-        format!(
-            "{} restarting: {noun} {tasks} restarted {at_least}{count} times in {}, {when} time because {}",
-            tense.pick("keeps", "kept"),
+        Some(format!(
+            "{noun} {tasks} restarted {at_least}{count} times in {}, {when} time because {}",
             time_span(self.nanos),
             self.last.words()
-        )
+        ))
     }
 }

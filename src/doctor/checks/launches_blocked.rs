@@ -69,9 +69,12 @@ impl Check for LaunchesBlocked {
         })
     }
 
-    fn words(&self, tense: Tense) -> String {
-        let launches = launches_missed::launches(self.count);
-        format!("skipped {launches}: it prohibits overlap, and {} {} still {}", self.run, tense.is(), self.status)
+    fn words(&self, _: Tense) -> String {
+        format!("skipped {}", launches_missed::launches(self.count))
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(format!("it prohibits overlap, and {} {} still {}", self.run, tense.is(), self.status))
     }
 }
 

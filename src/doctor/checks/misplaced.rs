@@ -53,11 +53,10 @@ impl Check for Misplaced {
 
     fn words(&self, tense: Tense) -> String {
         let (allocs, place) = (counted(self.count, "allocation"), if self.count == 1 { "a node" } else { "nodes" });
-        format!(
-            "{} {allocs} on {place} that it {}: {}",
-            tense.has(),
-            tense.pick("excludes", "excluded"),
-            self.unfit.words(tense)
-        )
+        format!("{} {allocs} on {place} that it {}", tense.has(), tense.pick("excludes", "excluded"))
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(self.unfit.words(tense))
     }
 }

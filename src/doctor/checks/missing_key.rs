@@ -34,11 +34,10 @@ impl Check for MissingKey {
     }
 
     fn words(&self, tense: Tense) -> String {
-        format!(
-            "{} be decrypted: the root key {} {} not in the keyring",
-            tense.pick("cannot", "could not"),
-            self.key,
-            tense.is()
-        )
+        format!("{} be decrypted", tense.pick("cannot", "could not"))
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(format!("the root key {} {} not in the keyring", self.key, tense.is()))
     }
 }

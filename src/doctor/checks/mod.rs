@@ -60,13 +60,14 @@ use super::name_list::NameList;
 use super::older::OlderSymptom;
 use super::tracker::tokens::TrackedToken;
 use super::view::{CheckedNode, CheckedObject, ClusterView};
+use super::wording::{SymptomPhrase, Wording};
 use super::{Mark, ProblemObject, causes};
 use crate::acts::short;
 use crate::fsm::table::{RowKey, TableRow};
 use crate::health::runs::FailedTaskFacts;
 use crate::health::thresholds::*;
 use crate::types::JobKey;
-use crate::words::{Tense, counted, time_span, times};
+use crate::words::{Tense, counted, time_span};
 pub(super) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
@@ -77,8 +78,21 @@ pub(super) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRul
 trait Check {
     const INFO: CheckInfo;
 
-    /// Returns the words that follow the name of the object, such as `is crash-looping: …`.
+    /// What stands between the words and the reason when they form one sentence.
+    const BEFORE_REASON: &'static str = ": ";
+
+    /// Returns the words that follow the name of the object in a headline, such as `is crash-looping`.
     fn words(&self, tense: Tense) -> String;
+
+    /// Returns a remark that follows those words in parentheses.
+    fn aside(&self, _wording: Wording) -> Option<String> {
+        None
+    }
+
+    /// Returns what explains the symptom, such as `task main ended with exit code 3`.
+    fn reason(&self, _wording: Wording) -> Option<String> {
+        None
+    }
 
     /// Returns which allocations have the symptom, and when they are tried again, if the symptom is a failure.
     fn scope(&self) -> Option<&FailureScope> {
@@ -128,6 +142,12 @@ fn run<'e, C: Check>(object: CheckedObject<'e>, cluster: &'e ClusterView<'e>) ->
     }
 }
 
+fn phrase<C: Check>(facts: &C, wording: Wording) -> SymptomPhrase {
+    let aside = facts.aside(wording).map(|aside| format!(" ({aside})")).unwrap_or_default();
+    let state = facts.words(wording.tense) + &aside;
+    SymptomPhrase { state, separator: C::BEFORE_REASON, reason: facts.reason(wording) }
+}
+
 /// Declares [`CheckId`] and [`Symptom`], each with one variant for each check.
 macro_rules! checks {
     ($($module:ident::$check:ident,)*) => {
@@ -175,10 +195,10 @@ macro_rules! checks {
                 }
             }
 
-            pub fn words(&self, tense: Tense) -> String {
+            pub fn phrase(&self, wording: Wording) -> SymptomPhrase {
                 match self {
-                    $(Symptom::$check(facts) => facts.words(tense),)*
-                    Symptom::Older(older) => older.words.clone(),
+                    $(Symptom::$check(facts) => phrase(facts, wording),)*
+                    Symptom::Older(older) => SymptomPhrase { state: older.words.clone(), separator: "", reason: None },
                 }
             }
 

@@ -49,11 +49,11 @@ impl Check for NodeIdShared {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let NodeIdShared { identities, changes } = self;
-        format!(
-            "{} the ID of several clients: its identity ({identities}) changed at least {changes} times",
-            tense.is()
-        )
+        format!("{} the ID of several clients", tense.is())
+    }
+
+    fn reason(&self, _: Wording) -> Option<String> {
+        Some(format!("its identity ({}) changed at least {} times", self.identities, self.changes))
     }
 }
 

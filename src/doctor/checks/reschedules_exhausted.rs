@@ -36,13 +36,14 @@ impl Check for ReschedulesExhausted {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let failure = self.failure.as_ref().map(|failure| format!(": {failure}")).unwrap_or_default();
         match self.attempts {
-            0 => format!("failed, and its policy {} no rescheduling{failure}", tense.pick("allows", "allowed")),
-            attempts => {
-                format!("failed, and {} exhausted its {}{failure}", tense.has(), counted(attempts, "reschedule"))
-            }
+            0 => format!("failed, and its policy {} no rescheduling", tense.pick("allows", "allowed")),
+            attempts => format!("failed, and {} exhausted its {}", tense.has(), counted(attempts, "reschedule")),
         }
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        self.failure.as_ref().map(|failure| wording.failure(failure))
     }
 }
 

@@ -33,9 +33,13 @@ impl Check for RunUnfinished {
         })
     }
 
-    fn words(&self, tense: Tense) -> String {
+    fn words(&self, _: Tense) -> String {
+        "did not complete".to_owned()
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
         let again = tense.pick("will not run it again", "did not run it again");
-        format!("did not complete: it {}, and Nomad {again}", self.outcome.words())
+        Some(format!("it {}, and Nomad {again}", self.outcome.words()))
     }
 }
 

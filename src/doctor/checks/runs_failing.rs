@@ -44,10 +44,14 @@ impl Check for RunsFailing {
     fn words(&self, _: Tense) -> String {
         let runs = if self.count == 1 { "run".to_owned() } else { format!("{} runs", self.count) };
         match &self.outcome {
-            RunOutcome::Failed(Some(failure)) => format!("failed in its last {runs}: {failure}"),
-            RunOutcome::Failed(None) => format!("failed in its last {runs}"),
+            RunOutcome::Failed(_) => format!("failed in its last {runs}"),
             other if self.count == 1 => format!("did not complete its last run, which {}", other.words()),
             other => format!("did not complete its last {runs}; the last one {}", other.words()),
         }
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let RunOutcome::Failed(Some(failure)) = &self.outcome else { return None };
+        Some(wording.failure(failure))
     }
 }

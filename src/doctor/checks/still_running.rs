@@ -31,6 +31,7 @@ impl Check for StillRunning {
             SeverityRule::Warning,
         )
     };
+    const BEFORE_REASON: &'static str = "; ";
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         told_to_stop(job).or_else(|| rolled_back(job)).or_else(|| schedules(job))
@@ -41,9 +42,8 @@ impl Check for StillRunning {
         let named =
             |allocs: &NameList| format!("{} {allocs}", if allocs.len() == 1 { "allocation" } else { "allocations" });
         match self {
-            StillRunning::ToldToStop { allocs, nodes, message } => {
-                let message = message.as_ref().map(|message| format!("; its client said \"{message}\""));
-                format!("{runs} {} on {nodes}, which Nomad told to stop{}", named(allocs), message.unwrap_or_default())
+            StillRunning::ToldToStop { allocs, nodes, .. } => {
+                format!("{runs} {} on {nodes}, which Nomad told to stop", named(allocs))
             }
             StillRunning::RolledBack { version, allocs } => {
                 format!("{runs} version {version}, which was rolled back, in {}", named(allocs))
@@ -53,6 +53,11 @@ impl Check for StillRunning {
                 format!("{} stopped, but its dispatched {children} still {launches} runs on a schedule", tense.is())
             }
         }
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let StillRunning::ToldToStop { message: Some(message), .. } = self else { return None };
+        Some(format!("its client said \"{}\"", wording.message(message)))
     }
 }
 

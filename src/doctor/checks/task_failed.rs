@@ -43,9 +43,14 @@ impl Check for TaskFailed {
         })
     }
 
-    fn words(&self, tense: Tense) -> String {
-        let outlook = if self.will_retry { String::new() } else { format!(", and {} not restarted", tense.is()) };
-        format!("failed: {}{outlook}", self.failure)
+    fn words(&self, _: Tense) -> String {
+        "failed".to_owned()
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let outlook =
+            if self.will_retry { String::new() } else { format!(", and {} not restarted", wording.tense.is()) };
+        Some(wording.failure(&self.failure) + &outlook)
     }
 
     fn scope(&self) -> Option<&FailureScope> {

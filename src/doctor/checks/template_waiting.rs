@@ -82,6 +82,10 @@ impl Check for TemplateWaiting {
     }
 
     fn words(&self, tense: Tense) -> String {
-        format!("{0} blocked: a template of task {1} {0} missing {2}", tense.is(), self.task, self.missing)
+        format!("{} blocked", tense.is())
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(format!("a template of task {} {} missing {}", self.task, tense.is(), self.missing))
     }
 }

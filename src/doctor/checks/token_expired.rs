@@ -32,8 +32,12 @@ impl Check for TokenExpired {
     }
 
     fn words(&self, _: Tense) -> String {
-        let time = self.last_use.time.map(|time| format!("{}, ", times::in_utc(time))).unwrap_or_default();
+        "expired while it was in use".to_owned()
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        let time = self.last_use.time.map(|time| format!("{}, ", wording.time(time))).unwrap_or_default();
         let requests = counted(self.requests, "request");
-        format!("expired while it was in use: it sent {requests}, the last at {time}entry {}", self.last_use.index)
+        Some(format!("it sent {requests}, the last at {time}entry {}", self.last_use.index))
     }
 }

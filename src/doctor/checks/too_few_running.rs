@@ -33,6 +33,20 @@ pub enum PlacementWait {
 }
 
 impl TooFewRunning {
+    /// Returns true if a system job lacks an allocation on certain nodes.
+    pub fn is_missing_from_nodes(&self) -> bool {
+        matches!(self, TooFewRunning::NotPlaced { nodes, .. } if !nodes.is_empty())
+    }
+
+    pub(in crate::doctor) fn state(&self, tense: Tense) -> String {
+        let TooFewRunning::NotPlaced { nodes, .. } = self else { return format!("{} not started", tense.has()) };
+        match nodes.len() {
+            0 => format!("{} allocations", tense.pick("lacks", "lacked")),
+            1 | 2 => format!("{} missing from {nodes}", tense.is()),
+            count => format!("{} missing from {count} nodes", tense.is()),
+        }
+    }
+
     /// Returns true if an allocation is not placed, and no node, evaluation or deployment holds it up.
     pub fn waits_for_nothing(&self) -> bool {
         matches!(self, TooFewRunning::NotPlaced { wait: PlacementWait::Nothing, .. })
@@ -40,11 +54,11 @@ impl TooFewRunning {
 }
 
 impl PlacementWait {
-    fn words(&self, tense: Tense) -> String {
-        let is = tense.is();
+    fn words(&self, wording: Wording) -> String {
+        let (tense, is) = (wording.tense, wording.tense.is());
         match self {
             PlacementWait::Node(unfit) => unfit.words(tense),
-            PlacementWait::DelayedEvaluation(due) => format!("its next evaluation {is} due at {}", times::in_utc(*due)),
+            PlacementWait::DelayedEvaluation(due) => format!("its next evaluation {is} due at {}", wording.time(*due)),
             PlacementWait::Evaluation { trigger, status } => format!("its {trigger} evaluation {is} {status}"),
             PlacementWait::Deployment { status } => format!("its deployment {is} {status}"),
             PlacementWait::Nothing => {
@@ -97,16 +111,17 @@ impl Check for TooFewRunning {
     }
 
     fn words(&self, tense: Tense) -> String {
-        match self {
-            TooFewRunning::NotStarted { wait, nodes } => {
-                format!("{} not started: {}; on {nodes}", tense.has(), wait.words(tense))
+        self.state(tense)
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(match self {
+            TooFewRunning::NotStarted { wait, nodes } => format!("{}; on {nodes}", wait.words(wording)),
+            TooFewRunning::NotPlaced { wait, nodes } if nodes.len() > 2 => {
+                format!("{}; on {nodes}", wait.words(wording))
             }
-            TooFewRunning::NotPlaced { wait, nodes } => match (wait.words(tense), nodes.len()) {
-                (reason, 0) => format!("{} allocations: {reason}", tense.pick("lacks", "lacked")),
-                (reason, 1 | 2) => format!("{} missing from {nodes}: {reason}", tense.is()),
-                (reason, count) => format!("{} missing from {count} nodes: {reason}; on {nodes}", tense.is()),
-            },
-        }
+            TooFewRunning::NotPlaced { wait, .. } => wait.words(wording),
+        })
     }
 }
 

@@ -73,6 +73,10 @@ impl Check for Unplaceable {
     }
 
     fn words(&self, tense: Tense) -> String {
-        format!("{} be placed: {}", tense.pick("cannot", "could not"), self.obstacles.words(tense))
+        format!("{} be placed", tense.pick("cannot", "could not"))
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        Some(self.obstacles.words(wording))
     }
 }

@@ -42,7 +42,10 @@ impl Check for WaitingForScheduler {
     }
 
     fn words(&self, tense: Tense) -> String {
-        let waits = tense.pick("waits", "waited");
-        format!("{waits} for the paused scheduler: its {} evaluation {} pending", self.trigger, tense.is())
+        format!("{} for the paused scheduler", tense.pick("waits", "waited"))
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(format!("its {} evaluation {} pending", self.trigger, tense.is()))
     }
 }

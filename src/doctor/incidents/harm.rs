@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::members::IncidentMember;
 use super::{count_objects, object_of};
-use crate::words::Tense;
+use crate::doctor::ProblemObject;
+use crate::doctor::excerpt::{common_words, excerpt};
+use crate::words::{Tense, counted};
 
 /// A headline names this many jobs, and counts them if there are more.
 const MAX_NAMED: usize = 3;
@@ -44,20 +46,35 @@ impl<'m> JobHarm<'m> {
 
     /// `; 7 jobs are affected, and 1 has nothing running`. `subject` makes `7 jobs` of the number.
     pub fn words(&self, subject: impl Fn(usize) -> String, tense: Tense) -> String {
+        self.clauses(subject, tense).iter().flat_map(|clause| ["; ", clause.as_str()]).collect()
+    }
+
+    pub fn clauses(&self, subject: impl Fn(usize) -> String, tense: Tense) -> Vec<String> {
         let nothing = format!("{} nothing {}", tense.have(self.down.len()), self.running());
         if self.jobs.len() <= MAX_NAMED {
             let mut others = names(&self.jobs);
             others.retain(|job| !self.down.contains(job));
             let affected = format!("{} affected", are(others.len(), tense));
             let clauses = [(&self.down, nothing), (&others, affected)].into_iter().filter(|(jobs, _)| !jobs.is_empty());
-            return clauses.map(|(jobs, state)| format!("; {} {state}", joined(jobs))).collect();
+            return clauses.map(|(jobs, state)| format!("{} {state}", joined(jobs))).collect();
         }
-        let affected = format!("; {} {}", subject(self.jobs.len()), state(&self.jobs, tense));
-        match self.down.len() {
+        let affected = format!("{} {}", subject(self.jobs.len()), state(&self.jobs, tense));
+        vec![match self.down.len() {
             0 => affected,
             down if down == self.jobs.len() => format!("{affected}, and {nothing}"),
             down => format!("{affected}, and {down} {nothing}"),
-        }
+        }]
+    }
+
+    /// `; they lack 23 allocations`, for open problems of which none is an outage of a whole group.
+    pub fn missing_allocations(&self) -> Option<String> {
+        let missing = self.jobs.iter().map(|job| {
+            let supply = job.problem.links.facts.as_ref()?.supply.as_ref()?;
+            (job.problem.open && supply.group.is_none()).then(|| supply.wanted.saturating_sub(supply.running).max(0))
+        });
+        let missing = missing.collect::<Option<Vec<_>>>()?.into_iter().fold(0, i64::saturating_add);
+        let lack = if self.jobs.len() == 1 { "it lacks" } else { "they lack" };
+        (missing > 0 && self.down.is_empty()).then(|| format!("; {lack} {}", counted(missing, "allocation")))
     }
 
     /// `; 14 of them have nothing running`, for a sentence that has already counted `mentioned` of the jobs.
@@ -104,6 +121,52 @@ pub(super) fn shared_error<'p>(members: &[&IncidentMember<'p>]) -> Option<&'p st
         return Some(&first.text);
     }
     errors.iter().all(|error| error.pattern == first.pattern).then_some(&first.pattern)
+}
+
+/// Returns the telling part of [`shared_error`], in which the names and addresses that all have in common stay.
+fn shared_excerpt(members: &[&IncidentMember<'_>]) -> Option<String> {
+    shared_error(members)?;
+    let errors = members.iter().filter_map(|member| Some(member.error()?.text.as_str()));
+    Some(excerpt(&common_words(errors)).into_owned())
+}
+
+/// Returns the line under the headline of several `subjects`. It has their `place`, and the error of the problems
+/// `with_error` if they have the same one. Otherwise it has the error of the `example`.
+pub(super) fn reason(
+    subjects: &[&IncidentMember<'_>],
+    place: Option<&str>,
+    with_error: &[&IncidentMember<'_>],
+    example: Option<&IncidentMember<'_>>,
+) -> Option<String> {
+    let error = shared_excerpt(with_error);
+    let shared = Vec::from_iter(place.into_iter().chain(error.as_deref())).join("; ");
+    let of_all = (!shared.is_empty()).then(|| match count_objects(subjects) {
+        1 => format!("{}: {shared}", names(subjects).concat()),
+        2 => format!("the {}: {shared}", counted_objects(subjects)),
+        _ => format!("all {}: {shared}", counted_objects(subjects)),
+    });
+    let of_example = example.filter(|_| error.is_none()).and_then(|example| {
+        Some(format!("for {}, {}", example.problem.object_name(), excerpt(&example.error()?.text)))
+    });
+    let clauses = Vec::from_iter(of_all.into_iter().chain(of_example));
+    (!clauses.is_empty()).then(|| clauses.join("; "))
+}
+
+pub(super) fn noun(kind: ProblemObject) -> &'static str {
+    match kind {
+        ProblemObject::Job => "job",
+        ProblemObject::Node => "node",
+        ProblemObject::Service => "service",
+        ProblemObject::Variable => "variable",
+        ProblemObject::Volume => "volume",
+        _ => "object",
+    }
+}
+
+/// `20 jobs`.
+pub(super) fn counted_objects(members: &[&IncidentMember<'_>]) -> String {
+    let kinds = BTreeSet::from_iter(members.iter().map(|member| noun(member.problem.object_kind)));
+    counted(count_objects(members), kinds.first().filter(|_| kinds.len() == 1).unwrap_or(&"object"))
 }
 
 /// Returns the name of each object once, sorted by kind and name.

@@ -29,6 +29,7 @@ use loss::LossLevel;
 use members::IncidentMember;
 pub(crate) use pages::page_id;
 pub(super) use summary::IncidentSummary;
+use words::BriefWords;
 
 /// Problems that share a cause, an error, a place or the way in which they began; or one problem alone.
 #[derive(Clone, Debug)]
@@ -51,15 +52,12 @@ pub struct Incident<'p> {
     pub objects: usize,
     /// The names of those that it counts first.
     pub names: &'p [String],
-    /// Whether `text` says the cause.
-    #[doc(hidden)]
-    pub names_cause: bool,
-    /// Whether `text` is about these problems, and no others.
-    #[doc(hidden)]
-    pub is_whole: bool,
+    /// What a person reads in place of `text`. `None` for a problem that was added to a report.
+    pub(super) brief: Option<&'p BriefWords>,
+    /// Whether all the problems that `text` is about are listed.
+    pub(crate) is_whole: bool,
     /// The ID of the problem with whose sentence `text` begins.
-    #[doc(hidden)]
-    pub quoted: Option<&'p str>,
+    pub(super) quoted: Option<&'p str>,
     /// The command that shows the operation, if the cause is one.
     pub(super) operation_history: Option<&'p str>,
     /// The ID for its page, which follows from the object of its first problem.
@@ -146,7 +144,7 @@ impl<'p> Incident<'p> {
             since: problem.since,
             objects: 1,
             names: &[],
-            names_cause: false,
+            brief: None,
             is_whole: true,
             quoted: Some(&problem.id),
             operation_history: None,

@@ -7,7 +7,7 @@ use super::group::{Group, majority_cause};
 use super::loss::IncidentLoss;
 use super::members::IncidentMember;
 use super::pages::PageName;
-use super::words::{Headline, Story};
+use super::words::{BriefWords, Headline, Story};
 use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemSeverity};
 
@@ -40,7 +40,7 @@ struct Described {
     problems: usize,
     objects: usize,
     names: Vec<String>,
-    names_cause: bool,
+    brief: BriefWords,
     quoted: Option<String>,
 }
 
@@ -58,7 +58,7 @@ impl IncidentSummary {
         let cause = cause_of(group, if current_leads.is_empty() { &group.leads } else { &current_leads }, &current);
         let story =
             Story { group, current: &current, current_leads: &current_leads, cause: cause.as_ref(), open_checks };
-        let Headline { text, names, names_cause, quoted } = story.headline()?;
+        let Headline { text, names, brief, quoted } = story.headline()?;
         Some(IncidentSummary {
             id: incident_id(group.founder),
             severity: current.iter().map(|member| member.problem.severity).min()?,
@@ -68,13 +68,7 @@ impl IncidentSummary {
             until: problems().filter_map(|problem| problem.until).max_by_key(|until| until.index).filter(|_| !open),
             cause,
             loss: IncidentLoss::of(problems()),
-            described: Described {
-                problems: current.len(),
-                objects: count_objects(&current),
-                names,
-                names_cause,
-                quoted,
-            },
+            described: Described { problems: current.len(), objects: count_objects(&current), names, brief, quoted },
             operation_history: None,
             page: PageName::of(group),
         })
@@ -83,8 +77,7 @@ impl IncidentSummary {
     /// `problems` are those of its own that are listed.
     pub fn with<'p>(&'p self, mut problems: Vec<&'p Problem>) -> Incident<'p> {
         problems.sort_by_cached_key(|problem| prominence(problem));
-        let is_whole =
-            problems.len() == self.described.problems && problems.iter().all(|problem| problem.open == self.open);
+        let is_whole = problems.iter().filter(|problem| problem.open == self.open).count() == self.described.problems;
         Incident {
             cause: self.cause.as_ref(),
             problems,
@@ -95,7 +88,7 @@ impl IncidentSummary {
             since: self.since,
             objects: self.described.objects,
             names: &self.described.names,
-            names_cause: self.described.names_cause,
+            brief: Some(&self.described.brief),
             is_whole,
             quoted: self.described.quoted.as_deref(),
             operation_history: self.operation_history.as_deref(),

@@ -8,14 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use foldhash::HashMap;
 
 use super::group::{Commonality, Group};
-use super::harm::{self, JobHarm, shared_error};
+use super::harm::{self, JobHarm, counted_objects, noun, shared_error};
 use super::members::IncidentMember;
-use super::nodes::{self, SharedPlace};
+use super::nodes::{self, SharedPlace, TraitSpread};
 use super::{count_objects, object_of};
 use crate::acts::job_name;
 use crate::acts::operations::OperationKind;
 use crate::doctor::cause::ChangedObject;
 use crate::doctor::checks::CheckId;
+use crate::doctor::headline::fits_headline;
 use crate::doctor::{Mark, ProblemCause, ProblemObject};
 use crate::health::thresholds::SUDDEN_LOSS;
 use crate::words::{Tense, counted, first_of, time_span};
@@ -36,9 +37,56 @@ pub(super) struct Headline {
     pub text: String,
     /// The objects that the text counts first.
     pub names: Vec<String>,
-    pub names_cause: bool,
+    pub brief: BriefWords,
     /// The ID of the problem with whose sentence the text begins.
     pub quoted: Option<String>,
+}
+
+/// The text of an incident for people: a headline, and the reason apart from it.
+#[derive(Clone, Debug, Default)]
+pub(in crate::doctor) struct BriefWords {
+    pub headline: String,
+    /// For an incident of one object, this has only what the reason of its problem lacks.
+    pub reason: Option<String>,
+    /// The headline begins with the cause.
+    pub names_cause: bool,
+    /// What the headline adds to that of the problem which it quotes.
+    pub harm_to_others: String,
+}
+
+/// What the objects of an incident have in common, in the parts of which its sentences are made.
+struct SharedTraits<'a> {
+    /// `20 jobs cannot start`.
+    count: String,
+    place: Option<PlaceWords>,
+    /// The problems whose error is quoted, if they have the same.
+    with_error: &'a [&'a IncidentMember<'a>],
+    /// The problem whose error is quoted otherwise.
+    example: Option<&'a IncidentMember<'a>>,
+}
+
+/// `only on node birch`, `every node with datacenter = west`.
+struct PlaceWords {
+    whole: String,
+    /// It gives only the first of the traits that the nodes share.
+    short: String,
+}
+
+impl SharedTraits<'_> {
+    /// The clauses after the count, each with its separator.
+    fn whole_details(&self) -> String {
+        let (place, error) = (self.place.as_ref().map(|place| &*place.whole), shared_error(self.with_error));
+        let mut text = Vec::from_iter(error.into_iter().chain(place)).join("; ");
+        if !text.is_empty() {
+            text.insert_str(0, ": ");
+        }
+        if let Some(example) = self.example.filter(|_| error.is_none())
+            && let Some(own) = example.error()
+        {
+            text += &format!("; for {}, {}", example.problem.object_name(), own.text);
+        }
+        text
+    }
 }
 
 impl<'a> Story<'a> {
@@ -61,13 +109,11 @@ impl<'a> Story<'a> {
         }
         let others = JobHarm::of(self.current.iter().filter(|job| object_of(job.problem) != object_of(lead.problem)));
         let noun = if lead.is_job() { "other job" } else { "job" };
-        let text = lead.problem.text.clone() + &others.words(|count| counted(count, noun), self.tense());
-        Some(Headline {
-            text,
-            names: harm::names(self.current),
-            names_cause: false,
-            quoted: Some(lead.problem.id.clone()),
-        })
+        let harm_to_others = others.words(|count| counted(count, noun), self.tense());
+        let text = lead.problem.text.clone() + &harm_to_others;
+        let headline = headline_of(lead) + &harm_to_others;
+        let brief = BriefWords { headline, harm_to_others, ..BriefWords::default() };
+        Some(Headline { text, names: harm::names(self.current), brief, quoted: Some(lead.problem.id.clone()) })
     }
 
     fn tense(&self) -> Tense {
@@ -81,24 +127,21 @@ impl<'a> Story<'a> {
         BTreeSet::from_iter(leads.filter(|object| object.0 == kind && !current.contains(object))).len()
     }
 
-    /// `; 10 other jobs were affected earlier`.
-    fn earlier(&self, kind: ProblemObject) -> String {
-        match self.count_past(kind) {
-            0 => String::new(),
-            count => {
-                let others = counted(count, &format!("other {}", noun(kind)));
-                format!("; {others} {} affected earlier", harm::are(count, Tense::Past))
-            }
-        }
+    /// `10 other jobs were affected earlier`.
+    fn earlier(&self, kind: ProblemObject) -> Option<String> {
+        let count = self.count_past(kind);
+        let others = counted(count, &format!("other {}", noun(kind)));
+        (count > 0).then(|| format!("{others} {} affected earlier", harm::are(count, Tense::Past)))
     }
 
     fn of_one_object(&self, first: &IncidentMember<'_>) -> Headline {
-        let mut text = first.problem.text.clone();
-        if let Some(place @ SharedPlace::Trait { .. }) = nodes::shared(&[first]) {
-            text += &format!("; {}", self.place(&place, first));
-        }
-        text += &self.earlier(first.problem.object_kind);
-        Headline { text, names: Vec::new(), names_cause: false, quoted: Some(first.problem.id.clone()) }
+        let place = nodes::shared(&[first]).filter(|place| matches!(place, SharedPlace::Trait { .. }));
+        let place = place.map(|place| self.place(&place, first).whole);
+        let notes = Vec::from_iter(place.into_iter().chain(self.earlier(first.problem.object_kind)));
+        let reason = (!notes.is_empty()).then(|| notes.join("; "));
+        let text = first.problem.text.clone() + &after_semicolon(reason.as_deref());
+        let brief = BriefWords { headline: headline_of(first), reason, ..BriefWords::default() };
+        Headline { text, names: Vec::new(), brief, quoted: Some(first.problem.id.clone()) }
     }
 
     /// `autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have nothing running`.
@@ -111,7 +154,8 @@ impl<'a> Story<'a> {
             if self.tense() == Tense::Present {
                 text += &format!("; {}", several(&others, Tense::Present));
             }
-            return Headline { text, names: harm::names(&others), names_cause: true, quoted: None };
+            let brief = brief_of_cause(&text, || several(&others, self.tense()));
+            return Headline { text, names: harm::names(&others), brief, quoted: None };
         }
         let were_all_changed = jobs.iter().all(|job| was_changed(job));
         let subject = |count| match cause.operation.as_ref().filter(|_| were_all_changed) {
@@ -119,10 +163,15 @@ impl<'a> Story<'a> {
             Some(_) => format!("{count} of them"),
             None => counted(count, "job"),
         };
-        text += &JobHarm::of(jobs.iter()).words(subject, self.tense());
-        text += &self.earlier(ProblemObject::Job);
+        let (harm, earlier) = (JobHarm::of(jobs.iter()), after_semicolon(self.earlier(ProblemObject::Job).as_deref()));
+        text += &(harm.words(subject, self.tense()) + &earlier);
+        let only_harm = || harm.clauses(|count| counted(count, "job"), self.tense()).join("; ") + &earlier;
+        let mut brief = brief_of_cause(&text, only_harm);
+        let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
+        let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
+        brief.reason = harm::reason(&jobs, None, of_all, with_error.first().copied());
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
-        Headline { text, names: harm::names(listed), names_cause: true, quoted: None }
+        Headline { text, names: harm::names(listed), brief, quoted: None }
     }
 
     /// `22 nodes went down within 10 s (9 are still down): every node with datacenter = west`.
@@ -139,17 +188,35 @@ impl<'a> Story<'a> {
         let (subjects, tense) = if is_whole { (&*remaining, self.tense()) } else { (leads, Tense::Past) };
         let now =
             self.down_now(&remaining).or_else(|| (!is_whole).then(|| still_affected(&remaining))).unwrap_or_default();
-        let mut text = self.commonality(subjects, tense, &now);
-        let jobs = JobHarm::of(self.current.iter());
-        if leads.iter().all(|lead| lead.is_job()) {
-            text += &jobs.words_after(remaining.len(), self.tense());
+        let traits = self.commonality(subjects, tense, &now);
+        let (jobs, are_jobs) = (JobHarm::of(self.current.iter()), leads.iter().all(|lead| lead.is_job()));
+        let harm = if are_jobs {
+            jobs.words_after(remaining.len(), self.tense())
         } else if !jobs.is_empty() {
-            text += &jobs.words(|count| counted(count, "job"), self.tense());
+            jobs.words(|count| counted(count, "job"), self.tense())
         } else if self.were_allocations_replaced() {
-            text += "; their allocations were replaced";
-        }
+            "; their allocations were replaced".to_owned()
+        } else {
+            String::new()
+        };
+        let SharedTraits { count, place, .. } = &traits;
+        let text = format!("{count}{}{harm}", traits.whole_details());
+        let harm = harm + &jobs.missing_allocations().filter(|_| are_jobs).unwrap_or_default();
+        let with_place = |place: &str| Some(format!("{count}: {place}{harm}")).filter(|text| fits_headline(text));
+        let (headline, place) = match place {
+            Some(place) => match with_place(&place.whole) {
+                Some(headline) => (Some(headline), None),
+                None => (with_place(&place.short), Some(&*place.whole)),
+            },
+            None => (None, None),
+        };
+        let brief = BriefWords {
+            headline: headline.unwrap_or_else(|| format!("{count}{harm}")),
+            reason: harm::reason(subjects, place, traits.with_error, traits.example),
+            ..BriefWords::default()
+        };
         let names = harm::names(if remaining.is_empty() { leads } else { &remaining });
-        Headline { text, names, names_cause: false, quoted: None }
+        Headline { text, names, brief, quoted: None }
     }
 
     /// ` (5 are down now)`, for nodes that are flapping.
@@ -165,36 +232,43 @@ impl<'a> Story<'a> {
     }
 
     /// Counts the `subjects`, and says what they have in common. `now` follows the count, and says how they stand now.
-    fn commonality(&self, subjects: &[&IncidentMember<'_>], tense: Tense, now: &str) -> String {
+    fn commonality<'s>(&'s self, subjects: &'s [&'s IncidentMember<'s>], tense: Tense, now: &str) -> SharedTraits<'s> {
         let count = several(subjects, tense) + &sudden_loss(subjects) + now;
         let example = self.current_leads.iter().find(|lead| lead.is_job()).or(self.current_leads.first());
         let example = example.copied().unwrap_or(self.group.lead);
-        let error = || shared_error(&self.group.leads).map(|error| format!(": {error}")).unwrap_or_default();
-        let own_error = || {
-            let name = example.problem.object_name();
-            example.error().map(|error| format!("; for {name}, {}", error.text)).unwrap_or_default()
-        };
+        let only_count = SharedTraits { count, place: None, with_error: &[], example: None };
+        let leads = self.group.leads.as_slice();
         match &self.group.commonality {
-            Commonality::Cause => count + &shared_error(subjects).map_or_else(own_error, |error| format!(": {error}")),
-            Commonality::Error(None) => count + &error(),
-            Commonality::Error(Some(place)) => format!("{count}{}; {}", error(), self.place(place, example)),
-            Commonality::Place(place) => format!("{count}: {}{}", self.place(place, example), own_error()),
-            Commonality::Onset if example.is_node() => count,
+            Commonality::Cause => SharedTraits { with_error: subjects, example: Some(example), ..only_count },
+            Commonality::Error(place) => {
+                let place = place.as_ref().map(|place| self.place(place, example));
+                SharedTraits { place, with_error: leads, ..only_count }
+            }
+            Commonality::Place(place) => {
+                SharedTraits { place: Some(self.place(place, example)), example: Some(example), ..only_count }
+            }
+            Commonality::Onset if example.is_node() => only_count,
             Commonality::Onset => {
                 let pool = example.place().and_then(|place| place.pool.as_deref());
                 let pool = pool.filter(|pool| !["", "default"].contains(pool)).map(|pool| format!(" in pool {pool}"));
-                let onsets = self.group.leads.iter().map(|lead| lead.first_failure().unwrap_or(lead.problem.since));
+                let onsets = leads.iter().map(|lead| lead.first_failure().unwrap_or(lead.problem.since));
                 let jobs = counted(count_objects(subjects), "job");
-                format!("{jobs}{} began to fail{}{now}{}", pool.unwrap_or_default(), within(onsets), error())
+                let count = format!("{jobs}{} began to fail{}{now}", pool.unwrap_or_default(), within(onsets));
+                SharedTraits { count, with_error: leads, ..only_count }
             }
         }
     }
 
-    fn place(&self, place: &SharedPlace, example: &IncidentMember<'_>) -> String {
-        let (traits, spread) = match place {
-            SharedPlace::Node(name) => return format!("only on node {name}"),
-            SharedPlace::Trait { texts, spread } => (first_of(texts, 3), *spread),
+    fn place(&self, place: &SharedPlace, example: &IncidentMember<'_>) -> PlaceWords {
+        let [whole, short] = match place {
+            SharedPlace::Node(name) => [name, name].map(|name| format!("only on node {name}")),
+            SharedPlace::Trait { texts, spread } => [first_of(texts, 3), texts.first().cloned().unwrap_or_default()]
+                .map(|traits| self.nodes_with(&traits, *spread, example)),
         };
+        PlaceWords { whole, short }
+    }
+
+    fn nodes_with(&self, traits: &str, spread: TraitSpread, example: &IncidentMember<'_>) -> String {
         let (affected, nodes) = (spread.affected, spread.nodes);
         match (example.is_job(), spread.is_all()) {
             (true, true) => format!("only on the {nodes} nodes with {traits}"),
@@ -212,6 +286,21 @@ impl<'a> Story<'a> {
         let alike = self.current.iter().filter(|member| member.problem.open && member.problem.check == check).count();
         alike == count_objects(&self.group.leads) && self.open_checks.get(check) == Some(&alike)
     }
+}
+
+fn headline_of(member: &IncidentMember<'_>) -> String {
+    member.problem.account(None).headline.to_string()
+}
+
+fn after_semicolon(clause: Option<&str>) -> String {
+    clause.map(|clause| format!("; {clause}")).unwrap_or_default()
+}
+
+/// `text` begins with the cause. If it is too long, the headline has only the harm, and the cause gets its own line.
+fn brief_of_cause(text: &str, only_harm: impl FnOnce() -> String) -> BriefWords {
+    let names_cause = fits_headline(text);
+    let headline = if names_cause { text.to_owned() } else { only_harm() };
+    BriefWords { headline, names_cause, ..BriefWords::default() }
 }
 
 /// Whether a headline may begin with this cause, which makes it the cause in every reader's mind.
@@ -233,22 +322,9 @@ fn was_changed(job: &IncidentMember<'_>) -> bool {
         && matches!(&act.object, ChangedObject::Job(key) if job_name(key) == job.problem.object_name())
 }
 
-fn noun(kind: ProblemObject) -> &'static str {
-    match kind {
-        ProblemObject::Job => "job",
-        ProblemObject::Node => "node",
-        ProblemObject::Service => "service",
-        ProblemObject::Variable => "variable",
-        ProblemObject::Volume => "volume",
-        _ => "object",
-    }
-}
-
 /// `20 jobs cannot start`.
 fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
-    let count = count_objects(members);
-    let kinds = BTreeSet::from_iter(members.iter().map(|member| noun(member.problem.object_kind)));
-    let objects = counted(count, kinds.first().filter(|_| kinds.len() == 1).unwrap_or(&"object"));
+    let (count, objects) = (count_objects(members), counted_objects(members));
     let flapping = Vec::from_iter(members.iter().copied().filter(|one| one.check == Some(CheckId::NodeFlapping)));
     match count_objects(&flapping) {
         flapping if (1..count).contains(&flapping) && members.iter().all(|member| member.is_silence()) => {

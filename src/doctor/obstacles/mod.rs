@@ -9,11 +9,12 @@ use super::checked_job::CheckedJob;
 use super::links::{NeededObject, SharedError};
 use super::name_list::NameList;
 use super::unfit_node::Unfitness;
+use super::wording::Wording;
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::fsm::state::fold;
 use crate::health::needs::GroupNeeds;
 use crate::types::Index;
-use crate::words::{Tense, times};
+use crate::words::Tense;
 use search::ClusterSearch;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -157,11 +158,12 @@ impl Obstacles {
         self.later_acts.shown().any(|act| matches!(act, LaterAct::Node { objection: None, .. }))
     }
 
-    pub fn words(&self, tense: Tense) -> String {
+    pub fn words(&self, wording: Wording) -> String {
+        let tense = wording.tense;
         let reasons_tense = if self.later_acts.is_empty() { tense } else { Tense::Past };
         let mut words = Vec::from_iter(self.groups.iter().map(|group| group.words(reasons_tense, tense))).join("; ");
         if !self.later_acts.is_empty() {
-            let when = self.evaluated.time.map(|time| format!("{}, ", times::in_utc(time))).unwrap_or_default();
+            let when = self.evaluated.time.map(|time| format!("{}, ", wording.time(time))).unwrap_or_default();
             let acts = self.later_acts.words(|act| act.words(tense));
             words += &format!(
                 "; that reason {} old: the scheduler gave it at {when}entry {}, before {acts}",

@@ -4,6 +4,7 @@ use super::{HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStandi
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::Mark;
 use crate::doctor::checks::Symptom;
+use crate::doctor::wording::{Audience, Wording};
 use crate::health::runs::RunOutcome;
 use crate::health::supply::Supply;
 use crate::words::{Tense, counted, first_few, time_span, times};
@@ -93,7 +94,8 @@ impl Working {
         let unsteady = || format!("has worked again since {}, but not yet steadily", moment(self.since));
         let mut text = with_supply(&healthy.unwrap_or_else(unsteady), self.supply.as_ref());
         if let Some(rollback) = &self.rollback {
-            text += &format!("; it {}", Symptom::from(rollback.clone()).words(Tense::Past));
+            let wording = Wording { tense: Tense::Past, audience: Audience::Program };
+            text += &format!("; it {}", Symptom::from(rollback.clone()).phrase(wording).words());
         }
         if let Some(LastRestart { task, alloc, restarts, trigger }) = &self.restart {
             let often = if *restarts > 1 { format!(" {restarts} times, the last time") } else { String::new() };

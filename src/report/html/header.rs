@@ -8,7 +8,7 @@ use crate::audit::words;
 use crate::report::ReportPage;
 use crate::report::postmortem::PostMortem;
 use crate::types::Index;
-use crate::words::times::{self, TimeStyle};
+use crate::words::times;
 
 enum Outlook {
     Good,
@@ -24,7 +24,10 @@ pub fn of_audit(page: &ReportPage) -> Markup {
         (0, _) => Outlook::Unknown,
         _ => Outlook::Error,
     };
-    head(page, outlook, &words::answer(report, words::ALL_RIGHT), &words::totals_after_answer(report))
+    let ends = page.log.times.first().zip(page.log.times.last());
+    let times = ends.map(|((_, first), (_, last))| format!(" {}.", times::span(*first, *last)));
+    let more = words::totals_after_answer(report) + &times.unwrap_or_default();
+    head(page, outlook, &words::answer(report, words::ALL_RIGHT), &more)
 }
 
 pub fn of_problems(page: &ReportPage, mortem: &PostMortem) -> Markup {
@@ -49,31 +52,23 @@ pub fn of_problems(page: &ReportPage, mortem: &PostMortem) -> Markup {
 
 pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
     let doctor = &mortem.doctor;
-    let (open, errors) = (mortem.open().count(), mortem.open().filter(|problem| problem.is_open_error()).count());
+    let totals = doctor.totals();
     let hides_some = mortem.unlisted > 0 || !page.report.wrong_outside_filter.is_empty();
-    let are_open = if open == 1 { "is open" } else { "are open" };
-    let (outlook, answer) = match (errors, open - errors) {
-        (0, 0) if !doctor.complete => (Outlook::Unknown, "The evidence is incomplete".to_owned()),
-        (0, 0) if hides_some => (Outlook::Unknown, "No matching problem is open".to_owned()),
-        (0, 0) => (Outlook::Good, "No problem is open".to_owned()),
-        (0, warnings) => (Outlook::Warning, format!("{} {are_open}", counted(warnings, "warning"))),
-        (_, 0) => (Outlook::Error, format!("{} {are_open}", counted(errors, "error"))),
-        (_, warnings) => {
-            (Outlook::Error, format!("{} and {} are open", counted(errors, "error"), counted(warnings, "warning")))
+    let (outlook, mut answer) = match totals.open_words() {
+        None if !doctor.complete => (Outlook::Unknown, "The evidence is incomplete".to_owned()),
+        None if hides_some => (Outlook::Unknown, "No matching problem is open".to_owned()),
+        None => (Outlook::Good, "No problem is open".to_owned()),
+        Some(problems) => {
+            let outlook = if totals.errors == 0 { Outlook::Warning } else { Outlook::Error };
+            (outlook, format!("{problems} {} open", if totals.open() == 1 { "is" } else { "are" }))
         }
     };
-    let incidents = doctor.incidents(true).len();
-    let answer = if incidents < open { format!("{answer}, in {}", counted(incidents, "incident")) } else { answer };
-    // The times of a log follow anyway.
-    let time = doctor
-        .at
-        .time
-        .filter(|_| page.log.times.is_empty())
-        .map(|time| format!("{}, ", TimeStyle::Full.of(time)))
-        .unwrap_or_default();
-    let mut more = format!("As of {time}entry {}.", doctor.at.index);
-    if doctor.problems.len() > open {
-        more += &format!(" {} ended.", counted(doctor.problems.len() - open, "earlier problem"));
+    if totals.incidents < totals.open() {
+        answer += &format!(", in {}", counted(totals.incidents, "incident"));
+    }
+    let mut more = format!("This report {}.", mortem.extent());
+    if let Some(ended) = totals.ended_words() {
+        more += &format!(" {ended}.");
     }
     if page.report.nothing_checked.is_none() {
         more += &format!(" {}", page.totals);
@@ -90,12 +85,10 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
         Outlook::Warning => ("!", "warning"),
         Outlook::Error => ("✗", "error"),
     };
-    let ends = page.log.times.first().zip(page.log.times.last());
-    let times = ends.map(|((_, first), (_, last))| format!(" {}.", times::span(*first, *last)));
     html! {
         p.quiet { "raftscope report on " (visible(&report.evidence.path)) }
         h1.(class) { span { (sign) } " " (answer.trim_end_matches('.')) }
-        p { (more) (times.unwrap_or_default()) }
+        p { (more) }
         @if !report.complete && report.nothing_checked.is_none() { (incomplete(page)) }
         @if !report.evidence.altered.is_empty() {
             p.warn {

@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::text::{Moments, counted, more, visible};
-use crate::doctor::{CauseAttribution, Incident, Problem, ProblemSeverity};
+use crate::doctor::{Incident, Problem, ProblemSeverity, ProblemView, ViewClock, ViewHeadline, ViewPeriod};
 use crate::report::fit::Allowance;
 use crate::report::postmortem::PostMortem;
 
@@ -23,8 +23,12 @@ pub const WARNING: ProblemLook = ProblemLook { class: "is-warning", sign: "!", n
 pub const ENDED: ProblemLook = ProblemLook { class: "is-resolved", sign: "–", name: "ended" };
 
 pub fn look(problem: &Problem) -> ProblemLook {
-    match problem.severity {
-        _ if !problem.open => ENDED,
+    look_of(problem.open, problem.severity)
+}
+
+fn look_of(is_open: bool, severity: ProblemSeverity) -> ProblemLook {
+    match severity {
+        _ if !is_open => ENDED,
         ProblemSeverity::Error => ERROR,
         ProblemSeverity::Warning => WARNING,
     }
@@ -32,6 +36,7 @@ pub fn look(problem: &Problem) -> ProblemLook {
 
 pub fn section(mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Markup {
     let (open, ended) = (mortem.doctor.incidents(true), mortem.doctor.incidents(false));
+    let list = |incidents| list(incidents, mortem.doctor.clock(), moments, parts);
     html! {
         section #problems {
             div.columns {
@@ -39,11 +44,11 @@ pub fn section(mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Mark
                 span.quiet { "Cause, or what came before" }
             }
             @if open.is_empty() {
-                (list(&ended, moments, parts))
+                (list(ended.as_slice()))
             } @else {
-                (list(&open, moments, parts))
+                (list(open.as_slice()))
                 @if !ended.is_empty() {
-                    (more(&format!("{} ended", counted(size(&ended), "earlier problem")), list(&ended, moments, parts)))
+                    (more(&format!("{} ended", counted(size(&ended), "earlier problem")), list(ended.as_slice())))
                 }
             }
         }
@@ -54,42 +59,51 @@ fn size(incidents: &[Incident<'_>]) -> usize {
     incidents.iter().map(|incident| incident.problems.len()).sum()
 }
 
-fn list(incidents: &[Incident<'_>], moments: &Moments<'_>, parts: usize) -> Markup {
+fn list(incidents: &[Incident<'_>], clock: ViewClock, moments: &Moments<'_>, parts: usize) -> Markup {
     let (shown, rest) = incidents.split_at(incidents.len().min(INCIDENTS));
     let (folded, left_out) = Allowance::new(400, parts).take(rest);
     let mut room = Allowance::new(800, parts);
     html! {
-        @for one in shown { (incident(one, moments, &mut room)) }
+        @for one in shown { (incident(one, clock, moments, &mut room)) }
         @if !rest.is_empty() {
             (more(&counted(size(rest), "more problem"), html! {
-                @for one in folded { (incident(one, moments, &mut room)) }
+                @for one in folded { (incident(one, clock, moments, &mut room)) }
                 (not_listed(size(left_out)))
             }))
         }
     }
 }
 
-fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
-    let (shown, rest) = incident.problems.split_at(incident.problems.len().min(PER_INCIDENT));
+fn incident(incident: &Incident<'_>, clock: ViewClock, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
+    let view = incident.view(clock);
+    let members = Vec::from_iter(view.members());
+    let (shown, rest) = members.split_at(members.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
-    let shared = incident.attributions();
-    let problem = |one| problem(one, &shared, moments);
+    let look = look_of(view.is_open, view.severity);
+    let own_repair = view.lead.and_then(|lead| lead.repair.as_ref());
     html! {
         article.incident {
             div {
-                @if incident.objects > 1 && incident.is_whole && !incident.names_cause {
-                    p { strong { (visible(incident.text)) } }
+                div.problem.(look.class) {
+                    (account(&look, &view.headline, view.reason.as_deref(), view.lead))
+                    p.quiet {
+                        (period(view.period, moments))
+                        @if let Some(start) = view.earlier_start { "; the incident began at " (moments.at(start)) }
+                        @if let Some(next) = view.next { ". Next: " code { (visible(next)) } }
+                    }
+                    @if let Some(whole) = &view.part_of { p.quiet { "Part of an incident: " (visible(whole)) "." } }
+                    @if let Some(repair) = own_repair { p { "Repair: " code { (visible(&repair.command)) } } }
+                    @for one in shown { (member(one, moments)) }
                 }
-                @for one in shown { (problem(one)) }
                 @if !rest.is_empty() {
                     (more(&format!("{} of this incident", counted(rest.len(), "more problem")), html! {
-                        @for one in folded { (problem(one)) }
+                        div.problem { @for one in folded { (member(one, moments)) } }
                         (not_listed(left_out.len()))
                     }))
                 }
             }
             div.cause {
-                @for attribution in &shared {
+                @for attribution in &view.attributions {
                     @let words = attribution.words(moments.today);
                     @match words.at {
                         Some(at) => {
@@ -104,32 +118,44 @@ fn incident(incident: &Incident<'_>, moments: &Moments<'_>, room: &mut Allowance
     }
 }
 
-/// The attributions `shared` are printed beside the problem's incident.
-fn problem(problem: &Problem, shared: &[CauseAttribution<'_>], moments: &Moments<'_>) -> Markup {
+fn member(view: &ProblemView<'_>, moments: &Moments<'_>) -> Markup {
+    let problem = view.problem;
     let look = look(problem);
     let repair = problem.repair.as_ref().map(|repair| &repair.command);
     html! {
         div.problem.(look.class) {
-            span.sign role="img" aria-label=(look.name) { (look.sign) }
-            @match problem.subject_and_predicate() {
-                Some((subject, predicate)) => p { strong { (visible(subject)) } (visible(&predicate)) },
-                None => p { (visible(&problem.text)) },
-            }
+            (account(&look, &view.headline, view.reason.as_deref(), Some(problem)))
             p.quiet {
-                @if problem.open { "since " } @else { "from " }
-                (moments.at(problem.since))
-                @if let Some(until) = problem.until { " to " (moments.at(until)) }
-                @if let Some(duration) = problem.duration().filter(|_| problem.seconds > Some(0)) {
-                    " (" @if problem.since.or_earlier { "at least " } (duration) ")"
-                }
+                (period(view.period, moments))
                 @if problem.open && repair != Some(&problem.next) { ". Next: " code { (visible(&problem.next)) } }
             }
-            @for attribution in problem.attributions().iter().filter(|own| own.adds_to(shared)) {
+            @for attribution in &view.attributions {
                 @let words = attribution.words(moments.today);
                 p.quiet { (visible(&words.sentence)) @if let Some(at) = words.at { " (" (moments.at(at)) ")" } "." }
             }
             @if let Some(repair) = repair { p { "Repair: " code { (visible(repair)) } } }
         }
+    }
+}
+
+/// The sign, the headline and the reason. The whole text of the `problem` is the tooltip of the headline.
+fn account(look: &ProblemLook, headline: &ViewHeadline, reason: Option<&str>, problem: Option<&Problem>) -> Markup {
+    html! {
+        span.sign role="img" aria-label=(look.name) { (look.sign) }
+        p title=[problem.map(|problem| visible(&problem.local_text()))] {
+            strong { (visible(&headline.subject)) } (visible(&headline.predicate()))
+        }
+        @if let Some(reason) = reason { p { (visible(reason)) } }
+    }
+}
+
+fn period(period: ViewPeriod, moments: &Moments<'_>) -> Markup {
+    html! {
+        @match period.until {
+            Some(until) => { "from " (moments.at(period.since)) " to " (moments.at(until)) }
+            None => { "since " (moments.at(period.since)) }
+        }
+        @if let Some(length) = period.length() { " (" (length) ")" }
     }
 }
 

@@ -210,7 +210,7 @@ impl Drawing<'_> {
         let fits = width > letters * WIDE_LETTER;
         html! {
             svg.(look.class) x=(percent(left)) y=(top) width=(percent(width)) height=(ROW - 3) {
-                title { (visible(&problem.text)) }
+                title { (visible(&problem.local_text())) }
                 rect width="100%" height="100%" {}
                 @if fits { text.long[width < letters * NARROW_LETTER] x="4" y="11" { (label) } }
             }
@@ -256,7 +256,7 @@ impl Drawing<'_> {
         };
         let mut lines: Vec<(Mark, Markup)> = marks.iter().map(|mark| (mark.act.at, act(mark))).collect();
         for Bar { problem, .. } in bars {
-            lines.push((problem.since, html! { (look(problem).sign) " " (visible(&problem.text)) }));
+            lines.push((problem.since, html! { (look(problem).sign) " " (visible(&problem.local_text())) }));
             lines.extend(problem.until.map(|until| (until, html! { "ended: " (problem.check.replace('_', " ")) })));
         }
         lines.sort_by_key(|(at, _)| at.index);

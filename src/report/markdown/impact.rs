@@ -28,10 +28,13 @@ struct Length {
 
 impl Length {
     fn words(self) -> String {
+        // Like every other length of a problem, this counts whole seconds only.
+        const SECOND: i64 = 1_000_000_000;
+        let length = time_span(self.nanos / SECOND * SECOND);
         match self {
-            Length { nanos: ..=0, is_partial: true } => "unknown".to_owned(),
-            Length { nanos, is_partial: true } => format!("at least {}", time_span(nanos)),
-            Length { nanos, is_partial: false } => time_span(nanos),
+            Length { nanos: ..SECOND, is_partial: true } => "unknown".to_owned(),
+            Length { is_partial: true, .. } => format!("at least {length}"),
+            Length { is_partial: false, .. } => length,
         }
     }
 }

@@ -2,9 +2,9 @@
 
 use super::NumberedIncident;
 use super::text::{ReportClock, command, plain};
-use crate::doctor::{CauseAttribution, Incident, Mark, Problem, ProblemSeverity};
+use crate::doctor::{Incident, Mark, ProblemSeverity, ProblemView, ViewClock, ViewPeriod};
 use crate::report::fit::Allowance;
-use crate::words::{counted, time_span};
+use crate::words::counted;
 
 const INCIDENTS: usize = 40;
 /// The further problems of an incident are only counted.
@@ -27,44 +27,48 @@ pub(super) fn section(incidents: &[NumberedIncident<'_>], clock: ReportClock, pa
 
 fn incident(NumberedIncident { number, incident }: &NumberedIncident<'_>, clock: ReportClock) -> String {
     let Some(first) = incident.problems.first() else { return String::new() };
-    let state = match incident.severity {
-        ProblemSeverity::Error if incident.open => "open error",
-        ProblemSeverity::Warning if incident.open => "open warning",
+    let view = incident.view(ViewClock { now: clock.today, today: clock.today.time });
+    let state = match view.severity {
+        ProblemSeverity::Error if view.is_open => "open error",
+        ProblemSeverity::Warning if view.is_open => "open warning",
         ProblemSeverity::Error => "error, ended",
         ProblemSeverity::Warning => "warning, ended",
     };
-    let subject = match incident.objects {
-        0 | 1 => first.object_name(),
-        all => format!("{} and {}", first.object_name(), counted(all - 1, "other")),
+    let subject = match view.names.is_empty() || incident.objects < 2 {
+        true => first.object_name(),
+        false => format!("{} and {}", first.object_name(), counted(incident.objects - 1, "other")),
     };
-    let mut text = format!("\n### Incident {number}: {} ({state})\n\n{}\n\n", plain(&subject), plain(incident.text));
-    text += &format!("- **When:** {}\n", period(incident.since, end(incident), clock));
-    // The sentence of a small incident is that of its first problem.
-    let is_told = incident.objects == 1 && incident.quoted == Some(&first.id);
-    let attributions = incident.attributions();
-    for attribution in &attributions {
+    let headline = plain(&view.headline.to_string());
+    let mut text = format!("\n### Incident {number}: {} ({state})\n\n{headline}\n\n", plain(&subject));
+    if let Some(reason) = &view.reason {
+        text += &format!("- **Reason:** {}\n", plain(reason));
+    }
+    let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
+    text += &format!("- **When:** {}{}\n", period(view.period, clock), earlier.unwrap_or_default());
+    for attribution in &view.attributions {
         let words = attribution.words(clock.today.time);
         let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
         text += &format!("- **{}:** {}{at}\n", words.label, plain(&words.clause));
     }
-    let others = incident.problems.get(usize::from(is_told)..).unwrap_or_default();
-    if !others.is_empty() {
-        text += if is_told { "- **Also:**\n" } else { "- **Problems:**\n" };
-        for one in others.iter().take(PROBLEMS) {
-            text += &format!("  - {}\n", problem(one, &attributions, clock));
+    if let count @ 1.. = view.members().len() {
+        text += if view.lead.is_some() { "- **Also:**\n" } else { "- **Problems:**\n" };
+        for member in view.members().take(PROBLEMS) {
+            text += &format!("  - {}\n", problem(&member, clock));
         }
-        if let more @ 1.. = others.len().saturating_sub(PROBLEMS) {
+        if let more @ 1.. = count.saturating_sub(PROBLEMS) {
             text += &format!("  - and {more} more\n");
         }
     }
-    let repairs = incident.repairs();
-    if let Some(next) = incident.next_command().filter(|next| !repairs.contains(next)) {
+    if let Some(whole) = &view.part_of {
+        text += &format!("- **Part of:** {}\n", plain(whole));
+    }
+    if let Some(next) = view.next {
         text += &format!("- **Next:** {}\n", command(next));
     }
-    for repair in repairs.iter().take(PROBLEMS) {
+    for repair in view.repairs.iter().take(PROBLEMS) {
         text += &format!("- **Repair:** {}\n", command(repair));
     }
-    if let more @ 1.. = repairs.len().saturating_sub(PROBLEMS) {
+    if let more @ 1.. = view.repairs.len().saturating_sub(PROBLEMS) {
         text += &format!("- `raftscope doctor --all` lists {}.\n", counted(more, "more repair"));
     }
     text
@@ -76,14 +80,16 @@ pub(super) fn end(incident: &Incident<'_>) -> Option<Mark> {
     ends.max_by_key(|until| until.index).filter(|_| !incident.open)
 }
 
-/// The incident's own lines have already printed the attributions `known`.
-fn problem(problem: &Problem, known: &[CauseAttribution<'_>], clock: ReportClock) -> String {
-    let when = match problem.until {
-        Some(until) => format!("{} to {}", clock.time(problem.since), clock.time(until)),
-        None => format!("since {}", clock.time(problem.since)),
+fn problem(view: &ProblemView<'_>, clock: ReportClock) -> String {
+    let when = match view.period.until {
+        Some(until) => format!("{} to {}", clock.time(view.period.since), clock.time(until)),
+        None => format!("since {}", clock.time(view.period.since)),
     };
-    let mut text = format!("{} ({when})", plain(&problem.text));
-    for attribution in problem.attributions().iter().filter(|own| own.adds_to(known)) {
+    let mut text = format!("{} ({when})", plain(&view.headline.to_string()));
+    if let Some(reason) = &view.reason {
+        text += &format!(". {}", plain(reason));
+    }
+    for attribution in &view.attributions {
         let words = attribution.words(clock.today.time);
         let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
         text += &format!(". {}{at}", plain(&words.sentence));
@@ -91,17 +97,10 @@ fn problem(problem: &Problem, known: &[CauseAttribution<'_>], clock: ReportClock
     text
 }
 
-fn period(since: Mark, until: Option<Mark>, clock: ReportClock) -> String {
-    let bound = match (since.or_earlier, until.is_some_and(|until| until.or_earlier)) {
-        (false, false) => Some(""),
-        (true, false) => Some("at least "),
-        (false, true) => Some("at most "),
-        (true, true) => None,
-    };
-    let nanos = until.unwrap_or(clock.today).since(since).filter(|nanos| *nanos > 0);
-    let length = bound.zip(nanos).map(|(bound, nanos)| format!(" ({bound}{})", time_span(nanos))).unwrap_or_default();
-    match until {
-        Some(until) => format!("from {} to {}{length}", clock.at(since), clock.at(until)),
-        None => format!("since {}{length}", clock.at(since)),
+fn period(period: ViewPeriod, clock: ReportClock) -> String {
+    let length = period.length().map(|length| format!(" ({length})")).unwrap_or_default();
+    match period.until {
+        Some(until) => format!("from {} to {}{length}", clock.at(period.since), clock.at(until)),
+        None => format!("since {}{length}", clock.at(period.since)),
     }
 }

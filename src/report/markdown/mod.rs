@@ -7,9 +7,9 @@ mod timeline;
 mod unknown;
 
 use super::postmortem::PostMortem;
-use crate::doctor::{Incident, Mark, ProblemSeverity};
+use crate::doctor::Incident;
 use crate::words::counted;
-use crate::words::times::{self, TimeStyle};
+use crate::words::times::TimeStyle;
 use text::{ReportClock, plain};
 
 /// The first bytes of every report. Only files that begin like this may be overwritten.
@@ -38,7 +38,7 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
     let clock = ReportClock { today: mortem.doctor.at };
     let write = |parts: usize| {
         let sections = [
-            header(mortem, source, &incidents),
+            header(mortem, source),
             incidents::section(&incidents, clock, parts),
             impact::section(&incidents, clock, parts),
             timeline::section(mortem, source, &incidents, parts),
@@ -49,38 +49,23 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
     [1, 2, 4, 8].into_iter().map(write).find(|text| text.len() < LARGEST).unwrap_or_else(|| write(16))
 }
 
-fn header(mortem: &PostMortem, source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
-    let open = Vec::from_iter(incidents.iter().map(|one| &one.incident).filter(|incident| incident.open));
-    let errors = open.iter().filter(|incident| incident.severity == ProblemSeverity::Error).count();
-    let mut answer = match open.len() {
-        0 if !mortem.doctor.complete => "**The evidence is incomplete.** It shows no open incident.".to_owned(),
-        0 if source.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
-        0 => "**No incident is open.**".to_owned(),
-        1 => format!("**1 incident is open**, {}.", if errors == 1 { "an error" } else { "a warning" }),
-        all if errors == all => format!("**{all} incidents are open**, all of them errors."),
-        all if errors == 0 => format!("**{all} incidents are open**, all of them warnings."),
-        all => {
-            format!("**{all} incidents are open**: {}, {}.", counted(errors, "error"), counted(all - errors, "warning"))
-        }
+fn header(mortem: &PostMortem, source: &ReportSource) -> String {
+    let totals = mortem.doctor.totals();
+    let mut answer = match totals.open_words() {
+        None if !mortem.doctor.complete => "**The evidence is incomplete.** It shows no open incident.".to_owned(),
+        None if source.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
+        None => "**No incident is open.**".to_owned(),
+        Some(problems) if totals.incidents == 1 => format!("**1 incident is open**, with {problems}."),
+        Some(problems) => format!("**{} incidents are open**, with {problems}.", totals.incidents),
     };
-    if let ended @ 1.. = incidents.len() - open.len() {
-        answer += &format!(" {} ended.", counted(ended, "earlier incident"));
+    if let Some(ended) = totals.ended_words() {
+        answer += &format!(" {ended}.");
     }
     if mortem.unlisted > 0 {
         answer += &format!(" The filter or limit leaves out {}.", counted(mortem.unlisted, "open problem"));
     }
     let end = mortem.doctor.at;
-    let extent = match (mortem.start.filter(|start| start.index < end.index), end.time) {
-        (Some(Mark { index, time: Some(from), .. }), Some(to)) => {
-            format!("covers {}, entries {index} to {}", times::span(from, to), end.index)
-        }
-        (Some(start), Some(to)) => {
-            format!("covers entries {} to {}, up to {}", start.index, end.index, TimeStyle::Full.of(to))
-        }
-        (Some(start), None) => format!("covers entries {} to {}", start.index, end.index),
-        (None, Some(time)) => format!("shows the cluster at {}, entry {}", TimeStyle::Full.of(time), end.index),
-        (None, None) => format!("shows the cluster at entry {}", end.index),
-    };
+    let extent = mortem.extent();
     let zone = end.time.map(|time| {
         format!(" Times are in {}; those without a date are on {}.", TimeStyle::Zone.of(time), TimeStyle::Date.of(time))
     });

@@ -238,3 +238,21 @@ fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
     assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 5, "{text}");
 }
+
+#[test]
+#[ignore = "needs script from util-linux"]
+fn each_error_keeps_its_headline_on_a_small_screen() {
+    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("fleet-operations/raft.tar.zst")]));
+    assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
+    let starts = [
+        "autoscaler drained",
+        "6 jobs in pool edge",
+        "prod/reco-ranker",
+        "gitlab-ci updated",
+        "12 jobs fail",
+        "upload-hook dispatched",
+    ];
+    for start in starts {
+        assert!(text.contains(&format!("✗ {start}")), "{start}: {text}");
+    }
+}

@@ -9,6 +9,7 @@ mod command;
 mod coverage;
 mod fleets;
 mod grouping;
+mod headlines;
 mod ids;
 mod incidents;
 mod long_night;

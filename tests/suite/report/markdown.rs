@@ -85,7 +85,7 @@ fn the_time_at_the_fewest_is_that_of_the_states() {
 fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task() {
     let report = markdown(&[&fixture("frozen-server/raft.tar.xz")]);
     let slow = rows(section(&report, "Impact by job")).into_iter().find(|row| row[0] == "slow").unwrap();
-    assert_eq!(slow[1..3], ["0 of 1", "71 s"]);
+    assert_eq!(slow[1..3], ["0 of 1", "70 s"]);
     assert!(report.contains("task main waits for the prestart task wait-db to finish"), "{report}");
 }
 

@@ -15,10 +15,13 @@ fn lane<'p>(page: &'p str, name: &str) -> &'p str {
     lanes.find(|lane| text(lane.split_once("<svg").unwrap().0) == name).expect(name)
 }
 
+/// The text of each incident, with the tooltips of its headlines.
 fn incidents(page: &str) -> Vec<String> {
     let articles =
         page.split("<article class=\"incident\">").skip(1).map(|rest| rest.split_once("</article>").unwrap().0);
-    articles.map(|article| text(&article.replace("<strong>", "").replace("</strong>", ""))).collect()
+    articles
+        .map(|article| text(&article.replace("<strong>", "").replace("</strong>", "").replace("<p title=", "<p>")))
+        .collect()
 }
 
 #[test]
@@ -31,7 +34,12 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             // A problem without a cause of its own stands beside that of its incident.
             let incident =
                 doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
-            let no_cause = if problem["never_worked"] == true { " never worked" } else { "known" };
+            let no_cause = match incident["problems"].as_array().unwrap().len() {
+                _ if problem["never_worked"] == true => " never worked",
+                1 => "known",
+                // The headline of several problems says what they share.
+                _ => "",
+            };
             let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(no_cause);
             let has_both =
                 |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);

@@ -1,0 +1,302 @@
+//! One view of an incident for every output that people read: the terminal, Markdown, HTML, alerts and the web UI.
+//!
+//! The view decides what is said, and with which counts and times. An output only lays it out, and escapes it.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use serde::ser::SerializeStruct;
+use serde::{Serialize, Serializer};
+
+use super::headline::{Account, ViewHeadline};
+use super::problem::{SECOND, seconds_in_words};
+use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemObject, ProblemSeverity};
+use crate::types::JobKey;
+use crate::words::counted;
+
+/// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
+const FEW_PROBLEMS: usize = 4;
+
+/// The moment from which a view looks at its incident.
+#[derive(Clone, Copy, Debug)]
+pub struct ViewClock {
+    /// Open problems last until this moment.
+    pub now: Mark,
+    /// Times of this day need no date and no zone, because the output gives those elsewhere.
+    pub today: Option<Timestamp>,
+}
+
+/// When a problem or an incident was open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ViewPeriod {
+    pub since: Mark,
+    /// `None` while it is open.
+    pub until: Option<Mark>,
+    /// `None` if the log has no times.
+    pub seconds: Option<i64>,
+}
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ProblemView<'p> {
+    pub problem: &'p Problem,
+    pub headline: ViewHeadline,
+    /// A sentence without its full stop. `None` if the headline says it all.
+    pub reason: Option<String>,
+    pub period: ViewPeriod,
+    /// Only those that the view of the incident lacks.
+    pub attributions: Vec<CauseAttribution<'p>>,
+}
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct IncidentView<'p> {
+    pub id: &'p str,
+    /// The worst among the listed problems that are open, or among all of them if none is open.
+    pub severity: ProblemSeverity,
+    /// True if a listed problem is open.
+    pub is_open: bool,
+    pub headline: ViewHeadline,
+    /// A sentence without its full stop. `None` if the headline says it all.
+    pub reason: Option<String>,
+    /// The problem that the headline and the reason describe, if they describe one.
+    pub lead: Option<&'p Problem>,
+    pub period: ViewPeriod,
+    /// The start of the incident, if `period` is that of a problem which began later.
+    pub earlier_start: Option<Mark>,
+    /// It is empty if several objects have no known cause, since their headline says what they share.
+    pub attributions: Vec<CauseAttribution<'p>>,
+    /// When the cause happened, if the headline begins with it.
+    pub cause_in_headline: Option<Mark>,
+    /// The objects that the headline counts. It is empty if the view is about single problems.
+    pub names: &'p [String],
+    /// The headline of the whole incident, if the view is about a part of it.
+    pub part_of: Option<String>,
+    /// A command that shows more. It is never one of the repairs.
+    pub next: Option<&'p str>,
+    pub repairs: Vec<&'p str>,
+    /// The listed problems apart from `lead`. There can be thousands, so [`IncidentView::members`] words them on demand.
+    others: Vec<&'p Problem>,
+    clock: ViewClock,
+}
+
+/// The totals of a report's listed problems.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProblemTotals {
+    /// The incidents that have an open problem.
+    pub incidents: usize,
+    pub errors: usize,
+    pub warnings: usize,
+    pub ended: usize,
+}
+
+impl ProblemTotals {
+    pub fn open(self) -> usize {
+        self.errors + self.warnings
+    }
+
+    /// `3 errors and 1 warning`; `None` if no problem is open.
+    pub fn open_words(self) -> Option<String> {
+        let counts = [(self.errors, "error"), (self.warnings, "warning")].into_iter().filter(|(count, _)| *count > 0);
+        (self.open() > 0).then(|| Vec::from_iter(counts.map(|(count, noun)| counted(count, noun))).join(" and "))
+    }
+
+    /// `2 earlier problems ended`; `None` if none did.
+    pub fn ended_words(self) -> Option<String> {
+        (self.ended > 0).then(|| format!("{} ended", counted(self.ended, "earlier problem")))
+    }
+}
+
+impl DoctorReport {
+    #[doc(hidden)]
+    pub fn totals(&self) -> ProblemTotals {
+        let open = self.problems.iter().filter(|problem| problem.open).count();
+        let errors = self.problems.iter().filter(|problem| problem.is_open_error()).count();
+        let (incidents, ended) = (self.incidents(true).len(), self.problems.len() - open);
+        ProblemTotals { incidents, errors, warnings: open - errors, ended }
+    }
+
+    /// The open incidents as `doctor NAME` shows them, if `is_wanted` accepts the problems of that job or node.
+    #[doc(hidden)]
+    pub fn open_views(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<IncidentView<'_>> {
+        let incidents = self.selected_incidents(|problem| problem.open && is_wanted(problem));
+        incidents.iter().map(|incident| incident.view(self.clock())).collect()
+    }
+
+    /// The clock for an output that gives the date and the zone of the moment that was diagnosed.
+    #[doc(hidden)]
+    pub fn clock(&self) -> ViewClock {
+        ViewClock { now: self.at, today: self.at.time }
+    }
+}
+
+impl ViewPeriod {
+    fn new(since: Mark, until: Option<Mark>, clock: ViewClock) -> Self {
+        let seconds = until.unwrap_or(clock.now).since(since).map(|nanos| nanos.max(0) / SECOND);
+        ViewPeriod { since, until, seconds }
+    }
+
+    /// `7 min` or `at least 7 min`; `None` if the evidence does not show the length or any bound of it.
+    pub fn length(self) -> Option<String> {
+        let seconds = self.seconds?;
+        let bound = match (self.since.or_earlier, self.until.is_some_and(|until| until.or_earlier)) {
+            (false, false) => "",
+            (true, false) if seconds > 0 => "at least ",
+            (false, true) if seconds > 0 => "at most ",
+            _ => return None,
+        };
+        Some(format!("{bound}{}", seconds_in_words(seconds)))
+    }
+}
+
+impl<'p> Incident<'p> {
+    #[doc(hidden)]
+    pub fn view(&self, clock: ViewClock) -> IncidentView<'p> {
+        let is_open = self.problems.iter().any(|problem| problem.open);
+        let current = self.problems.iter().filter(|problem| problem.open == is_open);
+        let repairs = self.repairs();
+        let whole = IncidentView {
+            id: self.id,
+            severity: current.map(|problem| problem.severity).min().unwrap_or(self.severity),
+            is_open,
+            headline: ViewHeadline::of_clause(self.brief.map_or(self.text, |brief| &brief.headline).to_owned()),
+            reason: None,
+            lead: None,
+            period: self.period(is_open, clock),
+            earlier_start: None,
+            attributions: Vec::new(),
+            cause_in_headline: None,
+            names: &[],
+            part_of: None,
+            next: self.next_command().filter(|next| !repairs.contains(next)),
+            repairs,
+            others: self.problems.clone(),
+            clock,
+        };
+        let Some(first) = self.problems.first() else { return whole };
+        let is_of_first = |other: &&Problem| (&other.namespace, &other.object) == (&first.namespace, &first.object);
+        let is_about_first = self.problems.iter().all(is_of_first)
+            || if self.is_whole { self.objects == 1 } else { self.problems.len() <= FEW_PROBLEMS };
+        if is_about_first { self.view_of_problem(first, whole) } else { self.view_of_several(whole) }
+    }
+
+    fn period(&self, is_open: bool, clock: ViewClock) -> ViewPeriod {
+        if is_open {
+            return ViewPeriod::new(self.since, None, clock);
+        }
+        let since = self.problems.iter().map(|problem| problem.since).min_by_key(|since| since.index);
+        let until = self.problems.iter().filter_map(|problem| problem.until).max_by_key(|until| until.index);
+        ViewPeriod::new(since.unwrap_or(self.since), until, clock)
+    }
+
+    fn view_of_problem(&self, first: &'p Problem, whole: IncidentView<'p>) -> IncidentView<'p> {
+        let is_all_of_it = self.is_whole && self.objects == 1;
+        let is_part = !self.is_whole && self.objects > 1 && first.open;
+        let mut view = IncidentView {
+            period: ViewPeriod::new(first.since, first.until, whole.clock),
+            earlier_start: Some(self.since).filter(|since| is_all_of_it && since.index < first.since.index),
+            attributions: first.attributions(),
+            part_of: is_part.then(|| whole.headline.to_string()),
+            ..whole
+        };
+        view.lead_with(first);
+        if let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()).filter(|_| is_all_of_it) {
+            let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
+            view.reason = Some(format!("{start} {note}"));
+        }
+        view
+    }
+
+    fn view_of_several(&self, whole: IncidentView<'p>) -> IncidentView<'p> {
+        let mut view = IncidentView { names: self.names, attributions: self.attributions(), ..whole };
+        view.attributions.retain(|attribution| !attribution.names_nothing());
+        if self.open && !view.is_open {
+            view.headline.subject.insert_str(0, "Earlier problems of an open incident: ");
+            view.names = &[];
+        }
+        let Some(brief) = self.brief else { return view };
+        view.cause_in_headline = self.cause.filter(|_| brief.names_cause).map(|cause| cause.at());
+        match self.problems.iter().find(|problem| self.quoted == Some(&problem.id)) {
+            Some(quoted) => {
+                view.lead_with(quoted);
+                view.headline.harm += &brief.harm_to_others;
+            }
+            None if self.open == view.is_open => view.reason.clone_from(&brief.reason),
+            None => {}
+        }
+        view
+    }
+}
+
+impl<'p> IncidentView<'p> {
+    fn lead_with(&mut self, lead: &'p Problem) {
+        let Account { headline, reason } = lead.account(self.clock.today);
+        (self.headline, self.reason, self.lead) = (headline, reason, Some(lead));
+        self.others.retain(|other| !std::ptr::eq(*other, lead));
+    }
+
+    /// The listed problems apart from `lead`. The one that says most is first.
+    pub fn members(&self) -> impl ExactSizeIterator<Item = ProblemView<'p>> {
+        self.others.iter().map(|&problem| {
+            let Account { mut headline, reason } = problem.account(self.clock.today);
+            // Each output gives the period of a member right after its headline.
+            headline.lasted = None;
+            let mut attributions = problem.attributions();
+            attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
+            let period = ViewPeriod::new(problem.since, problem.until, self.clock);
+            ProblemView { problem, headline, reason, period, attributions }
+        })
+    }
+
+    fn problems(&self) -> impl Iterator<Item = &'p Problem> {
+        self.lead.into_iter().chain(self.others.iter().copied())
+    }
+
+    /// The jobs that have a listed problem. A problem of runs concerns both them and their parent.
+    pub fn jobs(&self) -> BTreeSet<JobKey> {
+        let of_jobs = self.problems().filter(|problem| problem.object_kind == ProblemObject::Job);
+        BTreeSet::from_iter(of_jobs.flat_map(|problem| {
+            let namespace = problem.namespace.as_deref().unwrap_or_default();
+            problem.evidence.jobs.iter().chain([&problem.object]).map(move |id| JobKey::new(namespace, &**id))
+        }))
+    }
+
+    /// The IDs of the nodes that have a listed problem of their own.
+    pub fn nodes(&self) -> BTreeSet<&'p str> {
+        let of_nodes = self.problems().filter(|problem| problem.object_kind == ProblemObject::Node);
+        of_nodes.flat_map(|problem| &problem.evidence.nodes).map(String::as_str).collect()
+    }
+}
+
+/// A page gets the words of the view, so that it need not word anything itself.
+impl Serialize for IncidentView<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let causes = Vec::from_iter(self.attributions.iter().map(|one| one.words(self.clock.today)));
+        let mut view = serializer.serialize_struct("IncidentView", 12)?;
+        view.serialize_field("id", self.id)?;
+        view.serialize_field("severity", &self.severity)?;
+        view.serialize_field("open", &self.is_open)?;
+        view.serialize_field("headline", &self.headline.to_string())?;
+        view.serialize_field("reason", &self.reason)?;
+        view.serialize_field("period", &self.period)?;
+        view.serialize_field("causes", &causes)?;
+        view.serialize_field("part_of", &self.part_of)?;
+        view.serialize_field("next", &self.next)?;
+        view.serialize_field("repairs", &self.repairs)?;
+        view.serialize_field("jobs", &self.jobs())?;
+        view.serialize_field("nodes", &self.nodes())?;
+        view.end()
+    }
+}
+
+impl Serialize for ViewPeriod {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut period = serializer.serialize_struct("ViewPeriod", 3)?;
+        period.serialize_field("since", &self.since)?;
+        period.serialize_field("until", &self.until)?;
+        period.serialize_field("length", &self.length())?;
+        period.end()
+    }
+}
