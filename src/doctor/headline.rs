@@ -133,7 +133,8 @@ impl Problem {
     fn time_at(&self, supply: &Supply) -> Option<String> {
         let is_unbroken = self.open && self.links.lowest.is_some_and(|lowest| lowest.is_unbroken());
         let lowest = self.shortfall.filter(|_| is_unbroken && supply.group.is_none())?;
-        let seconds = lowest.seconds.filter(|seconds| *seconds > 0)?;
+        // A lower bound of a few seconds would make a long outage look short.
+        let seconds = lowest.seconds.filter(|seconds| *seconds >= if lowest.partial { 60 } else { 1 })?;
         let at_least = if lowest.partial { "at least " } else { "" };
         ((lowest.working, lowest.wanted) == (supply.running, supply.wanted))
             .then(|| format!("{at_least}{}", super::problem::seconds_in_words(seconds)))

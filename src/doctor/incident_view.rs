@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
 
+use super::checks::CheckId;
 use super::headline::{Account, ViewHeadline};
 use super::problem::{SECOND, seconds_in_words};
 use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemObject, ProblemSeverity};
@@ -151,6 +152,10 @@ impl ViewPeriod {
     }
 }
 
+fn is_maintenance(problem: &Problem) -> bool {
+    [CheckId::DrainUnfinished, CheckId::NodeIneligible].iter().any(|check| check.name() == problem.check)
+}
+
 impl<'p> Incident<'p> {
     #[doc(hidden)]
     pub fn view(&self, clock: ViewClock) -> IncidentView<'p> {
@@ -180,6 +185,19 @@ impl<'p> Incident<'p> {
         let is_about_first = self.problems.iter().all(is_of_first)
             || if self.is_whole { self.objects == 1 } else { self.problems.len() <= FEW_PROBLEMS };
         if is_about_first { self.view_of_problem(first, whole) } else { self.view_of_several(whole) }
+    }
+
+    /// Returns true if nodes were drained, the drains have ended, and nothing else belongs to the incident.
+    pub(crate) fn is_routine_drain(&self) -> bool {
+        !self.open
+            && self.problems.iter().all(|problem| is_maintenance(problem))
+            && self.problems.iter().any(|problem| problem.check == CheckId::DrainUnfinished.name())
+    }
+
+    /// The problems apart from drains and ineligible nodes, or all of them if the incident has no others.
+    pub(crate) fn notable_problems(&self) -> Vec<&'p Problem> {
+        let others = Vec::from_iter(self.problems.iter().copied().filter(|problem| !is_maintenance(problem)));
+        if others.is_empty() { self.problems.clone() } else { others }
     }
 
     fn period(&self, is_open: bool, clock: ViewClock) -> ViewPeriod {
@@ -248,6 +266,12 @@ impl<'p> IncidentView<'p> {
             let period = ViewPeriod::new(problem.since, problem.until, self.clock);
             ProblemView { problem, headline, reason, period, attributions }
         })
+    }
+
+    /// The attributions that add something to the headline.
+    pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
+        let is_restated = |one: &CauseAttribution<'_>| self.lead.is_some_and(|lead| one.restates(lead));
+        self.attributions.iter().filter(move |one| !one.names_nothing() && !is_restated(one))
     }
 
     fn problems(&self) -> impl Iterator<Item = &'p Problem> {

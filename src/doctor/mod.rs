@@ -37,6 +37,7 @@ mod report;
 mod results;
 mod revisions;
 mod schedule;
+mod screen;
 mod targets;
 mod tracker;
 mod unfit_node;
@@ -85,6 +86,8 @@ pub use repairs::RepairKind;
 pub use report::DoctorReport;
 pub(crate) use revisions::ProblemRevision;
 use schedule::{Agenda, Schedule};
+#[doc(hidden)]
+pub use screen::{IncidentDetail, share_lines};
 use targets::CheckTarget;
 use tracker::Tracker;
 #[doc(hidden)]

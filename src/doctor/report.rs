@@ -47,6 +47,8 @@ pub struct DoctorReport {
     pub is_examined: bool,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
+    /// The path of the evidence as the suggested commands have it, and the options for backups that follow it.
+    local_arguments: [String; 2],
 }
 
 impl Serialize for DoctorReport {
@@ -99,6 +101,7 @@ impl DoctorReport {
             healthy_since,
             is_examined: true,
             incidents,
+            local_arguments: [format!(" {}", shell::quote(&path)), String::new()],
         }
     }
 
@@ -114,7 +117,20 @@ impl DoctorReport {
         for command in self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut()) {
             *command += &options;
         }
+        self.local_arguments[1] += &options;
         self
+    }
+
+    /// Puts `PATH` in place of the evidence and its backups in the suggested commands, for readers on other machines.
+    pub(crate) fn hide_local_paths(&mut self) {
+        let [path, backups] = std::mem::replace(&mut self.local_arguments, [" PATH".to_owned(), String::new()]);
+        let problems = self.problems.iter_mut().filter(|problem| problem.evidence_use() != EvidenceUse::Nothing);
+        let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
+        for command in problems.map(|problem| &mut problem.next).chain(histories) {
+            if let Some(start) = command.strip_suffix(&backups).unwrap_or(command).strip_suffix(&path) {
+                *command = format!("{start} PATH");
+            }
+        }
     }
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.

@@ -1,5 +1,6 @@
 //! Gathers what people did for a post-mortem. Of each act, it keeps only the sentence and what places it on the timeline.
 
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use super::postmortem::{ActRole, LaneKey, PersonAct, mark};
 use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::senders::{Namesakes, Sender};
-use crate::acts::{Act, ActStanding, Action};
+use crate::acts::{Act, ActStanding, Action, JobAction};
 use crate::doctor::Mark;
 use crate::evidence::Record;
 use crate::fsm::state::State;
@@ -37,6 +38,8 @@ struct UnsignedAct {
     at: Mark,
     sender: Arc<SenderName>,
     sentence: Box<str>,
+    verb: Cow<'static, str>,
+    is_registration: bool,
     target: Arc<LaneKey>,
 }
 
@@ -71,6 +74,8 @@ impl PersonActs {
         self.acts.push(UnsignedAct {
             at: mark(event.index, event.time.map(|at| at.time)),
             sentence: event.sentence().as_str().into(),
+            verb: event.kind,
+            is_registration: matches!(act.action, Action::Job(_, JobAction::Registered(_))),
             sender: shared(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
             target: shared(&mut self.targets, Arc::new(LaneKey::of_target(act.target()))),
         });
@@ -79,7 +84,7 @@ impl PersonActs {
     /// The acts up to the entry `last`, each with its sender, and one line for each operation.
     pub(super) fn finish(&mut self, last: Index) -> Vec<PersonAct> {
         let mut names = HashSet::new();
-        let signed = |UnsignedAct { at, sender, sentence, target }| {
+        let signed = |UnsignedAct { at, sender, sentence, verb, is_registration, target }| {
             let (role, remark) = match self.operations.of_entry(at.index) {
                 None => (ActRole::Single, String::new()),
                 // The dispatches all belong to one lane, where the line of the burst stands for them.
@@ -88,7 +93,7 @@ impl PersonActs {
             };
             let by: Arc<str> = shared(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());
             let text = [if by.is_empty() { "sender unknown" } else { &by }, ": ", &sentence, &remark].concat().into();
-            Some(PersonAct { at, by, text, target, role })
+            Some(PersonAct { at, by, text, verb, is_registration, target, role })
         };
         let acts = std::mem::take(&mut self.acts).into_iter().filter(|act| act.at.index <= last);
         let mut acts = Vec::from_iter(acts.filter_map(signed));
@@ -107,6 +112,8 @@ impl PersonActs {
             at: operation.first,
             by: by.into(),
             text: self.operations.summary(operation, &self.namesakes).into(),
+            verb: Cow::default(),
+            is_registration: false,
             target: Arc::new(target),
             role: ActRole::Operation { last: operation.last.index },
         }

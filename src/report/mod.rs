@@ -17,10 +17,12 @@ pub mod acts;
 mod axis;
 pub mod fit;
 pub mod html;
+mod impact;
 pub mod junit;
 mod lanes;
 #[doc(hidden)]
 pub mod markdown;
+mod outline;
 pub mod postmortem;
 pub mod sarif;
 mod thinning;

@@ -1,5 +1,6 @@
 //! The first half of the page: the doctor's problems, and what people did around them.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -34,6 +35,10 @@ pub(super) struct PersonAct {
     pub by: Arc<str>,
     /// With the sender.
     pub text: Box<str>,
+    /// The `kind` that `history` gives the act, such as `scaled`. It is empty for an operation, and if it is unknown.
+    pub verb: Cow<'static, str>,
+    /// The act registered a job that did not exist.
+    pub is_registration: bool,
     pub target: Arc<LaneKey>,
     pub role: ActRole,
 }
@@ -112,7 +117,8 @@ impl PostMortem {
     }
 
     #[doc(hidden)]
-    pub fn of_person_acts(doctor: DoctorReport, unlisted: usize, mut all: PersonActs, start: Option<Mark>) -> Self {
+    pub fn of_person_acts(mut doctor: DoctorReport, unlisted: usize, mut all: PersonActs, start: Option<Mark>) -> Self {
+        doctor.hide_local_paths();
         let mut acts = all.finish(doctor.at.index);
         let causes = doctor.problems.iter().flat_map(Problem::all_causes);
         let operations_of_causes = HashMap::from_iter(
@@ -130,6 +136,8 @@ impl PostMortem {
                     at: cause.at(),
                     by: by.into(),
                     text: cause.text.as_str().into(),
+                    verb: Cow::default(),
+                    is_registration: false,
                     target: Arc::new(LaneKey::of(problem)),
                     role: ActRole::Single,
                 });

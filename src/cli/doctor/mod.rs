@@ -1,10 +1,9 @@
 //! The `doctor` command reports what is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! The library makes the diagnosis, from a log or a ledger. `text.rs` writes its incidents as text, `screen.rs` fits
-//! them to a short terminal, and `follow.rs` implements `--follow`.
+//! The library makes the diagnosis, from a log or a ledger. `text.rs` writes its incidents as text, and `follow.rs`
+//! implements `--follow`.
 
 mod follow;
-mod screen;
 pub(super) mod text;
 
 use std::path::Path;

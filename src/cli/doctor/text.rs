@@ -1,15 +1,14 @@
 //! Lays out the views of incidents for a terminal or a pipe.
 
 use raftscope::doctor::{
-    CauseAttribution, DoctorReport, Incident, IncidentView, Mark, Problem, ProblemObject, ProblemSeverity, ProblemView,
-    ViewClock, ViewPeriod,
+    CauseAttribution, DoctorReport, Incident, IncidentDetail, IncidentView, Mark, Problem, ProblemObject,
+    ProblemSeverity, ProblemView, ViewClock, ViewPeriod, share_lines,
 };
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
 use raftscope::words::times::{self, TimeStyle};
 use raftscope::words::{self, counted};
 
-use super::screen::{IncidentDetail, share_lines};
 use crate::cli::terminal;
 
 /// Longer lines are hard to read.

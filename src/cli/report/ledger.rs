@@ -39,13 +39,13 @@ impl ReportCommand {
         })?;
         let (unlisted, complete) = (all_open - open(&report), report.complete);
         let mortem = PostMortem::of_person_acts(report, unlisted, acts, Some(ledger.mark(first)?));
-        let (path, is_filtered) = (path.display().to_string(), !rows.filter.is_empty());
+        let is_filtered = !rows.filter.is_empty();
         let text = if self.is_markdown() {
             let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));
             let doubts = gaps.chain(doubts).chain(not_listed_before(ledger.first_examined()?.index, first)).collect();
-            markdown::post_mortem(&mortem, &ReportSource { path, doubts, is_filtered })
+            markdown::post_mortem(&mortem, &ReportSource { doubts, is_filtered })
         } else {
-            let evidence = LedgerEvidence { path, gaps: &span.gaps, doubts: &doubts, is_filtered };
+            let evidence = LedgerEvidence { gaps: &span.gaps, doubts: &doubts, is_filtered };
             fitted(|parts| html::of_ledger(&evidence, &mortem, parts))
         };
         Ok(MadePage { text, complete, is_empty: span.entries.is_none() })

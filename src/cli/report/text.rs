@@ -11,13 +11,12 @@ use raftscope::report::postmortem::PostMortem;
 use raftscope::types::Index;
 
 use super::{MadePage, ReportCommand};
-use crate::cli::pipe;
 use crate::cli::terminal::Reporter;
 
 impl ReportCommand {
     pub(super) fn markdown_of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {
         let is_filtered = !self.query.rows.filter.is_empty();
-        let mut source = ReportSource { path: pipe::heading(path), doubts: Vec::new(), is_filtered };
+        let mut source = ReportSource { doubts: Vec::new(), is_filtered };
         let Some(mut replay) = self.db.open(&self.query, path, Purpose::History, reporter)? else {
             source.doubts.push("nothing was checked, because there are no entries".to_owned());
             let nothing =

@@ -9,7 +9,7 @@ use crate::doctor::excerpt::{common_words, excerpt};
 use crate::words::{Tense, counted};
 
 /// A headline names this many jobs, and counts them if there are more.
-const MAX_NAMED: usize = 3;
+pub(super) const MAX_NAMED: usize = 3;
 
 pub(super) struct JobHarm<'m> {
     /// The most prominent problem of each job.

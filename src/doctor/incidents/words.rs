@@ -169,7 +169,9 @@ impl<'a> Story<'a> {
         let mut brief = brief_of_cause(&text, only_harm);
         let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
         let of_all = if count_objects(&with_error) == count_objects(&jobs) { &*with_error } else { &[] };
-        brief.reason = harm::reason(&jobs, None, of_all, with_error.first().copied());
+        // The problems of a few jobs are listed, and each says more than their error does.
+        let reason = || harm::reason(&jobs, None, of_all, with_error.first().copied());
+        brief.reason = (count_objects(&jobs) > harm::MAX_NAMED).then(reason).flatten();
         let listed = if cause.operation.is_some() { &jobs } else { self.current };
         Headline { text, names: harm::names(listed), brief, quoted: None }
     }

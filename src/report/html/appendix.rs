@@ -66,7 +66,7 @@ pub fn about(page: &ReportPage) -> Markup {
         section {
             h2 { "About this page" }
             dl.facts {
-                (fact("Evidence", format!("{} ({})", visible(&evidence.path), evidence.store)))
+                (fact("Evidence", evidence.store.clone()))
                 (fact("Entries", entries))
                 @if page.report.nothing_checked != Some(NothingChecked::NoEntries) {
                     (fact("Replayed from", base))

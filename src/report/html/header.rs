@@ -86,7 +86,7 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
         Outlook::Error => ("✗", "error"),
     };
     html! {
-        p.quiet { "raftscope report on " (visible(&report.evidence.path)) }
+        p.quiet { (super::TITLE) }
         h1.(class) { span { (sign) } " " (answer.trim_end_matches('.')) }
         p { (more) }
         @if !report.complete && report.nothing_checked.is_none() { (incomplete(page)) }

@@ -2,7 +2,7 @@
 
 use maud::html;
 
-use super::{frame, header, problems, text, timeline};
+use super::{frame, header, impact, problems, text, timeline};
 use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
 use crate::ledger::LedgerGap;
 use crate::report::postmortem::PostMortem;
@@ -10,7 +10,6 @@ use crate::report::{LogView, ReportPage};
 
 /// What the page says about the ledger itself.
 pub struct LedgerEvidence<'e> {
-    pub path: String,
     pub gaps: &'e [LedgerGap],
     /// Why problems can be missing, a sentence each.
     pub doubts: &'e [String],
@@ -21,7 +20,7 @@ pub struct LedgerEvidence<'e> {
 pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usize) -> String {
     let missing = |gap: &LedgerGap| MissingEntries { first_index: gap.first_index, last_index: gap.last_index };
     let gaps = evidence.gaps.iter().map(missing).collect();
-    let summary = EvidenceSummary { path: evidence.path.clone(), gaps, ..EvidenceSummary::default() };
+    let summary = EvidenceSummary { gaps, ..EvidenceSummary::default() };
     let mut report = AuditReport::new(summary, Default::default(), FailOn::default(), true);
     // Wrong counts are among the problems.
     report.nothing_checked = Some(NothingChecked::NoEntries);
@@ -37,6 +36,7 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
         @if !mortem.doctor.problems.is_empty() {
             (problems::section(mortem, &moments, parts))
             (timeline::section(&page, mortem, &moments, parts))
+            (impact::section(mortem, evidence.is_filtered, parts))
         }
     };
     frame(&page, header, main)

@@ -11,7 +11,6 @@ use sha2::{Digest, Sha256};
 use crate::report::ReportPage;
 use crate::report::fit::fitted;
 use crate::report::postmortem::PostMortem;
-use text::visible;
 
 mod appendix;
 mod chart;
@@ -19,6 +18,7 @@ mod cluster;
 mod counts;
 mod data;
 mod header;
+mod impact;
 mod ledger;
 mod problems;
 mod text;
@@ -27,6 +27,8 @@ mod timeline;
 #[doc(hidden)]
 pub use ledger::{LedgerEvidence, of_ledger};
 
+/// The page is for other people, so it does not say where its evidence is kept.
+const TITLE: &str = "raftscope report on a Nomad cluster";
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("page.js");
 
@@ -50,6 +52,7 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
         @if !mortem.doctor.problems.is_empty() {
             (problems::section(mortem, &moments, parts))
             (timeline::section(full, mortem, &moments, parts))
+            (impact::section(mortem, full.is_filtered, parts))
         }
     };
     let findings = html! {
@@ -78,7 +81,6 @@ fn document(page: &ReportPage, header: Markup, findings: Markup, explained: &tex
 }
 
 fn frame(page: &ReportPage, header: Markup, main: Markup) -> String {
-    let title = format!("raftscope: {}", visible(&page.report.evidence.path));
     let generator = concat!("raftscope ", env!("CARGO_PKG_VERSION"));
     let policy = format!(
         "default-src 'none'; style-src '{}'; script-src '{}'; img-src data:; base-uri 'none'; form-action 'none'",
@@ -96,7 +98,7 @@ fn frame(page: &ReportPage, header: Markup, main: Markup) -> String {
                 meta name="color-scheme" content="light dark";
                 meta name="referrer" content="no-referrer";
                 link rel="icon" href="data:,";
-                title { (title) }
+                title { (TITLE) }
                 style { (PreEscaped(STYLE)) }
             }
             body {

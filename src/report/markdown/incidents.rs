@@ -1,98 +1,145 @@
-//! What happened: each incident with its cause and its problems.
+//! The causes: each incident with its reason, its cause and its problems.
 
-use super::NumberedIncident;
-use super::text::{ReportClock, command, plain};
-use crate::doctor::{Incident, Mark, ProblemSeverity, ProblemView, ViewClock, ViewPeriod};
+use std::collections::BTreeSet;
+
+use super::text::{command, plain};
+use crate::doctor::{
+    CauseAttribution, Incident, IncidentView, ProblemCause, ProblemObject, ProblemSeverity, ViewPeriod,
+};
 use crate::report::fit::Allowance;
-use crate::words::counted;
+use crate::report::outline::{NumberedIncident, ReportClock};
+use crate::words::{counted, first_of};
 
+/// At most this many incidents get a section, and as many get a line.
 const INCIDENTS: usize = 40;
-/// The further problems of an incident are only counted.
+/// If an incident has more problems besides the one in its headline, it lists up to `NAMES` names instead.
 const PROBLEMS: usize = 5;
+const NAMES: usize = 30;
+const REPAIRS: usize = 3;
 
-pub(super) fn section(incidents: &[NumberedIncident<'_>], clock: ReportClock, parts: usize) -> String {
-    if incidents.is_empty() {
+/// `drains` are the routine drains, which are only counted.
+pub(super) fn section(
+    incidents: &[NumberedIncident<'_>],
+    drains: &[Incident<'_>],
+    clock: ReportClock,
+    parts: usize,
+) -> String {
+    if incidents.is_empty() && drains.is_empty() {
         return String::new();
     }
-    let (shown, rest) = Allowance::new(INCIDENTS, parts).take(incidents);
-    let mut text = "## What happened\n".to_owned();
-    shown.iter().for_each(|one| text += &incident(one, clock));
-    if !rest.is_empty() {
-        let open = rest.iter().filter(|one| one.incident.open).count();
-        let more = counted(rest.len(), "more incident");
+    let (major, minor) = incidents.split_at(incidents.partition_point(|one| !one.is_minor));
+    let [(major, more_major), (minor, more_minor)] =
+        [major, minor].map(|all| Allowance::new(INCIDENTS, parts).take(all));
+    let mut text = "## Causes\n".to_owned();
+    text.extend(major.iter().map(|one| details(one, clock)));
+    if !minor.is_empty() {
+        text += "\n### Warnings, and jobs that have never worked\n\n";
+        text.extend(minor.iter().map(|one| line(one, clock)));
+    }
+    if let more @ 1.. = more_major.len() + more_minor.len() {
+        let open = more_major.iter().chain(more_minor).filter(|one| one.incident.open).count();
+        let more = counted(more, "more incident");
         text += &format!("\nThere is no room for {more}, {open} of them open. `raftscope doctor --all` lists them.\n");
+    }
+    let drained = BTreeSet::from_iter(drains.iter().flat_map(|drain| &drain.problems).map(|problem| &problem.object));
+    if !drained.is_empty() {
+        let nodes = counted(drained.len(), "node");
+        text += &format!(
+            "\nThe routine draining of {nodes} is left out: it ended, and no job's problem is linked to it.\n"
+        );
     }
     text
 }
 
-fn incident(NumberedIncident { number, incident }: &NumberedIncident<'_>, clock: ReportClock) -> String {
-    let Some(first) = incident.problems.first() else { return String::new() };
-    let view = incident.view(ViewClock { now: clock.today, today: clock.today.time });
+/// `Incident 3: shop/cart and 2 others (open error)`.
+fn title(NumberedIncident { number, incident, view, .. }: &NumberedIncident<'_>) -> String {
     let state = match view.severity {
         ProblemSeverity::Error if view.is_open => "open error",
         ProblemSeverity::Warning if view.is_open => "open warning",
         ProblemSeverity::Error => "error, ended",
         ProblemSeverity::Warning => "warning, ended",
     };
-    let subject = match view.names.is_empty() || incident.objects < 2 {
-        true => first.object_name(),
-        false => format!("{} and {}", first.object_name(), counted(incident.objects - 1, "other")),
-    };
-    let headline = plain(&view.headline.to_string());
-    let mut text = format!("\n### Incident {number}: {} ({state})\n\n{headline}\n\n", plain(&subject));
-    if let Some(reason) = &view.reason {
-        text += &format!("- **Reason:** {}\n", plain(reason));
+    let mut subject = incident.problems.first().map(|first| first.object_name()).unwrap_or_default();
+    if !view.names.is_empty() && incident.objects > 1 {
+        subject += &format!(" and {}", counted(incident.objects - 1, "other"));
     }
+    format!("Incident {number}: {} ({state})", plain(&subject))
+}
+
+fn details(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
+    let view = &one.view;
+    let mut items = vec![format!("**What:** {}", plain(&view.headline.to_string()))];
+    items.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
-    text += &format!("- **When:** {}{}\n", period(view.period, clock), earlier.unwrap_or_default());
-    for attribution in &view.attributions {
-        let words = attribution.words(clock.today.time);
-        let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
-        text += &format!("- **{}:** {}{at}\n", words.label, plain(&words.clause));
-    }
-    if let count @ 1.. = view.members().len() {
-        text += if view.lead.is_some() { "- **Also:**\n" } else { "- **Problems:**\n" };
-        for member in view.members().take(PROBLEMS) {
-            text += &format!("  - {}\n", problem(&member, clock));
+    items.push(format!("**When:** {}{}", period(view.period, clock), earlier.unwrap_or_default()));
+    items.extend(view.attributions.iter().map(|attribution| cause(attribution, clock)));
+    match view.members().len() {
+        0 => {}
+        1..=PROBLEMS => {
+            let label = if view.lead.is_some() { "Also" } else { "Problems" };
+            items.push(format!("**{label}:**{}", problems(view, clock)));
         }
-        if let more @ 1.. = count.saturating_sub(PROBLEMS) {
-            text += &format!("  - and {more} more\n");
-        }
+        _ => items.push(affected(&one.incident, NAMES)),
     }
-    if let Some(whole) = &view.part_of {
-        text += &format!("- **Part of:** {}\n", plain(whole));
-    }
-    if let Some(next) = view.next {
-        text += &format!("- **Next:** {}\n", command(next));
-    }
-    for repair in view.repairs.iter().take(PROBLEMS) {
-        text += &format!("- **Repair:** {}\n", command(repair));
-    }
-    if let more @ 1.. = view.repairs.len().saturating_sub(PROBLEMS) {
-        text += &format!("- `raftscope doctor --all` lists {}.\n", counted(more, "more repair"));
-    }
-    text
+    items.extend(view.part_of.iter().map(|whole| format!("**Part of:** {}", plain(whole))));
+    items.extend(view.next.map(|next| format!("**Next:** {}", command(next))));
+    items.extend(repairs(view));
+    format!("\n### {}\n\n{}", title(one), String::from_iter(items.iter().map(|item| format!("- {item}\n"))))
 }
 
-/// `None` while it is open.
-pub(super) fn end(incident: &Incident<'_>) -> Option<Mark> {
-    let ends = incident.problems.iter().filter_map(|problem| problem.until);
-    ends.max_by_key(|until| until.index).filter(|_| !incident.open)
+fn line(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
+    let view = &one.view;
+    let mut sentences = vec![format!("{} ({})", plain(&view.headline.to_string()), clock.span(view.period))];
+    sentences.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
+    sentences.extend(view.telling_attributions().map(|attribution| cause(attribution, clock)));
+    if names(&one.incident).len() > 1 {
+        sentences.push(affected(&one.incident, PROBLEMS));
+    }
+    sentences.extend(repairs(view));
+    format!("- **{}:** {}.\n", title(one), sentences.join(". "))
 }
 
-fn problem(view: &ProblemView<'_>, clock: ReportClock) -> String {
-    let when = match view.period.until {
-        Some(until) => format!("{} to {}", clock.time(view.period.since), clock.time(until)),
-        None => format!("since {}", clock.time(view.period.since)),
+fn cause(attribution: &CauseAttribution<'_>, clock: ReportClock) -> String {
+    let words = attribution.words(clock.today.time);
+    let at = words.at.map(|at| format!(" ({})", clock.at(at))).unwrap_or_default();
+    format!("**{}:** {}{at}", words.label, plain(&words.clause))
+}
+
+/// The jobs come last, because the table of the impact has them too. Nodes that were only drained are left out, unless the incident has nothing else.
+fn names(incident: &Incident<'_>) -> Vec<String> {
+    let problems = incident.notable_problems().into_iter();
+    let objects = problems.map(|problem| (problem.object_kind == ProblemObject::Job, problem.object_name()));
+    BTreeSet::from_iter(objects).into_iter().map(|(_, name)| name).collect()
+}
+
+fn affected(incident: &Incident<'_>, most: usize) -> String {
+    let names = Vec::from_iter(names(incident).iter().map(|name| plain(name)));
+    format!("**Affected:** {}", first_of(&names, most))
+}
+
+fn repairs(view: &IncidentView<'_>) -> Option<String> {
+    let commands = Vec::from_iter(view.repairs.iter().take(REPAIRS).map(|repair| command(repair))).join(", ");
+    let more = match view.repairs.len().saturating_sub(REPAIRS) {
+        0 => String::new(),
+        more => format!("; `raftscope doctor --all` lists {}", counted(more, "more repair")),
     };
-    let mut text = format!("{} ({when})", plain(&view.headline.to_string()));
-    if let Some(reason) = &view.reason {
-        text += &format!(". {}", plain(reason));
-    }
-    for attribution in &view.attributions {
-        let words = attribution.words(clock.today.time);
-        let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
-        text += &format!(". {}{at}", plain(&words.sentence));
+    (!commands.is_empty()).then(|| format!("**Repair:** {commands}{more}"))
+}
+
+/// A nested list. A cause that several problems in a row have is spelled out for the first of them.
+fn problems(view: &IncidentView<'_>, clock: ReportClock) -> String {
+    let (mut text, mut last_causes) = (String::new(), String::new());
+    for member in view.members() {
+        text += &format!("\n  - {} ({})", plain(&member.headline.to_string()), clock.span(member.period));
+        text.extend(member.reason.iter().map(|reason| format!(". {}", plain(reason))));
+        let causes = String::from_iter(member.attributions.iter().map(|attribution| {
+            let words = attribution.words(clock.today.time);
+            let at = words.at.map(|at| format!(" ({})", clock.time(at))).unwrap_or_default();
+            format!(". {}{at}", plain(&words.sentence))
+        }));
+        let is_proven = matches!(&member.attributions[..], [one] if one.act().is_some_and(ProblemCause::is_proven));
+        text += if is_proven && causes == last_causes { ". It has the same cause" } else { &causes };
+        last_causes = causes;
     }
     text
 }

@@ -3,10 +3,8 @@
 //! Backslashes are not enough: GitHub and GitLab find mentions, references and links in the text after it is parsed.
 //! They leave code alone, so each word that could be markup becomes a code span.
 
-use crate::doctor::Mark;
 use crate::render::text::visible;
 use crate::types::text::cut;
-use crate::words::times;
 
 /// In characters.
 const LONGEST_TEXT: usize = 600;
@@ -35,17 +33,34 @@ fn escaped(text: &str, context: Context) -> String {
     let text = cut(text, LONGEST_TEXT);
     let text = visible(&text);
     let words = text.split(' ').filter(|word| !word.is_empty()).enumerate().map(|(position, word)| {
-        let inner = word.trim_start_matches(['(', '"', '\'']);
-        let core = inner.trim_end_matches([')', '"', '\'', '.', ',', ';', ':']);
-        if is_inert(core) && !(position == 0 && can_begin_block(word)) {
-            return word.to_owned();
-        }
-        match word.split_once(core).filter(|_| !core.is_empty()) {
-            Some((before, after)) => format!("{before}{}{after}", code(core, context)),
-            None => code(word, context),
+        match split_punctuation(word) {
+            [_, core, _] if is_inert(core) && !(position == 0 && can_begin_block(word)) => word.to_owned(),
+            [_, "", _] => code(word, context),
+            [before, core, after] => format!("{before}{}{after}", code(core, context)),
         }
     });
     Vec::from_iter(words).join(" ")
+}
+
+/// Splits a word into the punctuation before it, its core, and the punctuation after it. The core keeps the other half
+/// of each bracket and quotation mark in it, as in `kv.block(a)`.
+fn split_punctuation(word: &str) -> [&str; 3] {
+    let inner = word.trim_start_matches(['(', '"', '\'']);
+    let core = inner.trim_end_matches([')', '"', '\'', '.', ',', ';', ':']);
+    let (mut start, mut end) = (word.len() - inner.len(), word.len() - inner.len() + core.len());
+    loop {
+        let [before, core, after] =
+            [0..start, start..end, end..word.len()].map(|part| word.get(part).unwrap_or_default());
+        let count = |sign: char| core.matches(sign).count();
+        let (is_open, is_quoting) = (count('(') > count(')'), count('"') % 2 == 1);
+        if (is_open && after.contains(')')) || (is_quoting && after.contains('"')) {
+            end += 1;
+        } else if (count('(') < count(')') && before.contains('(')) || (is_quoting && before.contains('"')) {
+            start -= 1;
+        } else {
+            return [before, core, after];
+        }
+    }
 }
 
 /// A list item, a rule or the underline of a heading.
@@ -81,26 +96,6 @@ fn code(text: &str, context: Context) -> String {
     // A pipe ends a cell even in code.
     let text = if context == Context::TableCell { text.replace('|', "\\|") } else { text.to_owned() };
     format!("{fence}{space}{text}{space}{fence}")
-}
-
-/// Writes points in the log for a reader who knows the date and the zone of `today`.
-#[derive(Clone, Copy)]
-pub struct ReportClock {
-    pub today: Mark,
-}
-
-impl ReportClock {
-    /// `18:18:32 or earlier`, or the entry if it has no time.
-    pub fn time(self, mark: Mark) -> String {
-        let time = mark.time.map(|time| times::beside(time, self.today.time));
-        time.unwrap_or_else(|| format!("entry {}", mark.index)) + if mark.or_earlier { " or earlier" } else { "" }
-    }
-
-    /// `18:18:32, entry 192`.
-    pub fn at(self, mark: Mark) -> String {
-        let time = mark.time.map(|time| times::beside(time, self.today.time) + ", ").unwrap_or_default();
-        format!("{time}entry {}{}", mark.index, if mark.or_earlier { " or earlier" } else { "" })
-    }
 }
 
 /// `rows` are escaped already.
@@ -142,6 +137,12 @@ mod tests {
             plain("ask @alice, see (#12) or www.example.com."),
             "ask `@alice`, see (`#12`) or `www.example.com`."
         );
+    }
+
+    #[test]
+    fn a_code_span_has_both_halves_of_its_brackets() {
+        assert_eq!(plain("(vault.read(kv/a)): no"), "(`vault.read(kv/a)`): no");
+        assert_eq!(plain("see (a.b)c, a.b=\"c\"."), "see `(a.b)c`, `a.b=\"c\"`.");
     }
 
     proptest! {

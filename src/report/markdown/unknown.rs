@@ -1,8 +1,9 @@
 //! What the evidence does not show.
 
+use super::ReportSource;
 use super::text::plain;
-use super::{NumberedIncident, ReportSource};
 use crate::doctor::Incident;
+use crate::report::outline::NumberedIncident;
 use crate::words::capitalized;
 use crate::words::first_of;
 
@@ -10,8 +11,8 @@ const DOUBTS: usize = 20;
 
 pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
     let those = |test: fn(&Incident<'_>) -> bool| {
-        let numbers =
-            Vec::from_iter(incidents.iter().filter(|one| test(&one.incident)).map(|one| one.number.to_string()));
+        let matching = incidents.iter().filter(|one| !one.is_minor && test(&one.incident));
+        let numbers = Vec::from_iter(matching.map(|one| one.number.to_string()));
         let noun = if numbers.len() == 1 { "incident" } else { "incidents" };
         (!numbers.is_empty()).then(|| format!("{noun} {}", first_of(&numbers, 20)))
     };
@@ -23,6 +24,13 @@ pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>])
         incident.problems.iter().all(|problem| problem.cause.is_none() && problem.outside_log.is_none())
     });
     lines.extend(without_cause.map(|those| format!("What caused {those}: the evidence links no act to the problems.")));
+    let without_common_cause = those(|incident| {
+        incident.objects > 1 && incident.attributions().iter().all(|one| one.names_nothing() && !one.is_unknown())
+    });
+    lines.extend(
+        without_common_cause
+            .map(|those| format!("Whether the problems of {those} have a common cause: the evidence shows none.")),
+    );
     let without_proof = those(|incident| {
         let mut causes = incident.problems.iter().filter_map(|problem| problem.cause.as_ref()).peekable();
         causes.peek().is_some() && causes.all(|cause| !cause.is_proven())

@@ -3,6 +3,9 @@
 use std::fs;
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+use raftscope::doctor::{DoctorReport, Problem};
+use raftscope::report::markdown::{ReportSource, post_mortem};
+use raftscope::report::postmortem::PostMortem;
 
 use crate::report::page::log_of;
 use crate::support::commands::{fixture, refused, run, run_to};
@@ -37,11 +40,15 @@ fn rows(markdown: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn it_has_what_happened_the_impact_a_timeline_and_what_is_unknown() {
+fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
     let report = markdown(&["--tz", "Europe/Berlin", &fixture(DRAIN)]);
-    assert!(report.contains("**2 incidents are open**") && report.contains("Times are in CET"), "{report}");
+    let summary = section(&report, "Summary");
+    for words in ["**2 incidents are open**", "\n1. shop/cart is down: 0 of 2 running (since 19:18:30).", "are in CET"]
+    {
+        assert!(summary.contains(words), "{words}: {summary}");
+    }
     let cause = "**What came before:** `alice@example.com` started a drain of node worker-b";
-    assert!(section(&report, "What happened").contains(cause), "{report}");
+    assert!(section(&report, "Causes").contains(cause), "{report}");
     let impact = rows(section(&report, "Impact by job"));
     let of =
         |job: &str| impact.iter().find(|row| row[0] == job).unwrap_or_else(|| panic!("{impact:#?}"))[1..6].join(" | ");
@@ -50,7 +57,6 @@ fn it_has_what_happened_the_impact_a_timeline_and_what_is_unknown() {
     let timeline = Vec::from_iter(rows(section(&report, "Timeline")).iter().map(|row| row[..4].join(" | ")));
     let story = [
         "19:18:29 | 171 | cause | alice@example.com: node worker-b began draining: kernel patch CHG-1234",
-        "19:18:29 | 171 | problem began | worker-b: drain unfinished",
         "19:18:30 | 181 | problem began | shop/cart: crash loop",
         "19:20:46 | 266 | act | alice@example.com: node worker-b made eligible",
         "19:20:47 | 281 | problem ended | shop/orders-db: unplaceable",
@@ -90,13 +96,19 @@ fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task
 }
 
 #[test]
+fn no_job_is_short_for_longer_than_its_problem_lasted() {
+    let report = markdown(&["payments/invoices", &fixture("vault-night/server.tar.gz")]);
+    assert_eq!(rows(section(&report, "Impact by job"))[0][1..4], ["0 of 1", "95 s", "95 s"]);
+}
+
+#[test]
 fn a_ledger_gives_the_same_report_as_its_log() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture(DRAIN));
     let ledger = dir.path().join("ledger.db").display().to_string();
     // In two runs, so that open problems continue from one to the other.
     run_to(0, &["audit", "--db", &ledger, "--until", "250", &log]);
     run_to(0, &["audit", "--db", &ledger, &log]);
-    assert_eq!(markdown(&[&ledger]).replace(&ledger, &log), markdown(&[&log]));
+    assert_eq!(markdown(&[&ledger]), markdown(&[&log]));
 }
 
 #[test]
@@ -145,7 +157,66 @@ fn routine_acts_fold_and_a_large_report_fits_a_comment() {
     assert_eq!(fleet.matches("\n### Incident ").count(), 5);
     assert!(rows(section(&fleet, "Timeline")).len() < 120, "{fleet}");
     let busy = run(&["report", "--format", "markdown", &fixture("real-1.10.5/raft.db.xz")]).stdout;
-    assert!(busy.len() < 65_536 && busy.contains("There is no room for"), "{}", busy.len());
+    assert!(busy.len() < 65_536, "{}", busy.len());
+}
+
+#[test]
+fn a_report_that_cuts_its_lists_says_so() {
+    let real = &run_to(1, &["doctor", "--json", "search", &fixture(DRAIN)]).json()["problems"][0];
+    let problems = Vec::from_iter((0..300).map(|number| {
+        let mut problem: Problem = serde_json::from_value(real.clone()).unwrap();
+        (problem.object, problem.id, problem.never_worked) = (format!("job-{number}"), String::new(), false);
+        problem.text = format!("shop/job-{number} cannot be placed: {}", "no node fits, ".repeat(100));
+        problem
+    }));
+    let at = problems[0].since;
+    let mortem = PostMortem::new(DoctorReport::new(problems, &[], at, true, "log".as_ref()), 0, Vec::new(), None);
+    let report = post_mortem(&mortem, &ReportSource { doubts: Vec::new(), is_filtered: false });
+    assert!(report.len() < 65_536 && report.contains("These are the first 10 of the 300 incidents"), "{report}");
+    for heading in ["Impact by job", "Causes", "Timeline"] {
+        assert!(section(&report, heading).contains("There is no room for"), "{heading}: {report}");
+    }
+}
+
+#[test]
+fn the_report_on_a_fleet_is_short_and_has_every_incident() {
+    let report = markdown(&[&fixture("fleet-operations/raft.tar.zst")]);
+    assert!(report.lines().count() <= 150, "{} lines: {report}", report.lines().count());
+    let (summary, causes) = (section(&report, "Summary"), section(&report, "Causes"));
+    for words in [
+        "autoscaler drained 20 nodes of pool compute",
+        "6 jobs in pool edge",
+        "prod/reco-ranker",
+        "gitlab-ci updated the image of task otel",
+        "12 jobs fail: only on the 8 nodes",
+        "upload-hook dispatched 260 runs",
+    ] {
+        assert!(summary.contains(words) && causes.contains(words), "{words}: {report}");
+    }
+    assert_eq!(causes.matches("\n### Incident ").count(), 6, "{causes}");
+    assert!(causes.contains("\n- **Incident 7: dev/old-demo (open error):**") && !causes.contains("gen-005"));
+    assert!(section(&report, "Impact by job").contains("| prod/waf | 0 of 6 | 39 s |"), "{report}");
+    let timeline = rows(section(&report, "Timeline"));
+    let count = |sender: &str, verb: &str| {
+        timeline.iter().filter(|row| row[3].starts_with(sender) && row[3].contains(verb)).count()
+    };
+    assert_eq!([count("gitlab-ci", " registered"), count("autoscaler", " scaled")], [1, 1], "{timeline:#?}");
+    // The log does not link this update to the jobs in pool edge, but a reader can.
+    assert_eq!(count("secops", "edr-agent updated"), 1, "{timeline:#?}");
+}
+
+#[test]
+fn neither_format_has_a_local_path_or_a_second_zone() {
+    let log = fixture("vault-night/server.tar.gz");
+    for format in ["markdown", "html"] {
+        let report = run_to(0, &["report", "--format", format, "-o", "-", "--tz", "Asia/Tokyo", &log]).stdout;
+        assert!(report.contains("raftscope why 7341b326 PATH") && report.contains("next attempt is at 20:26:06"));
+        for unwanted in ["vault-night", "server.tar.gz", " UTC", " 11:2"] {
+            assert!(!report.contains(unwanted), "{format}: {:?}", report.split(unwanted).nth(1).unwrap().get(..80));
+        }
+    }
+    let report = markdown(&["--backup", &fixture("long-night/backup.snap"), &fixture("long-night/server.tar.gz")]);
+    assert!(report.contains(" PATH`") && !report.contains("backup.snap"), "{report}");
 }
 
 #[test]

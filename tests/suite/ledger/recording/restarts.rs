@@ -161,7 +161,8 @@ fn an_upgrade_continues_the_problems_whose_evidence_was_collected() {
     assert_eq!(open_problems(&path), expected);
     let text = run(&["doctor", &path]).stdout;
     assert!(text.contains(
-        "ledger-sync failed, and its policy allows no rescheduling: task t ended with exit code 3; 0 of 1 running\n"
+        "ledger-sync is down: 0 of 1 running\n  \
+         prod/ledger-sync failed, and its policy allows no rescheduling: task t ended with exit code 3\n"
     ));
     assert!(text.contains("nightly failed in its last 3 runs"), "{text}");
 }

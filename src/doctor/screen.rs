@@ -2,7 +2,7 @@
 
 /// How much is said of an incident. Each level adds to the one before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum IncidentDetail {
+pub enum IncidentDetail {
     /// The incident is only counted.
     Omitted,
     Headline,
@@ -23,7 +23,7 @@ const MOST_HEADLINES: usize = 50;
 ///
 /// Every error gets its headline first. The lines that are left go to the reasons of errors, then to the headlines of
 /// warnings, and then to further details. In each of these steps, the worst incident comes first.
-pub(super) fn share_lines(
+pub fn share_lines(
     lines: usize,
     are_errors: &[bool],
     height: impl Fn(usize, IncidentDetail) -> usize,

@@ -1,0 +1,227 @@
+//! Impact by job: how few allocations worked, and for how long.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::fit::Allowance;
+use super::outline::{NumberedIncident, ReportClock, check_words, numbers};
+use crate::doctor::{LowestCapacity, Mark, Problem, ProblemObject};
+use crate::words::{counted, time_span};
+
+const SECOND: i64 = 1_000_000_000;
+const ROWS: usize = 80;
+/// If more jobs are affected, only the `WORST_JOBS` of each incident get their own rows, and its other jobs share one.
+/// The minor incidents count as one.
+const FEW_JOBS: usize = 50;
+const WORST_JOBS: usize = 2;
+pub(super) const HEADINGS: [&str; 7] =
+    ["Job", "Fewest working", "Time at that count", "Problems lasted", "From", "To", "Incident"];
+
+/// The cells are not escaped.
+pub(super) struct ImpactTable {
+    pub rows: Vec<[String; 7]>,
+    /// The sentences that follow the table, with commands in backticks.
+    pub notes: String,
+}
+
+#[derive(Default)]
+struct AffectedJob<'p> {
+    /// In the order of their starts.
+    problems: Vec<&'p Problem>,
+    incidents: BTreeSet<usize>,
+    /// The number of its first incident, or `None` if all its incidents are minor.
+    serious_incident: Option<usize>,
+}
+
+/// A length of time. If the evidence has only a part of it, the whole can be longer.
+#[derive(Clone, Copy, Default)]
+struct Length {
+    nanos: i64,
+    is_partial: bool,
+}
+
+impl Length {
+    fn words(self) -> String {
+        // Like every other length of a problem, this counts whole seconds only.
+        let length = time_span(self.nanos / SECOND * SECOND);
+        match self {
+            Length { nanos: ..SECOND, is_partial: true } => "unknown".to_owned(),
+            Length { is_partial: true, .. } => format!("at least {length}"),
+            Length { is_partial: false, .. } => length,
+        }
+    }
+}
+
+/// The jobs that have had a problem, in the order of their first incidents. The worst of each incident comes first.
+pub(super) struct JobImpact<'p> {
+    jobs: Vec<(String, AffectedJob<'p>)>,
+    clock: ReportClock,
+}
+
+impl<'p> JobImpact<'p> {
+    pub fn of(incidents: &[NumberedIncident<'p>], clock: ReportClock) -> Self {
+        let mut by_name = BTreeMap::<String, AffectedJob<'p>>::new();
+        for NumberedIncident { number, incident, is_minor, .. } in incidents {
+            for problem in incident.problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
+                let job = by_name.entry(problem.object_name()).or_default();
+                job.problems.push(problem);
+                job.incidents.insert(*number);
+                job.serious_incident = job.serious_incident.or((!is_minor).then_some(*number));
+            }
+        }
+        for job in by_name.values_mut() {
+            job.problems.sort_by_key(|problem| (problem.since.time, problem.since.index));
+        }
+        let (mut jobs, now) = (Vec::from_iter(by_name), clock.today);
+        jobs.sort_by_cached_key(|(_, job)| {
+            let lowest = job.lowest();
+            let nanos = lowest.map_or_else(|| job.length(now), |lowest| job.length_at(lowest, now)).nanos;
+            (job.incidents.first().copied(), !job.was_down(), lowest.is_none(), Reverse(nanos))
+        });
+        JobImpact { jobs, clock }
+    }
+
+    /// The sentence for the summary, after a space. It is empty if no job was affected.
+    pub fn totals(&self) -> String {
+        let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
+        match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
+            (0, _) => String::new(),
+            (_, 0) => format!("{affected}."),
+            (1, _) => format!("{affected}, and at its worst it had no working allocation."),
+            (_, down) => format!("{affected}, and at their worst {down} of them had no working allocation."),
+        }
+    }
+
+    /// `None` if no job was affected.
+    pub fn table(&self, parts: usize) -> Option<ImpactTable> {
+        if self.jobs.is_empty() {
+            return None;
+        }
+        let mut rows = Vec::new();
+        for jobs in self.jobs.chunk_by(|(_, a), (_, b)| a.serious_incident == b.serious_incident) {
+            let is_folded = self.jobs.len() > FEW_JOBS && jobs.len() > WORST_JOBS + 1;
+            let (own, folded) = jobs.split_at(if is_folded { WORST_JOBS } else { jobs.len() });
+            rows.extend(own.iter().map(|(name, job)| job.row(name, self.clock)));
+            rows.extend(is_folded.then(|| self.shared_row(&Vec::from_iter(folded.iter().map(|(_, job)| job)))));
+        }
+        let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
+        let mut notes = "An allocation works while it runs and all its tasks have started.".to_owned();
+        if self.jobs.iter().any(|(_, job)| job.lowest().is_none()) {
+            notes += " Where a job has no count, the table names its problem.";
+        }
+        if !rest.is_empty() {
+            notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
+        }
+        if shown.len() < self.jobs.len() {
+            notes += " `raftscope report NAME` has the figures of any one job.";
+        }
+        Some(ImpactTable { rows: shown.to_vec(), notes })
+    }
+
+    fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 7] {
+        let fewest = match jobs.iter().filter(|job| job.was_down()).count() {
+            0 if jobs.iter().all(|job| job.lowest().is_some_and(|lowest| !lowest.is_partial)) => "1 or more".to_owned(),
+            0 => String::new(),
+            down => format!("0 in {down} of them"),
+        };
+        let lengths = Vec::from_iter(jobs.iter().map(|job| job.length(self.clock.today)));
+        let longest = lengths.iter().max_by_key(|length| length.nanos);
+        let longest = longest.filter(|_| lengths.iter().all(|length| !length.is_partial));
+        let lasted =
+            longest.map(|length| if length.nanos < SECOND { "" } else { "up to " }.to_owned() + &length.words());
+        let starts = jobs.iter().filter_map(|job| Some(job.problems.first()?.since));
+        let from = starts.min_by_key(|since| (since.time, since.index)).map(|since| self.clock.time(since));
+        let to = match jobs.iter().filter(|job| job.end().is_none()).count() {
+            0 => jobs.iter().filter_map(|job| job.end()).max_by_key(|end| end.index).map(|end| self.clock.time(end)),
+            open => Some(format!("{open} still open")),
+        };
+        let incidents = numbers(BTreeSet::from_iter(jobs.iter().flat_map(|job| &job.incidents).copied()));
+        let name = counted(jobs.len(), "more job");
+        [
+            name,
+            fewest,
+            String::new(),
+            lasted.unwrap_or_default(),
+            from.unwrap_or_default(),
+            to.unwrap_or_default(),
+            incidents,
+        ]
+    }
+}
+
+impl AffectedJob<'_> {
+    fn lowest(&self) -> Option<LowestCapacity> {
+        self.problems.iter().filter_map(|problem| problem.links.lowest).min_by_key(|lowest| lowest.capacity.working)
+    }
+
+    fn was_down(&self) -> bool {
+        self.lowest().is_some_and(|lowest| lowest.capacity.working == 0)
+    }
+
+    /// `None` while a problem is open.
+    fn end(&self) -> Option<Mark> {
+        let ends = self.problems.iter().map(|problem| problem.until).collect::<Option<Vec<_>>>()?;
+        ends.into_iter().max_by_key(|until| until.index)
+    }
+
+    /// Runs of problems that overlap, each with the end of the last one.
+    fn periods(&self, now: Mark) -> Vec<(Vec<&Problem>, Mark)> {
+        let mut periods: Vec<(Vec<&Problem>, Mark)> = Vec::new();
+        for problem in &self.problems {
+            let until = problem.until.unwrap_or(now);
+            match periods.last_mut().filter(|(_, end)| problem.since.index < end.index || end.index == now.index) {
+                Some((problems, end)) => {
+                    problems.push(problem);
+                    *end = if until.index > end.index { until } else { *end };
+                }
+                None => periods.push((vec![problem], until)),
+            }
+        }
+        periods
+    }
+
+    fn length(&self, now: Mark) -> Length {
+        self.periods(now).iter().fold(Length::default(), |sum, (problems, end)| {
+            let since = problems.first().map_or(*end, |problem| problem.since);
+            let nanos = end.since(since);
+            let is_partial = sum.is_partial || since.or_earlier || nanos.is_none();
+            Length { nanos: sum.nanos.saturating_add(nanos.unwrap_or_default().max(0)), is_partial }
+        })
+    }
+
+    /// Problems that overlap have seen the same allocations, so only the longest of them counts.
+    fn length_at(&self, lowest: LowestCapacity, now: Mark) -> Length {
+        let of_problem = |problem: &&Problem| {
+            let own = problem.links.lowest.filter(|own| own.capacity.working == lowest.capacity.working)?;
+            let is_partial = own.is_partial || problem.since.time.is_none();
+            // As in `shortfall`, the time before the problem began does not count.
+            let end = problem.until.unwrap_or(now);
+            let nanos = own.nanos_by(end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
+            Some(Length { nanos, is_partial })
+        };
+        let longest =
+            |(problems, _): &(Vec<&Problem>, Mark)| problems.iter().filter_map(of_problem).max_by_key(|one| one.nanos);
+        self.periods(now).iter().filter_map(longest).fold(Length::default(), |sum, one| Length {
+            nanos: sum.nanos.saturating_add(one.nanos),
+            is_partial: sum.is_partial || one.is_partial,
+        })
+    }
+
+    fn row(&self, name: &str, clock: ReportClock) -> [String; 7] {
+        let now = clock.today;
+        let [fewest, length] = match self.lowest() {
+            Some(lowest) => {
+                let count = format!("{} of {}", lowest.capacity.working, lowest.capacity.wanted);
+                [count, self.length_at(lowest, now).words()]
+            }
+            None => {
+                let checks = BTreeSet::from_iter(self.problems.iter().map(|problem| check_words(&problem.check)));
+                [Vec::from_iter(checks).join(", "), String::new()]
+            }
+        };
+        let from = self.problems.first().map(|problem| clock.time(problem.since)).unwrap_or_default();
+        let to = self.end().map_or_else(|| "still open".to_owned(), |until| clock.time(until));
+        let incidents = numbers(self.incidents.iter().copied());
+        [name.to_owned(), fewest, length, self.length(now).words(), from, to, incidents]
+    }
+}
