@@ -25,8 +25,7 @@ pub(super) fn read(call: &ApiCall<'_>, path: &str) -> ApiResult {
     }
     let mut row = stub(call, &call.request.job_key(path))?;
     row.set("Items", json!({}));
-    let caveat =
-        Some("the keys and values of a variable are encrypted in the log, so only its path and times are shown");
+    let caveat = Some("the keys and values of a variable are encrypted in the log, so they cannot be shown");
     Ok(ApiReply { caveat, ..call.reply(&row)? })
 }
 

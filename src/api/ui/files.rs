@@ -27,6 +27,7 @@ const PAGE_STYLE: &str = concat!("<style>", include_str!("page/page.css"), "</st
 const TIME_BAR: &str = concat!(
     "<div id=\"raftscope\"><template><style>",
     include_str!("page/bar.css"),
+    include_str!("page/incidents.css"),
     "</style>",
     include_str!("page/bar.html"),
     "</template></div><script src=\"/raftscope/page.js\"></script>"

@@ -7,14 +7,14 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use serde::Serialize;
 
+use super::incidents::moment_words;
 use super::moments::MomentRange;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding};
 use crate::audit::report::{AuditPlan, FailOn};
-use crate::doctor::{Doctor, DoctorReport, Incident, ProblemSeverity};
+use crate::doctor::{Doctor, DoctorReport, Incident, Mark, ProblemSeverity, ViewClock};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::filter::Filter;
@@ -49,13 +49,22 @@ pub(super) struct TimeMark {
     /// The entry at which an incident ended.
     until: Option<Index>,
     time: Option<String>,
+    /// When the act happened or the incident began, as `doctor` words it.
+    when: String,
     text: String,
 }
 
 impl TimeMark {
-    fn new(kind: MarkKind, index: Index, time: Option<Timestamp>, text: &str) -> Self {
-        let time = time.map(|time| TimeStyle::DateAndClock.of(time));
-        TimeMark { kind, index, until: None, time, text: cut(text, LONGEST_TEXT).into_owned() }
+    fn new(kind: MarkKind, index: Index, start: Mark, text: &str) -> Self {
+        let time = start.time.map(|time| TimeStyle::DateAndClock.of(time));
+        TimeMark {
+            kind,
+            index,
+            until: None,
+            time,
+            when: moment_words(start, None),
+            text: cut(text, LONGEST_TEXT).into_owned(),
+        }
     }
 
     fn is_open_at(&self, index: Index) -> bool {
@@ -138,13 +147,15 @@ impl TimeMarks {
             let event = Event::from(act);
             let by = namesakes.distinct(&event.by, &event.accessor);
             let text = if by.is_empty() { event.sentence() } else { format!("{by}: {}", event.sentence()) };
-            TimeMark::new(MarkKind::Act, event.index, event.time.map(|at| at.time), &text)
+            let at = Mark { index: event.index, time: event.time.map(|at| at.time), or_earlier: false };
+            TimeMark::new(MarkKind::Act, event.index, at, &text)
         };
+        let clock = ViewClock { today: None, ..report.clock() };
         // An open incident is also listed with those of its problems that ended.
         let mut listed = HashSet::new();
         let incidents = [true, false].into_iter().flat_map(|open| report.incidents(open));
         let incidents = incidents.filter(|incident| listed.insert((incident.id, incident.text)));
-        let mut incidents: Vec<_> = incidents.filter_map(|incident| incident_mark(&incident, range)).collect();
+        let mut incidents: Vec<_> = incidents.filter_map(|incident| incident_mark(&incident, clock, range)).collect();
         incidents.sort_by_key(|mark| mark.index);
         TimeMarks { acts: history.iter().filter(is_marked).map(act_mark).collect(), incidents }
     }
@@ -163,12 +174,12 @@ impl TimeMarks {
     }
 }
 
-fn incident_mark(incident: &Incident<'_>, range: &MomentRange) -> Option<TimeMark> {
+fn incident_mark(incident: &Incident<'_>, clock: ViewClock, range: &MomentRange) -> Option<TimeMark> {
     let kind = if incident.severity == ProblemSeverity::Error { MarkKind::Error } else { MarkKind::Warning };
     let ends = incident.problems.iter().filter_map(|problem| problem.until).map(|until| until.index);
     let until = ends.max().filter(|_| !incident.open);
     let index = range.after(incident.since.index.prev()).filter(|index| until.is_none_or(|until| *index <= until))?;
-    Some(TimeMark { until, ..TimeMark::new(kind, index, incident.since.time, incident.text) })
+    Some(TimeMark { until, ..TimeMark::new(kind, index, incident.since, &incident.view(clock).headline.to_string()) })
 }
 
 /// Keeps every incident that is open at `index`.

@@ -6,10 +6,14 @@
 //!
 //! `moments.rs` knows which moments have a state, and `states.rs` provides the state at such a moment. `copied.rs`
 //! reads the moments that people copy from a page. `marks.rs` collects the incidents and acts that the time bar shows.
+//!
+//! `diagnoses.rs` asks `doctor` about a page's moment, and `incidents.rs` lays out the answer.
 
 mod agent;
 mod copied;
+mod diagnoses;
 mod files;
+mod incidents;
 mod marks;
 mod moments;
 mod process_group;
@@ -17,6 +21,7 @@ mod site;
 mod states;
 
 pub use agent::{NomadProgram, UiError};
+pub use diagnoses::DiagnosisQueue;
 pub use files::UiFiles;
 pub use marks::PendingMarks;
 pub use moments::MomentRange;

@@ -16,16 +16,22 @@ use percent_encoding::percent_decode_str;
 use serde::Serialize;
 use tokio::task;
 
+use super::diagnoses::{DiagnosisQueue, PageQuestion};
 use super::files::{self, UiFiles};
+use super::incidents::node_name;
 use super::marks::PendingMarks;
 use super::moments::{self, MomentRange};
 use super::states::{PastState, SavedStates};
+use crate::acts::Subject;
 use crate::api::access::{AccessToken, header_texts};
 use crate::api::callers::Caller;
 use crate::api::reply::{ApiError, ApiResult};
+use crate::api::request::ApiRequest;
 use crate::api::server::{self, HttpResponse};
 use crate::api::{ApiPort, ReadApi};
 use crate::error::Error;
+use crate::fsm::id::Id;
+use crate::rows::LogBodies;
 use crate::types::Index;
 use crate::words::times;
 
@@ -34,6 +40,7 @@ const MOMENT_HEADER: &str = "x-raftscope-at";
 
 const BAR_PATH: &str = "/raftscope/bar";
 const MARKS_PATH: &str = "/raftscope/marks";
+const DIAGNOSIS_PATH: &str = "/raftscope/diagnosis";
 
 /// The files share one scope, and each uses names of those before it.
 const SCRIPT: &str = concat!(
@@ -43,6 +50,7 @@ const SCRIPT: &str = concat!(
     include_str!("page/links.js"),
     include_str!("page/steps.js"),
     include_str!("page/bar.js"),
+    include_str!("page/incidents.js"),
     "}\n"
 );
 
@@ -64,6 +72,7 @@ pub struct UiSubject {
     pub api: ReadApi,
     pub states: SavedStates,
     pub range: MomentRange,
+    pub diagnoses: DiagnosisQueue,
     /// The moment of a URL that names none.
     pub start: Index,
 }
@@ -149,7 +158,7 @@ impl UiSite {
     async fn route(&self, request: Request<Incoming>, caller: Caller) -> ApiResult<HttpResponse> {
         let (path, headers) = (request.uri().path(), request.headers());
         let has_token = self.token.is_in(headers);
-        let is_data = path.starts_with("/v1/") || [BAR_PATH, MARKS_PATH].contains(&path);
+        let is_data = path.starts_with("/v1/") || [BAR_PATH, MARKS_PATH, DIAGNOSIS_PATH].contains(&path);
         let mut query = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
         let signs_in = query.any(|(name, value)| name == "token" && self.token.is(&value));
         if !has_token && (is_data || !(signs_in || self.has_cookie(&request))) {
@@ -215,10 +224,26 @@ impl UiSite {
             let marks = self.marks.wait().await.as_ref().map_err(internal)?;
             return json(&marks.around(index, &self.subject.borrow().range)).map_err(internal);
         }
+        if request.path == DIAGNOSIS_PATH {
+            let question = PageQuestion { index, subject: self.asked_object(&request, &past)? };
+            drop(past);
+            let diagnoses = self.subject.borrow().diagnoses.clone();
+            return Ok(server::content("application/json", diagnoses.ask(question).await?));
+        }
         let answer = self.subject.borrow().api.answer(&request, &past.state, index);
         // A blocking query must not keep its state alive.
         drop(past);
         Ok(server::response(&request, answer, index).await)
+    }
+
+    /// The job or node that a request for a diagnosis names.
+    fn asked_object(&self, request: &ApiRequest, past: &PastState) -> ApiResult<Option<Subject>> {
+        request.accept("job node")?;
+        let Some(id) = request.text("node").map(Id::new) else {
+            return Ok(request.text("job").map(|id| Subject::Job(request.job_key(id))));
+        };
+        let name = node_name(&id, &past.state, &LogBodies::of(&self.subject.borrow().api.replay.evidence));
+        Ok(Some(Subject::Node(id, name.unwrap_or_default())))
     }
 
     fn state(&self, moment: &str) -> Result<Rc<PastState>, Error> {

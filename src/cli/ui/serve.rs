@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::thread;
 
-use raftscope::api::ui::{MomentRange, NomadProgram, PendingMarks, SavedStates, UiFiles, UiSite, UiSubject};
+use raftscope::api::ui::{
+    DiagnosisQueue, MomentRange, NomadProgram, PendingMarks, SavedStates, UiFiles, UiSite, UiSubject,
+};
 use raftscope::api::{ApiPort, ReadApi};
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
@@ -42,9 +44,10 @@ impl UiCommand {
         reporter.run(&mut replay, &mut [&mut states])?;
         replay.reached.reasons().into_iter().for_each(|reason| reporter.warn(reason));
         let range = MomentRange::of(&replay);
+        let diagnoses = DiagnosisQueue::start(at_base.fork(), self.types.0.clone(), path.to_owned());
         let marks = PendingMarks::find(at_base, self.types.0.clone(), range.clone());
         let redactor = if self.unsafe_show_secrets { Redactor::showing() } else { Redactor::hiding() };
         let start = until.unwrap_or(range.last());
-        Ok((UiSubject { api: ReadApi::new(replay, redactor).suggesting(path), states, range, start }, marks))
+        Ok((UiSubject { api: ReadApi::new(replay, redactor).suggesting(path), states, range, diagnoses, start }, marks))
     }
 }

@@ -1,6 +1,7 @@
 //! Nomad's web UI shows the same through `raftscope ui` as it does on the real server.
 
 mod answers;
+mod diagnosis;
 mod page;
 mod time_bar;
 

@@ -4,11 +4,15 @@ use serde_json::json;
 
 use super::page::{self, BAR};
 use super::start_ui;
+use crate::agent::eventually;
 use crate::browser::Browser;
 use crate::served_ui::ServedUi;
 
 fn click(browser: &mut Browser, id: &str) {
-    page::step(browser, &format!("{BAR}.getElementById('{id}').click()"));
+    let button = format!("{BAR}.getElementById('{id}')");
+    eventually(|| (browser.eval(&format!("{button}.disabled")) == false).then_some(()))
+        .expect("the button is disabled");
+    page::step(browser, &format!("{button}.click()"));
 }
 
 fn type_moment(browser: &mut Browser, text: &str) {

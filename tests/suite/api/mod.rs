@@ -5,6 +5,7 @@ mod answers;
 mod port;
 mod process;
 mod ui;
+mod ui_diagnosis;
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;

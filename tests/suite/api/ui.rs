@@ -14,7 +14,7 @@ use super::{Answer, MONDAY, Served, at};
 use crate::support::commands::{fixture, planted_secrets};
 use crate::support::served_ui::{ServedUi, ui_command};
 
-const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
+pub(super) const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
 
 /// Its agent ignores SIGTERM.
 const NOMAD: &str = r#"case "$*" in
@@ -30,14 +30,14 @@ fn folder_with_nomad(script: &str) -> TempDir {
     folder
 }
 
-struct Site {
+pub(super) struct Site {
     ui: ServedUi,
     /// Also its TMPDIR.
     folder: TempDir,
 }
 
 impl Site {
-    fn start(evidence: &str, flags: &[&str]) -> Self {
+    pub(super) fn start(evidence: &str, flags: &[&str]) -> Self {
         let folder = folder_with_nomad(NOMAD);
         let ui = ServedUi::start(ui_command(folder.path(), flags).arg(fixture(evidence)).env("TMPDIR", folder.path()));
         Site { ui, folder }
@@ -48,7 +48,7 @@ impl Site {
     }
 
     /// As a page at that moment asks.
-    fn get(&self, moment: &str, path: &str) -> Answer {
+    pub(super) fn get(&self, moment: &str, path: &str) -> Answer {
         let headers = [&*self.token_header(), &format!("X-Raftscope-At: {moment}")];
         Answer::over_tcp(self.ui.host(), &format!("GET {path}"), &headers)
     }
@@ -98,6 +98,7 @@ fn the_cookie_opens_the_files_and_only_the_token_opens_the_log() {
         ("/raftscope/page.js", 200),
         ("/raftscope/bar", 403),
         ("/raftscope/marks", 403),
+        ("/raftscope/diagnosis", 403),
         ("/v1/jobs", 403),
     ] {
         assert_eq!([get(path, "Cookie: a=b").status, get(path, &cookie).status], [403, with_cookie], "{path}");
@@ -226,7 +227,8 @@ fn the_bar_says_that_a_log_was_altered() {
 fn secrets_are_hidden_unless_asked_for() {
     let found = |flags: &[&str]| {
         let site = Site::start("secrets/raft.db", flags);
-        let answers = all_answers(|path| site.get("23", &format!("/v1/{path}"))) + &site.bar("").to_string();
+        let own = site.bar("").to_string() + &site.get("23", "/raftscope/diagnosis").body;
+        let answers = all_answers(|path| site.get("23", &format!("/v1/{path}"))) + &own;
         planted_secrets().into_iter().filter(|secret| answers.contains(secret)).collect::<Vec<_>>()
     };
     assert_eq!(found(&[]), [""; 0]);

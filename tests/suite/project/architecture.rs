@@ -29,10 +29,10 @@ const MODULES: &[&str] = &[
     "feed",
     "ledger",
     "record",
-    "api",
     "render",
     "metrics",
     "diagnosis",
+    "api",
     "report",
     "cli",
 ];

@@ -2,7 +2,7 @@
 
 /**
  * @typedef {{index: number, time: ?string}} TimedEntry
- * @typedef {TimedEntry & {kind: 'act' | 'warning' | 'error', until: ?number, text: string}} TimeMark
+ * @typedef {TimedEntry & {kind: 'act' | 'warning' | 'error', until: ?number, when: string, text: string}} TimeMark
  * @typedef {object} BarContent
  * @property {string} source
  * @property {string[]} warnings
@@ -25,10 +25,7 @@
 const entryWords = ({ time, index }) => (time ? `${time}, entry ${index}` : `entry ${index}`);
 
 /** @type {(mark: TimeMark) => string} */
-const markWords = (mark) => `${entryWords(mark)}: ${mark.text}`;
-
-/** @type {(mark: TimeMark, index: number) => boolean} */
-const isOpenAt = (mark, index) => mark.kind !== 'act' && mark.index <= index && index < (mark.until ?? Infinity);
+const markWords = (mark) => `${mark.when}: ${mark.text}`;
 
 /**
  * @param {string} id The ID of the button.
@@ -82,7 +79,9 @@ const showMarks = (content) => {
     if (mark.kind !== 'act') tick.style.width = trackShare((mark.until ?? last.index) - mark.index, content);
     part('track').append(tick);
   }
-  const here = marks.filter((mark) => mark.index === now.index).map((mark) => mark.text).join('; ');
+  // The mark of an incident has the words of a later moment.
+  const acts = marks.filter((mark) => mark.kind === 'act' && mark.index === now.index);
+  const here = acts.map((act) => act.text).join('; ');
   Object.assign(part('happened'), { textContent: here, title: here });
   if (previousAct) offerStep('previous-act', markWords(previousAct), () => stepTo(previousAct.index));
   if (nextAct) offerStep('next-act', markWords(nextAct), () => stepTo(nextAct.index));
@@ -90,14 +89,14 @@ const showMarks = (content) => {
 };
 
 /** @param {BarContent & Marks} content */
-const showTimeline = ({ now, marks, openIncidents, leftOut }) => {
+const showTimeline = ({ now, marks, leftOut }) => {
   /** @type {(mark: TimeMark) => HTMLElement} */
   const row = (mark) =>
     element(
       'button',
       { className: `mark ${mark.kind}`, onclick: () => jumpTo(mark.index) },
-      element('span', { className: 'when' }, entryWords(mark)),
-      element('span', { className: 'kind' }, isOpenAt(mark, now.index) ? `open ${mark.kind}` : mark.kind),
+      element('span', { className: 'when' }, mark.when),
+      element('span', { className: 'kind' }, mark.kind),
       element('span', { className: 'text' }, mark.text),
     );
   const rest = leftOut ? `${leftOut} more are far from this moment. ` : '';
@@ -107,7 +106,6 @@ const showTimeline = ({ now, marks, openIncidents, leftOut }) => {
     ...marks.filter((mark) => mark.index > now.index).map(row),
     element('p', {}, `${rest}An incident is described as it was at its end, or at the end of the log.`),
   );
-  part('show-timeline').textContent = `${openIncidents || 'No'} open incident${openIncidents === 1 ? '' : 's'} · list`;
   offerList('timeline');
 };
 

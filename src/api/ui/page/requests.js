@@ -79,15 +79,16 @@ const counted = (answer) => {
  * Asks raftscope for a part of what it adds to the page.
  * @param {string} name The path after `/raftscope/`.
  * @param {string} at
- * @returns {Promise<?object>} Null after a notice has said why.
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<?object>} Null if it was aborted, or after a notice has said why there is no answer.
  */
-const fetchPart = async (name, at) => {
+const fetchPart = async (name, at, signal) => {
   try {
-    const response = await nativeFetch(`/raftscope/${name}`, { headers: headersFor(at) });
+    const response = await nativeFetch(`/raftscope/${name}`, { headers: headersFor(at), signal });
     if (response.ok) return await response.json();
     showNotice(refusalReason((name) => response.headers.get(name)));
   } catch {
-    showNotice('no answer; raftscope has probably ended');
+    if (!signal?.aborted) showNotice('no answer; raftscope has probably ended');
   }
   return null;
 };

@@ -30,7 +30,7 @@ const delay = (milliseconds) => new Promise((resolve) => setTimeout(resolve, mil
  * @param {Promise<T>} answer
  * @returns {Promise<T>}
  */
-// biome-ignore lint/correctness/noUnusedVariables: bar.js calls it.
+// biome-ignore lint/correctness/noUnusedVariables: bar.js and incidents.js call it.
 const worthWaitingFor = (answer) => {
   counted(Promise.race([answer, delay(LONGEST_WAIT)]));
   return answer;
@@ -81,7 +81,7 @@ const move = async (choose, method) => {
 };
 
 /** @type {(at: string | number) => Promise<void>} */
-// biome-ignore lint/correctness/noUnusedVariables: bar.js calls it.
+// biome-ignore lint/correctness/noUnusedVariables: bar.js and incidents.js call it.
 const jumpTo = (at) => move(() => at, 'assign');
 
 /** @type {(index: number) => Promise<void>} */

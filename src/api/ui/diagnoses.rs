@@ -1,0 +1,118 @@
+//! Asks `doctor` about the moment of a page.
+//!
+//! An incident's counts, causes and members depend on the moment, so each question replays the log from its base, as
+//! `doctor --until` does. One thread does that, so that pages need not wait, and only one replay takes up memory.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::sync::mpsc;
+use std::thread;
+
+use hyper::body::Bytes;
+use tokio::sync::oneshot;
+
+use super::incidents::PageDiagnosis;
+use crate::acts::Subject;
+use crate::api::reply::{ApiError, ApiResult};
+use crate::audit::report::{AuditPlan, FailOn};
+use crate::diagnosis::{DiagnosisQuestion, DiagnosisSource, diagnose};
+use crate::entry::message_type::MessageTypes;
+use crate::error::Error;
+use crate::filter::Filter;
+use crate::replay::{Replay, Subscriber};
+use crate::types::Index;
+
+/// The number of answers that are kept, so that reloading a page or stepping back needs no replay.
+const KEPT_ANSWERS: usize = 32;
+
+#[derive(PartialEq)]
+pub(super) struct PageQuestion {
+    pub index: Index,
+    /// The job or node of the page. `None` asks about the whole cluster.
+    pub subject: Option<Subject>,
+}
+
+struct QueuedQuestion {
+    question: PageQuestion,
+    answer: oneshot::Sender<Result<Bytes, Error>>,
+}
+
+/// Passes the questions of pages to the thread that answers them.
+#[derive(Clone)]
+pub struct DiagnosisQueue(mpsc::Sender<QueuedQuestion>);
+
+impl DiagnosisQueue {
+    /// `at_base` must not have run yet. Suggested commands get `path`.
+    pub fn start(at_base: Replay, types: MessageTypes, path: PathBuf) -> Self {
+        let (sender, receiver) = mpsc::channel::<QueuedQuestion>();
+        let mut worker = DiagnosisWorker { at_base, types, path, recent: VecDeque::new() };
+        thread::spawn(move || {
+            // A page that has moved on no longer waits for its answer.
+            for QueuedQuestion { question, answer } in receiver.iter().filter(|queued| !queued.answer.is_closed()) {
+                let json = catch_unwind(AssertUnwindSafe(|| worker.answer(question)));
+                drop(answer.send(json.unwrap_or_else(|_| Err(Error::Internal("see the terminal".into())))));
+            }
+        });
+        DiagnosisQueue(sender)
+    }
+
+    /// Returns a [`PageDiagnosis`] as JSON.
+    pub(super) async fn ask(&self, question: PageQuestion) -> ApiResult<Bytes> {
+        let failed = |why: &dyn std::fmt::Display| ApiError::Internal(format!("the diagnosis failed: {why}"));
+        let (answer, receiver) = oneshot::channel();
+        self.0.send(QueuedQuestion { question, answer }).map_err(|error| failed(&error))?;
+        receiver.await.map_err(|error| failed(&error))?.map_err(|error| match error {
+            Error::OutOfEvidence(why) => ApiError::BadRequest(format!("there is no diagnosis: {why}")),
+            error => failed(&error),
+        })
+    }
+}
+
+struct DiagnosisWorker {
+    at_base: Replay,
+    types: MessageTypes,
+    path: PathBuf,
+    recent: VecDeque<(PageQuestion, Bytes)>,
+}
+
+impl DiagnosisWorker {
+    fn answer(&mut self, question: PageQuestion) -> Result<Bytes, Error> {
+        if let Some((_, json)) = self.recent.iter().find(|(asked, _)| *asked == question) {
+            return Ok(json.clone());
+        }
+        let json =
+            serde_json::to_vec(&self.diagnose(&question)?).map_err(|error| Error::Internal(error.to_string()))?;
+        let json = Bytes::from(json);
+        self.recent.truncate(KEPT_ANSWERS - 1);
+        self.recent.push_front((question, json.clone()));
+        Ok(json)
+    }
+
+    fn diagnose(&self, question: &PageQuestion) -> Result<PageDiagnosis, Error> {
+        let (everything, filter) = (Filter::default(), Filter::default());
+        if let Some(subject) = &question.subject {
+            filter.require_subject(subject.clone())?;
+        }
+        let mut replay = self.replay_until(question.index)?;
+        let plan = &AuditPlan { fail_on: FailOn::default(), filter: &everything, types: &self.types };
+        let run = &mut |replay: &mut Replay, subscribers: &mut [&mut dyn Subscriber]| Ok(replay.run(subscribers)?);
+        let source = DiagnosisSource::Log { replay: &mut replay, plan, prove: false, run };
+        let asked = DiagnosisQuestion { wants_verdict: true, ..DiagnosisQuestion::about_problems(&filter, &self.path) };
+        let diagnosis = diagnose(source, &asked, ())?;
+        Ok(PageDiagnosis::new(&diagnosis, &replay))
+    }
+
+    fn replay_until(&self, index: Index) -> Result<Replay, Error> {
+        let mut replay = self.at_base.fork();
+        let base = replay.base.index();
+        // `doctor` refuses such a moment too, because the cluster may never have committed its entries.
+        if index < base {
+            let text =
+                format!("entry {index} is before a gap in the log, and `doctor` starts after it, at entry {base}");
+            return Err(Error::OutOfEvidence(text));
+        }
+        replay.range = (base.next().min(index), index);
+        Ok(replay)
+    }
+}

@@ -1,0 +1,119 @@
+//! The diagnosis that a page gets is that of `doctor` at the page's moment.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+use super::ui::{Site, VAULT_NIGHT};
+use crate::support::commands::fixture;
+
+fn doctor(evidence: &str, until: impl ToString, arguments: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    command.args(["doctor", "--until", &until.to_string()]).args(arguments).arg(fixture(evidence));
+    String::from_utf8(command.output().unwrap().stdout).unwrap()
+}
+
+fn diagnosis(site: &Site, index: u64, query: &str) -> Value {
+    site.get(&index.to_string(), &format!("/raftscope/diagnosis?{query}")).json()
+}
+
+fn list(value: &Value) -> &[Value] {
+    value.as_array().unwrap()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}
+
+/// Checks the headlines and their order, and each incident's reason, times, causes and commands.
+#[track_caller]
+fn assert_same(shown: &Value, printed: &str) {
+    let blocks = Vec::from_iter(printed.split("\n\n").filter(|block| block.starts_with(['✗', '!'])));
+    assert_eq!(shown["openIncidents"], blocks.len(), "{printed}");
+    for (incident, block) in list(&shown["incidents"]).iter().zip(blocks) {
+        let sign = if incident["severity"] == "error" { '✗' } else { '!' };
+        let mut start = format!("{sign} {}\n  ", text(&incident["headline"]));
+        start.extend(incident["reason"].as_str().map(|reason| format!("{reason}\n  ")));
+        start.extend(incident["length"].as_str().map(|length| format!("for {length}, ")));
+        start += &format!("since {}", text(&incident["since"]["text"]));
+        assert!(block.starts_with(&start), "{start}\n{block}");
+        assert!(!block[start.len()..].starts_with(" or earlier"), "{start}\n{block}");
+        let mut lines = Vec::from_iter(incident["next"].as_str().map(|next| format!("  Next: {next}")));
+        for attribution in list(&incident["attributions"]) {
+            let at = attribution["at"]["text"].as_str().map(|at| format!(" ({at})")).unwrap_or_default();
+            lines.push(format!("  {}{at}.", text(&attribution["sentence"])));
+        }
+        assert!(lines.iter().all(|line| block.lines().any(|own| own == line)), "{lines:?}\n{block}");
+        let is_cause = |line: &&str| ["  Cause", "  The cause", "  What came"].iter().any(|it| line.starts_with(it));
+        assert!(block.lines().filter(is_cause).all(|own| lines.iter().any(|line| line == own)), "{lines:?}\n{block}");
+    }
+    assert_eq!(shown["summary"].as_str(), printed.lines().next().filter(|_| shown["summary"].is_string()));
+    let first_sentence = |totals: &str| totals.split_inclusive('.').next().unwrap().to_owned();
+    assert_eq!(first_sentence(text(&shown["totals"])), first_sentence(printed.lines().last().unwrap()));
+    assert_eq!(shown["complete"], !printed.contains("a problem could hide"), "{printed}");
+}
+
+#[test]
+fn the_list_has_the_incidents_of_doctor_at_moments_in_any_order() {
+    for evidence in [VAULT_NIGHT, "horizontal_hey", "restored_fault/raft.tar.xz", "production/run-3.tar.xz"] {
+        let site = Site::start(evidence, &[]);
+        let bar = site.get("", "/raftscope/bar").json();
+        let [first, last] = ["first", "last"].map(|end| bar[end]["index"].as_u64().unwrap());
+        for tenths in [7, 10, 0, 3] {
+            let index = first + (last - first) * tenths / 10;
+            assert_same(&diagnosis(&site, index, ""), &doctor(evidence, index, &[]));
+        }
+    }
+}
+
+#[test]
+fn each_link_leads_to_a_job_or_node_with_the_verdict_of_doctor() {
+    let site = Site::start(VAULT_NIGHT, &[]);
+    let all = diagnosis(&site, 1000, "");
+    let incident = |words| list(&all["incidents"]).iter().find(|it| text(&it["headline"]).contains(words)).unwrap();
+    let cart = incident("shop/cart is crash-looping");
+    assert_eq!(cart["page"], "/ui/jobs/cart@shop");
+    assert!(text(&cart["since"]["text"]).ends_with("entry 411 or earlier"), "{cart}");
+    let verdict = diagnosis(&site, 1000, "job=cart&namespace=shop");
+    assert_eq!((&verdict["incidents"][0]["headline"], &verdict["healthy"]), (&cart["headline"], &false.into()));
+
+    let links = list(&incident("node db-1")["objects"]["items"]);
+    assert!(links.iter().any(|link| link["page"] == "/ui/jobs/postgres@data"), "{links:?}");
+    let node = links.iter().find_map(|link| text(&link["page"]).strip_prefix("/ui/clients/")).unwrap();
+    for (index, query, name) in [
+        (1000, "job=cart&namespace=shop", "shop/cart"),
+        (1000, "job=postgres&namespace=data", "data/postgres"),
+        (900, "job=postgres&namespace=data", "data/postgres"),
+        (1000, &format!("node={node}"), node),
+        (900, &format!("node={node}"), node),
+    ] {
+        let (verdict, printed) = (diagnosis(&site, index, query), doctor(VAULT_NIGHT, index, &[name]));
+        assert_same(&verdict, &printed);
+        assert_eq!([verdict["healthy"] == true, verdict["summary"].is_string()], [index == 900; 2], "{printed}");
+    }
+    assert_eq!(diagnosis(&site, 1000, "job=missing")["healthy"], false);
+}
+
+#[test]
+fn a_log_with_a_gap_gets_no_all_clear() {
+    let gapped = "production/wal-zeroed-tail.tar.xz";
+    let site = Site::start(gapped, &[]);
+    let last = site.get("", "/raftscope/bar").json()["now"]["index"].as_u64().unwrap();
+    let shown = diagnosis(&site, last, "");
+    // The last page stands for the end of the log, after which entries are lost.
+    assert_same(&shown, &doctor(gapped, "now", &[]));
+    assert_eq!(shown["complete"], false);
+    for job in list(&site.get("", "/v1/jobs").json()) {
+        assert_eq!(diagnosis(&site, last, &format!("job={}", text(&job["ID"])))["healthy"], false, "{job}");
+    }
+}
+
+#[test]
+fn a_moment_that_doctor_refuses_gets_no_diagnosis() {
+    let lagged = "three_servers/lagged.tar.xz";
+    let site = Site::start(lagged, &[]);
+    assert_eq!((&*doctor(lagged, 10, &[]), site.get("10", "/v1/jobs").status), ("", 200));
+    let answer = site.get("10", "/raftscope/diagnosis");
+    assert!(answer.status == 400 && answer.body.contains("before a gap"), "{}", answer.body);
+    assert_same(&diagnosis(&site, 120, ""), &doctor(lagged, 120, &[]));
+}
