@@ -4,6 +4,7 @@
 //! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
 
 mod adoption;
+mod descriptions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -18,7 +19,7 @@ use super::checks::{CheckId, CheckRole};
 use super::episode::Episode;
 use super::identity::ProblemTopic;
 use super::results::{CheckResult, Description, OpenProblems, run_checks};
-use super::revisions::{ProblemRevision, Revisions};
+use super::revisions::Revisions;
 use super::targets::CheckTarget;
 use super::tracker::Tracker;
 use super::tracker::voters::WITHOUT_RESERVE;
@@ -29,6 +30,7 @@ use crate::health::outages::Outage;
 use crate::health::supply::{Supply, SupplyMeasure};
 use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
 use crate::types::Index;
+pub(crate) use descriptions::DescriptionSource;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Episodes {
@@ -323,81 +325,6 @@ impl Episodes {
     /// Forgets the outages that no later failure can continue.
     pub fn forget_old(&mut self, now: Mark) {
         self.recent.retain(|_, ended| now.is_within(UNRELATED_FAILURES.saturating_mul(2), ended.until));
-    }
-
-    /// The problem as it is now. What it quotes can have changed since its target was examined.
-    fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
-        let (target, mut episode) = (episode.example.as_ref().or(episode.targets.last())?, episode.clone());
-        let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
-        run_checks(target, cluster, open, &mut |result| {
-            if result.topic() == key.topic {
-                episode.reword(result.describe(|_| false));
-            }
-        });
-        Some(episode.open_problem()?.with_repair(target, cluster))
-    }
-
-    /// The `outstanding` targets are examined first, in a copy.
-    pub fn problems(&self, cluster: &ClusterView<'_>, outstanding: &BTreeSet<CheckTarget>) -> Vec<Problem> {
-        if !outstanding.is_empty() {
-            let (open, of_target, resolved) = (self.open.clone(), self.of_target.clone(), self.resolved.clone());
-            let mut current =
-                Episodes { open, of_target, resolved, recent: self.recent.clone(), ..Episodes::default() };
-            outstanding.iter().for_each(|target| current.examine(target, cluster));
-            return current.problems(cluster, &BTreeSet::new());
-        }
-        let described =
-            |(key, episode): (_, &Episode)| Some(episode.with_aliases(self.describe(key, episode, cluster)?));
-        let open = self.open.iter().filter_map(described).flatten();
-        let mut problems = Vec::from_iter(self.resolved.iter().cloned().chain(open).map(Problem::worded));
-        problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
-        problems
-    }
-
-    pub fn keep_revisions(&mut self) {
-        self.revisions = Some(Revisions::default());
-    }
-
-    /// Notes the facts of each problem that has changed with the `targets` of an entry.
-    pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
-        let Some(mut revisions) = self.revisions.take() else { return };
-        revisions.review_repairs(cluster, targets);
-        let mut quoting = BTreeSet::new();
-        if targets.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
-            let have_traits_changed = cluster.health.traits_changed == cluster.now.index;
-            let is_affected = |(_, episode): &(&EpisodeKey, &Episode)| {
-                episode.checks().any(|check| check.info().quotes_nodes)
-                    || (have_traits_changed
-                        && (matches!(episode.example, Some(CheckTarget::Node(_))) || episode.counts_nodes()))
-            };
-            quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
-        }
-        for key in std::mem::take(&mut revisions.examined).union(&quoting) {
-            let Some(episode) = self.open.get(key) else { continue };
-            if quoting.contains(key) {
-                revisions.outdated.insert(key.clone());
-            } else if revisions.outdated.contains(key)
-                && episode.example.as_ref().is_some_and(|own| targets.contains(own))
-            {
-                revisions.outdated.remove(key);
-            }
-            let problem = match episode.example.as_ref().filter(|_| !revisions.outdated.contains(key)) {
-                Some(described) => episode.open_problem().map(|problem| problem.with_repair(described, cluster)),
-                None => self.describe(key, episode, cluster),
-            };
-            if let Some(problem) = problem {
-                revisions.note_dependency(
-                    key,
-                    episode.example.as_ref().and_then(|own| problem.repair_dependency(own, cluster)),
-                );
-                revisions.note(key, cluster.now.index, problem);
-            }
-        }
-        self.revisions = Some(revisions);
-    }
-
-    pub fn take_revisions(&mut self) -> Vec<ProblemRevision> {
-        self.revisions.as_mut().map(Revisions::take).unwrap_or_default()
     }
 
     pub fn forget_resolved(&mut self) {

@@ -15,7 +15,7 @@ use super::view::CheckedNode;
 use super::wording::Wording;
 use super::{Mark, ProblemObject, causes};
 use crate::acts::tasks::{TaskFailure, TaskWait};
-use crate::entry::body::details::{AllocDetails, GroupDetails, JobDetails};
+use crate::entry::body::details::AllocDetails;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
@@ -264,9 +264,7 @@ impl<'e> CheckedJob<'e> {
             return None;
         }
         // Most policies are unlimited, and that is much cheaper to read than the whole job with its defaults.
-        let job = self.cluster.stored.value(alloc.row.job.as_ref()?.origin);
-        let is_own = |group: &&GroupDetails<'_>| *group.name == *alloc.row.task_group;
-        if job.read::<JobDetails<'_>>().groups.iter().find(is_own).is_some_and(|group| group.reschedule.is_unlimited) {
+        if self.cluster.stored.reschedules_without_limit(alloc.row.job.as_ref()?.origin, &alloc.row.task_group) {
             return None;
         }
         let spec = self.spec_of(alloc)?;

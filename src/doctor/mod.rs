@@ -69,6 +69,7 @@ pub use attribution::{AttributionWords, CauseAttribution};
 pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
 pub(crate) use checks::wrong_count;
 pub(crate) use continuation::RecordedProblems;
+pub(crate) use episodes::DescriptionSource;
 use episodes::Episodes;
 #[doc(hidden)]
 pub use headline::ViewHeadline;
@@ -145,15 +146,15 @@ impl<'b> Doctor<'b> {
 
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
-        self.problems_after(Duration::ZERO, state)
+        self.problems_after(Duration::ZERO, state, DescriptionSource::Checks)
     }
 
     /// The same if no entry comes for some time. It changes nothing, so what the doctor says of an entry never depends
     /// on when that was read.
-    fn problems_after(&self, quiet: Duration, state: &State) -> Vec<Problem> {
+    pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
         let now = self.now.after(quiet);
         let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, Occasion::Entry);
-        self.episodes.problems(&cluster, &self.schedule.outstanding(now))
+        self.episodes.problems(&cluster, &self.schedule.outstanding(now), source)
     }
 
     /// Each service and system job that is not stopped, in no order.

@@ -27,26 +27,30 @@ pub(super) struct Revisions {
     latest: BTreeMap<EpisodeKey, ProblemRevision>,
     /// The episodes that were examined since the last revision.
     pub examined: BTreeSet<EpisodeKey>,
-    /// The episodes that quote nodes which have changed since the episode's example was examined.
+    /// The episodes that quote other objects which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
     is_scheduler_paused: bool,
-    /// For each object, the episodes of other objects whose repairs depend on it.
+    /// For each object, the episodes of other objects whose facts or repairs depend on it.
     #[serde(with = "crate::acts::pairs")]
     dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,
 }
 
 impl Revisions {
-    /// Counts the episodes as examined whose repairs can have changed with another object than their own.
-    pub fn review_repairs(&mut self, cluster: &ClusterView<'_>, changed: &[CheckTarget]) {
-        self.examined.extend(changed.iter().filter_map(|target| self.dependents.remove(target)).flatten());
+    /// Returns the episodes of other objects that depend on the `changed` ones.
+    pub fn take_dependents(&mut self, changed: &[CheckTarget]) -> BTreeSet<EpisodeKey> {
+        changed.iter().filter_map(|target| self.dependents.remove(target)).flatten().collect()
+    }
+
+    /// Counts all episodes as examined if the scheduler was paused or resumed, because that changes their repairs.
+    pub fn review_repairs(&mut self, cluster: &ClusterView<'_>) {
         let is_paused = cluster.tracker.scheduler.paused.is_some();
         if std::mem::replace(&mut self.is_scheduler_paused, is_paused) != is_paused {
             self.examined.extend(self.latest.keys().cloned());
         }
     }
 
-    pub fn note_dependency(&mut self, key: &EpisodeKey, dependency: Option<CheckTarget>) {
-        if let Some(dependency) = dependency {
+    pub fn note_dependencies(&mut self, key: &EpisodeKey, dependencies: impl IntoIterator<Item = CheckTarget>) {
+        for dependency in dependencies {
             self.dependents.entry(dependency).or_default().insert(key.clone());
         }
     }
@@ -57,6 +61,11 @@ impl Revisions {
             self.list.push(revision.clone());
             self.latest.insert(key.clone(), revision);
         }
+    }
+
+    /// Returns the last revision of an open episode, unless the episode has been examined since.
+    pub fn current(&self, key: &EpisodeKey) -> Option<&Problem> {
+        self.latest.get(key).filter(|_| !self.examined.contains(key)).map(|latest| &latest.problem)
     }
 
     /// Forgets the last revision of an episode that has turned out to be a stage of another.

@@ -13,7 +13,7 @@ use std::time::Instant;
 use super::checks::wrong_count;
 use super::identity::assign_ids;
 use super::quiet::{QuietClock, QuietTime};
-use super::{Doctor, DoctorReport, Problem, ProblemKey, RecordedProblems, incidents};
+use super::{DescriptionSource, Doctor, DoctorReport, Problem, ProblemKey, RecordedProblems, incidents};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
 use crate::health::thresholds::DECISION_MEMORY;
@@ -78,16 +78,16 @@ impl IncidentWatch {
         if let Some(recorded) = self.recorded.take().filter(|recorded| recorded.known_through > Index(0)) {
             doctor.adopt(recorded, replay.state());
         }
-        let report = self.report(doctor, None, faults.iter().map(wrong_count::problem), replay);
+        let report = self.report(doctor, Vec::new(), faults.iter().map(wrong_count::problem), replay);
         doctor.forget_resolved();
         report
     }
 
-    /// `known` is what the doctor said after a new entry, if it was asked already. It has since forgotten what had ended.
+    /// `problems` are those that have ended since the last report, if the doctor has already forgotten them.
     pub(crate) fn report(
         &mut self,
         doctor: &Doctor<'_>,
-        known: Option<Vec<Problem>>,
+        mut problems: Vec<Problem>,
         wrong_counts: impl Iterator<Item = Problem>,
         replay: &Replay,
     ) -> DoctorReport {
@@ -98,12 +98,7 @@ impl IncidentWatch {
             false => QuietTime::default(),
         };
         let now = doctor.now().after(quiet.passed);
-        let is_outdated = known.is_none() || !quiet.known.is_zero();
-        let mut problems = known.unwrap_or_default();
-        if is_outdated {
-            problems.retain(|problem| !problem.open);
-            problems.extend(doctor.problems_after(quiet.known, replay.state()));
-        }
+        problems.extend(doctor.problems_after(quiet.known, replay.state(), DescriptionSource::Revisions));
         problems.extend(wrong_counts.map(|problem| match self.wrong_counts.get(&problem.key()) {
             Some(known) if problem.since.or_earlier => known.continued(&problem),
             _ => problem.identified(),

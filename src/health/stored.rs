@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::rc::Rc;
 
 use super::needs::JobNeeds;
+use crate::entry::body::details::JobDetails;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::Origin;
@@ -14,6 +15,8 @@ use crate::rows::{Bodies, Row, RowError, canonical};
 pub struct StoredValues<'b> {
     bodies: &'b dyn Bodies,
     jobs: RefCell<HashMap<Origin, Rc<Row>>>,
+    /// For each job, the groups whose reschedule policy is unlimited.
+    unlimited_groups: RefCell<HashMap<Origin, Vec<String>>>,
     has_failed: Cell<bool>,
 }
 
@@ -32,7 +35,12 @@ pub fn read_at<'v, T: Wire<'v> + Default>(data: &'v [u8], offset: u64) -> T {
 
 impl<'b> StoredValues<'b> {
     pub fn new(bodies: &'b dyn Bodies) -> Self {
-        StoredValues { bodies, jobs: RefCell::default(), has_failed: Cell::new(false) }
+        StoredValues {
+            bodies,
+            jobs: RefCell::default(),
+            unlimited_groups: RefCell::default(),
+            has_failed: Cell::new(false),
+        }
     }
 
     pub fn value(&self, origin: impl Into<Option<Origin>>) -> StoredValue {
@@ -52,6 +60,21 @@ impl<'b> StoredValues<'b> {
         let job = Rc::new(canonical::job_of(origin, None, self).ok()?);
         jobs.insert(origin, job.clone());
         Some(job)
+    }
+
+    /// Whether the job says that a group is rescheduled without limit. Each failed allocation raises this question.
+    pub fn reschedules_without_limit(&self, job: Origin, group: &str) -> bool {
+        const KEPT: usize = 4096;
+        let mut known = self.unlimited_groups.borrow_mut();
+        if known.len() >= KEPT {
+            known.clear();
+        }
+        let unlimited = known.entry(job).or_insert_with(|| {
+            let value = self.value(job);
+            let groups = value.read::<JobDetails<'_>>().groups;
+            groups.iter().filter(|one| one.reschedule.is_unlimited).map(|one| one.name.to_string()).collect()
+        });
+        unlimited.iter().any(|name| name == group)
     }
 
     pub fn needs(&self, job: Origin) -> Rc<JobNeeds> {

@@ -24,6 +24,10 @@ use super::{FollowerHealth, Observation};
 const MOST_CONNECTIONS: usize = 64;
 const LONGEST_CONNECTION: Duration = Duration::from_secs(10);
 
+/// An observation takes time in proportion to its problems, so a large one is kept for a while.
+const PAUSE_PER_PROBLEM: Duration = Duration::from_millis(5);
+const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+
 /// It serves until the program ends.
 pub struct MetricsServer {
     address: SocketAddr,
@@ -33,6 +37,7 @@ pub struct MetricsServer {
 #[derive(Clone, Default)]
 struct Published {
     observation: Option<Arc<Observation>>,
+    renewal_due: Option<Instant>,
     health: FollowerHealth,
 }
 
@@ -66,6 +71,12 @@ impl MetricsServer {
         self.address
     }
 
+    /// Whether the published observation is old enough to be worth renewing.
+    #[doc(hidden)]
+    pub fn wants_observation(&self) -> bool {
+        self.published.lock().renewal_due.is_none_or(|due| due <= Instant::now())
+    }
+
     /// After each read of the log. Without an observation, the last one still holds.
     pub fn publish(&self, observation: Option<Observation>, failed_reads: u64) {
         let mut published = self.published.lock();
@@ -78,6 +89,8 @@ impl MetricsServer {
             }
             observation = observation.reaching_back_to(&earlier);
         }
+        let problems = u32::try_from(observation.report.problems.len()).unwrap_or(u32::MAX);
+        published.renewal_due = Some(Instant::now() + PAUSE_PER_PROBLEM.saturating_mul(problems).min(LONGEST_PAUSE));
         published.observation = Some(Arc::new(observation));
     }
 }
@@ -103,7 +116,7 @@ async fn accept(listener: tokio::net::TcpListener, shared: Shared, limit: usize)
 fn respond<B>(request: &Request<B>, shared: &Shared, limit: usize) -> Result<Response<Full<Bytes>>, Infallible> {
     let (status, text) = match (request.method(), request.uri().path()) {
         (&Method::GET | &Method::HEAD, "/metrics") => {
-            let Published { observation, health } = shared.lock().clone();
+            let Published { observation, health, .. } = shared.lock().clone();
             match super::text_of_follower(observation.as_deref(), &health, limit) {
                 Ok(text) => (StatusCode::OK, text),
                 Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")),

@@ -9,12 +9,12 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::pacing::CheckpointPacing;
 use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
-use crate::doctor::{Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
+use crate::doctor::{DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
 use crate::entry::message_type::MessageTypes;
 use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
@@ -48,8 +48,8 @@ pub struct Recorder<'b> {
     wrong_counts: Vec<Problem>,
     /// Each change in their description since the last handover.
     count_revisions: Rc<RefCell<Vec<ProblemRevision>>>,
-    /// The doctor's problems at the last commit, until a diagnosis takes them.
-    committed: Option<Vec<Problem>>,
+    /// The problems that have ended since the last diagnosis.
+    ended: Vec<Problem>,
     /// The entry of the checkpoint that the doctor is to resume from.
     checkpoint: Option<Index>,
     /// The entries of the snapshots that the log had when the replay began.
@@ -88,7 +88,7 @@ impl<'b> Recorder<'b> {
         let (mut history, mut doctor) = (ActHistory::recording(replay, bodies), Doctor::new(replay, bodies));
         doctor.keep_revisions();
         doctor.share_shortfalls(history.share_shortfalls());
-        let (wrong_counts, count_revisions, committed) = Default::default();
+        let (wrong_counts, count_revisions, ended) = Default::default();
         let checkpoint = writer.choose_checkpoint(replay)?;
         Ok(Recorder {
             writer,
@@ -96,7 +96,7 @@ impl<'b> Recorder<'b> {
             doctor,
             wrong_counts,
             count_revisions,
-            committed,
+            ended,
             checkpoint,
             snapshots: replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().index).collect(),
             pacing: CheckpointPacing::default(),
@@ -150,6 +150,7 @@ impl<'b> Recorder<'b> {
         {
             self.doctor.adopt(recorded, state);
             (self.has_adopted, self.has_diagnosed) = (true, false);
+            self.ended.clear();
         }
     }
 
@@ -204,14 +205,17 @@ impl<'b> Recorder<'b> {
         audited_from: Index,
         notes: impl Notes,
     ) -> Result<(), Error> {
-        let problems = self.take_problems(state);
-        self.committed = Some(problems.clone());
+        let problems = self.take_problems(state, DescriptionSource::Revisions);
+        // The first diagnosis reads the ended problems from the ledger.
+        if self.has_diagnosed {
+            self.ended.extend(problems.iter().filter(|problem| !problem.open).cloned());
+        }
         self.commit_with(problems, state, audited, audited_from, notes)
     }
 
     /// The doctor's open problems, and those that have ended since the last commit.
-    fn take_problems(&mut self, state: &State) -> Vec<Problem> {
-        let problems = self.doctor.problems(state);
+    fn take_problems(&mut self, state: &State, source: DescriptionSource) -> Vec<Problem> {
+        let problems = self.doctor.problems_after(Duration::ZERO, state, source);
         self.doctor.forget_resolved();
         problems
     }
@@ -242,13 +246,13 @@ impl<'b> Recorder<'b> {
         Ok(self.writer.commit(state, notes)?)
     }
 
-    /// What is wrong now, under the IDs that the ledger has. Call it after each commit, and at will between two.
+    /// What is wrong now, under the IDs that the ledger has. The replay must not be ahead of the last commit.
     #[doc(hidden)]
     pub fn diagnose(&mut self, watch: &mut IncidentWatch, replay: &Replay) -> Result<DoctorReport, Error> {
         if !std::mem::replace(&mut self.has_diagnosed, true) {
             watch.inherit(self.writer.ended_problems()?);
         }
-        Ok(watch.report(&self.doctor, self.committed.take(), self.wrong_counts.iter().cloned(), replay))
+        Ok(watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay))
     }
 
     #[doc(hidden)]
@@ -263,7 +267,7 @@ impl<'b> Recorder<'b> {
 
     /// Saves a whole replay.
     pub fn finish(mut self, state: &State, audited: &mut Audited, notes: impl Notes) -> Result<Ledger, Error> {
-        let problems = self.take_problems(state);
+        let problems = self.take_problems(state, DescriptionSource::Checks);
         self.commit_with(problems, state, Some(audited), Index(0), notes)?;
         self.into_ledger()
     }

@@ -52,7 +52,8 @@ impl AuditCommand {
                     recorder.commit(replay.state(), audited.as_mut(), audit.forgotten().before, reporter)?;
                 }
                 if let Some((server, recorder)) = server.as_ref().zip(recorder.as_mut()) {
-                    let observation = (turn != Turn::Unknown).then(|| observe(recorder, &mut watch, &replay));
+                    let is_due = turn != Turn::Unknown && server.wants_observation();
+                    let observation = is_due.then(|| observe(recorder, &mut watch, &replay));
                     server.publish(observation.transpose()?, following.failed_reads());
                 }
                 let Some(audited) = audited else { continue };

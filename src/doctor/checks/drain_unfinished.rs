@@ -24,6 +24,7 @@ struct DrainHolder {
 impl Check for DrainUnfinished {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are draining", past: "were draining" }),
+        quotes_jobs_on_node: true,
         ..CheckInfo::new("drain_unfinished", "a drain, with the jobs that hold it up", SeverityRule::Warning)
     };
 

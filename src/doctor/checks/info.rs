@@ -17,6 +17,8 @@ pub struct CheckInfo {
     pub blocks_others: bool,
     /// True if a change of any node can change its facts.
     pub quotes_nodes: bool,
+    /// The symptom of a node says something of the jobs on it, which can change while the node does not.
+    pub quotes_jobs_on_node: bool,
     /// True if its symptom is mostly the first or last moment of one that says more.
     pub is_vague: bool,
     /// True if its problems are listed under the node's ID, because the node has no steady name.
@@ -80,6 +82,7 @@ impl CheckInfo {
             plural: None,
             blocks_others: false,
             quotes_nodes: false,
+            quotes_jobs_on_node: false,
             is_vague: false,
             is_listed_by_id: false,
         }

@@ -70,6 +70,9 @@ impl Episodes {
         for key in adopted.iter().filter(|key| key.topic == ProblemTopic::Outage) {
             self.discard_stages_of(key, &adopted, cluster);
         }
+        if let Some(revisions) = &mut self.revisions {
+            revisions.examined.extend(adopted.iter().cloned());
+        }
         let examples = adopted.iter().filter_map(|key| self.open.get(key)?.example.clone());
         BTreeSet::from_iter(examples).into_iter().collect()
     }

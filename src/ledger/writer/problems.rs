@@ -1,6 +1,6 @@
 //! Saves doctor's problems for the entries that this run knows best, and joins them to the ledger's on either side.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use rusqlite::{Result as Sqlite, params};
 
@@ -66,6 +66,14 @@ impl ProblemRow {
 
 fn outlasts(problem: &Problem, idx: i64) -> bool {
     problem.closed().is_none_or(|closed| int(closed.0) > idx)
+}
+
+/// Returns the names of the objects whose problems differ between two commits.
+fn changed_objects(before: &[Problem], now: &[Problem]) -> HashSet<String> {
+    let mut objects: HashMap<&str, [Vec<&Problem>; 2]> = HashMap::new();
+    before.iter().for_each(|problem| objects.entry(&problem.object).or_default()[0].push(problem));
+    now.iter().for_each(|problem| objects.entry(&problem.object).or_default()[1].push(problem));
+    objects.into_iter().filter(|(_, [before, now])| before != now).map(|(object, _)| object.to_owned()).collect()
 }
 
 /// The problems with one key.
@@ -135,8 +143,10 @@ impl LedgerWriter<'_> {
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
         problems.iter_mut().for_each(|problem| (problem.seconds, problem.shortfall) = (None, None));
-        if from <= self.last || saved.is_none_or(|saved| saved.problems != problems) {
-            self.attempt(|writer| Ok(writer.merge_problems(&problems, from)?));
+        // Beyond the ledger's earlier end, its open problems are exactly those of the last commit.
+        let changed = saved.filter(|_| from > self.last).map(|saved| changed_objects(&saved.problems, &problems));
+        if changed.as_ref().is_none_or(|objects| !objects.is_empty()) {
+            self.attempt(|writer| Ok(writer.merge_problems(&problems, from, changed.as_ref())?));
         }
         self.problems = Some(SavedProblems { end: self.end, problems });
     }
@@ -197,16 +207,21 @@ impl LedgerWriter<'_> {
         });
     }
 
-    fn merge_problems(&self, problems: &[Problem], from: i64) -> Sqlite<()> {
+    /// With `objects`, the problems of all other objects are left as they are.
+    fn merge_problems(&self, problems: &[Problem], from: i64, objects: Option<&HashSet<String>>) -> Sqlite<()> {
+        let is_merged = |object: &str| objects.is_none_or(|objects| objects.contains(object));
         let conn = &self.ledger.conn;
         let (start, end) = (self.seam(from)?, self.ledger_resumes()?.map(|idx| self.seam(idx)).transpose()?);
-        let sql =
-            "SELECT id, found_idx, json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
+        let sql = "SELECT id, found_idx, object, json FROM problem
+                    WHERE (closed_idx IS NULL OR closed_idx > ?) AND found_idx <= ?";
         let kept = conn.rows(sql, [from, end.map_or(i64::MAX, |end| end.idx)], |row| {
-            Ok(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem: problem_at(row, 2)? })
+            if !is_merged(row.get_ref(2)?.as_str()?) {
+                return Ok(None);
+            }
+            Ok(Some(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem: problem_at(row, 3)? }))
         })?;
         let mut accounts: HashMap<_, Accounts> = HashMap::new();
-        for row in kept {
+        for row in kept.into_iter().flatten() {
             // What an older schema stored as a problem of its own can be a stage of an outage now.
             let id = || row.problem.clone().identified().id;
             let adopted =
@@ -214,7 +229,7 @@ impl LedgerWriter<'_> {
             let key = adopted.unwrap_or(&row.problem).key();
             accounts.entry(key).or_default().kept.push(row);
         }
-        for problem in problems {
+        for problem in problems.iter().filter(|problem| is_merged(&problem.object)) {
             let row = ProblemRow { id: None, found: int(problem.since.index.0).max(from), problem: problem.clone() };
             accounts.entry(problem.key()).or_default().new.push(row);
         }

@@ -13,7 +13,7 @@ use crate::support::synth::server::{Backend, StandInServer};
 
 const BACKENDS: [Backend; 2] = [Backend::Bolt, Backend::Wal { segment_bytes: 64 << 10 }];
 
-fn server(backend: Backend) -> (TempDir, StandInServer) {
+pub fn server(backend: Backend) -> (TempDir, StandInServer) {
     let dir = tempfile::tempdir().unwrap();
     let server = StandInServer::new(dir.path(), backend);
     (dir, server)

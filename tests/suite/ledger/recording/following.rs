@@ -9,9 +9,12 @@ use std::time::{Duration, Instant};
 use rusqlite::Connection;
 
 use super::{ACTS, CHILDREN, FAULTS, GAPS, PROBLEMS, TIMELINE, TestLedger};
-use crate::support::commands::{refused, run};
+use crate::follow::recordings::Playback;
+use crate::follow::server;
+use crate::support::commands::{fixture, refused, run};
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
+use crate::support::synth::server::Backend;
 use crate::support::synth::{put, write_bolt};
 
 /// A generated log, and its ledger.
@@ -42,6 +45,15 @@ impl Running {
     fn terminate(self) -> String {
         assert!(Command::new("sh").args(["-c", &format!("kill -TERM {}", self.0.id())]).status().unwrap().success());
         self.ends_with(0)
+    }
+}
+
+#[track_caller]
+fn wait_for(ledger: &TestLedger, last: u64) {
+    let began = Instant::now();
+    while run(&["info", "--jq", ".last_index", &ledger.path]).stdout.trim() != last.to_string() {
+        assert!(began.elapsed() < Duration::from_secs(120), "the ledger does not reach entry {last}");
+        std::thread::sleep(Duration::from_millis(200));
     }
 }
 
@@ -76,11 +88,7 @@ impl Scene {
 
     #[track_caller]
     fn wait_for(&self, last: u64) {
-        let began = Instant::now();
-        while run(&["info", "--jq", ".last_index", &self.ledger.path]).stdout.trim() != last.to_string() {
-            assert!(began.elapsed() < Duration::from_secs(120), "the ledger does not reach entry {last}");
-            std::thread::sleep(Duration::from_millis(200));
-        }
+        wait_for(&self.ledger, last);
     }
 
     #[track_caller]
@@ -115,6 +123,31 @@ fn a_recorder_that_is_killed_and_restarted_writes_the_ledger_of_one_run() {
     assert_eq!(scene.ledger.ask("PRAGMA journal_mode"), "delete\n");
     assert!(scene.ledger.ask(FAULTS).contains("register_with_status"));
     scene.assert_complete();
+}
+
+/// Each commit writes only the problems that have changed, from their revisions.
+#[test]
+fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
+    const STEP: usize = 110;
+    let (mut playback, ledger) = (Playback::of(&["night-1/server.tar.gz"]), TestLedger::new());
+    let (whole, (dir, mut server)) = (fixture("night-1/server.tar.gz"), server(Backend::Bolt));
+    let (end, mut compared) = (playback.last_index(), 0);
+    playback.play(STEP, &mut server, u64::MAX);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    command.args(["record", &ledger.path]).arg(dir.path());
+    let recorder = Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
+    for last in (STEP as u64..end).step_by(STEP).chain([end]) {
+        wait_for(&ledger, last);
+        let [recorded, replayed] = [&ledger.path, &whole].map(|path| {
+            let problems = run(&["doctor", "--all", "--until", &last.to_string(), "--jq", ".problems[]", path]).stdout;
+            problems.replace(path, "PATH")
+        });
+        assert_eq!(recorded, replayed, "at entry {last}");
+        compared += recorded.lines().count();
+        playback.play(STEP, &mut server, u64::MAX);
+    }
+    recorder.terminate();
+    assert!(compared > 30, "{compared}");
 }
 
 #[test]

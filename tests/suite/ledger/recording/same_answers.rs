@@ -108,6 +108,17 @@ fn a_reason_stays_old_when_another_run_shares_the_problem() {
     }
 }
 
+/// The replacement of an allocation on a draining node finds no place, while the node itself does not change.
+#[test]
+fn a_drain_follows_the_jobs_that_hold_it_up() {
+    let (log, ledger) = (fixture("night-1/server.tar.gz"), TestLedger::new());
+    ledger.add(&[&log]);
+    for path in [&log, &ledger.path] {
+        let json = run(&["doctor", "--json", "--until", "391", "worker-b", path]).stdout;
+        assert!(json.contains("data/kafka (its replacement cannot be placed)"), "{json}");
+    }
+}
+
 #[test]
 fn of_a_night_with_incidents() {
     assert_same_answers("night-1/server.tar.gz");
