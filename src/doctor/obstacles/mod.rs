@@ -179,8 +179,8 @@ impl Obstacles {
         let group = self.groups.first()?;
         let Reason { obstacle, detail } = group.reasons.first()?;
         let detail = if let Detail::Demand(_) = detail { &Detail::Nothing } else { detail };
-        let pool = Some(&group.pool)
-            .filter(|pool| !["", "default"].contains(&pool.as_str()) && !matches!(detail, Detail::EmptyPool(_)));
+        let names_pool = matches!(detail, Detail::EmptyPool(_) | Detail::Reach { pool: Some(_), .. });
+        let pool = Some(&group.pool).filter(|pool| !["", "default"].contains(&pool.as_str()) && !names_pool);
         let pool = pool.map(|pool| format!(" in node pool {pool}")).unwrap_or_default();
         let old = if self.later_acts.is_empty() { "" } else { ", but that reason is old" };
         let text = format!("{}{pool}{old}", detail.added_to(obstacle.without_counts(Tense::Past), Tense::Past));
