@@ -1,7 +1,6 @@
 //! What every output says of a cause. Only a proven cause is called the cause; a suspect is what came before.
 
 use jiff::Timestamp;
-use serde::Serialize;
 
 use super::cause::ChangedObject;
 use super::checks::CheckId;
@@ -29,7 +28,6 @@ enum CauseFinding<'p> {
 }
 
 /// An attribution in words. A list prints the label and the clause, and running text prints the sentence.
-#[derive(Serialize)]
 pub struct AttributionWords {
     /// `Cause`, or `What came before "crash loop" (since 12:00:03)`.
     pub label: String,

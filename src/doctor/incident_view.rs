@@ -2,17 +2,12 @@
 //!
 //! The view decides what is said, and with which counts and times. An output only lays it out, and escapes it.
 
-use std::collections::BTreeSet;
-
 use jiff::Timestamp;
-use serde::ser::SerializeStruct;
-use serde::{Serialize, Serializer};
 
 use super::checks::CheckId;
 use super::headline::{Account, ViewHeadline};
 use super::problem::{SECOND, seconds_in_words};
-use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemObject, ProblemSeverity};
-use crate::types::JobKey;
+use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemSeverity};
 use crate::words::counted;
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
@@ -117,13 +112,6 @@ impl DoctorReport {
         let errors = self.problems.iter().filter(|problem| problem.is_open_error()).count();
         let (incidents, ended) = (self.incidents(true).len(), self.problems.len() - open);
         ProblemTotals { incidents, errors, warnings: open - errors, ended }
-    }
-
-    /// The open incidents as `doctor NAME` shows them, if `is_wanted` accepts the problems of that job or node.
-    #[doc(hidden)]
-    pub fn open_views(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<IncidentView<'_>> {
-        let incidents = self.selected_incidents(|problem| problem.open && is_wanted(problem));
-        incidents.iter().map(|incident| incident.view(self.clock())).collect()
     }
 
     /// The clock for an output that gives the date and the zone of the moment that was diagnosed.
@@ -272,55 +260,5 @@ impl<'p> IncidentView<'p> {
     pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
         let is_restated = |one: &CauseAttribution<'_>| self.lead.is_some_and(|lead| one.restates(lead));
         self.attributions.iter().filter(move |one| !one.names_nothing() && !is_restated(one))
-    }
-
-    fn problems(&self) -> impl Iterator<Item = &'p Problem> {
-        self.lead.into_iter().chain(self.others.iter().copied())
-    }
-
-    /// The jobs that have a listed problem. A problem of runs concerns both them and their parent.
-    pub fn jobs(&self) -> BTreeSet<JobKey> {
-        let of_jobs = self.problems().filter(|problem| problem.object_kind == ProblemObject::Job);
-        BTreeSet::from_iter(of_jobs.flat_map(|problem| {
-            let namespace = problem.namespace.as_deref().unwrap_or_default();
-            problem.evidence.jobs.iter().chain([&problem.object]).map(move |id| JobKey::new(namespace, &**id))
-        }))
-    }
-
-    /// The IDs of the nodes that have a listed problem of their own.
-    pub fn nodes(&self) -> BTreeSet<&'p str> {
-        let of_nodes = self.problems().filter(|problem| problem.object_kind == ProblemObject::Node);
-        of_nodes.flat_map(|problem| &problem.evidence.nodes).map(String::as_str).collect()
-    }
-}
-
-/// A page gets the words of the view, so that it need not word anything itself.
-impl Serialize for IncidentView<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let causes = Vec::from_iter(self.attributions.iter().map(|one| one.words(self.clock.today)));
-        let mut view = serializer.serialize_struct("IncidentView", 12)?;
-        view.serialize_field("id", self.id)?;
-        view.serialize_field("severity", &self.severity)?;
-        view.serialize_field("open", &self.is_open)?;
-        view.serialize_field("headline", &self.headline.to_string())?;
-        view.serialize_field("reason", &self.reason)?;
-        view.serialize_field("period", &self.period)?;
-        view.serialize_field("causes", &causes)?;
-        view.serialize_field("part_of", &self.part_of)?;
-        view.serialize_field("next", &self.next)?;
-        view.serialize_field("repairs", &self.repairs)?;
-        view.serialize_field("jobs", &self.jobs())?;
-        view.serialize_field("nodes", &self.nodes())?;
-        view.end()
-    }
-}
-
-impl Serialize for ViewPeriod {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut period = serializer.serialize_struct("ViewPeriod", 3)?;
-        period.serialize_field("since", &self.since)?;
-        period.serialize_field("until", &self.until)?;
-        period.serialize_field("length", &self.length())?;
-        period.end()
     }
 }

@@ -135,18 +135,13 @@ impl DoctorReport {
 
     /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
     pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
-        let mut incidents = self.selected_incidents(|problem| problem.open == open);
-        if !open {
-            incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
-        }
-        incidents
-    }
-
-    pub(super) fn selected_incidents(&self, is_wanted: impl Fn(&Problem) -> bool) -> Vec<Incident<'_>> {
-        let mut members = self.by_incident(is_wanted);
+        let mut members = self.by_incident(|problem| problem.open == open);
         let mut incidents =
             Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
         incidents.extend(members.into_values().flatten().map(Incident::alone));
+        if !open {
+            incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
+        }
         incidents
     }
 
