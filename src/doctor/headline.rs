@@ -96,11 +96,12 @@ impl Problem {
             let headline = ViewHeadline { state, count, lasted: self.time_at(supply), harm: remarks, ..headline };
             return Account { headline, reason: Some(sentence) };
         }
-        let harm = count.map(|count| format!("; {count}")).unwrap_or_default() + &remarks;
+        let worst = self.worst_count().filter(|_| count.is_none() && !is_recovering).unwrap_or_default();
+        let harm = count.map(|count| format!("; {count}")).unwrap_or_default() + &remarks + &worst;
         let whole = facts.predicate(self.open, audience);
         let Some(lead) = facts.described_stages().next() else { return self.account_of_sentence() };
         if subject.chars().count() + whole.chars().count() <= SHORT_SENTENCE {
-            headline.state = Some(whole.trim_start().to_owned());
+            (headline.state, headline.harm) = (Some(whole.trim_start().to_owned()), worst);
             return Account { headline, reason: None };
         }
         let phrase = lead.symptom.phrase(lead.wording(audience));
@@ -113,6 +114,12 @@ impl Problem {
             (phrase.state, (!details.is_empty()).then(|| format!("{subject}{}: {details}", facts.own_start())))
         };
         Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
+    }
+
+    /// A crash loop can have everything running at this moment, so its headline says how bad it has been.
+    fn worst_count(&self) -> Option<String> {
+        let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
+        Some(format!("; at worst {} of {} working", lowest.working, lowest.wanted))
     }
 
     /// A job is down only if none of its groups has anything running.
