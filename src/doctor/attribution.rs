@@ -21,6 +21,8 @@ enum CauseFinding<'p> {
     OutsideLog(ExternalSystem),
     NeverWorked {
         is_one_job: bool,
+        /// A job whose problem has ended may have worked since.
+        is_open: bool,
     },
     /// The problems of an incident have different causes.
     NotShared,
@@ -114,8 +116,13 @@ impl<'p> CauseAttribution<'p> {
         let clause = match self.finding {
             CauseFinding::Act(cause) => cause.text.clone(),
             CauseFinding::OutsideLog(system) => format!("outside the log; the error names {}", system.noun()),
-            CauseFinding::NeverWorked { is_one_job: true } => "the job has never worked".to_owned(),
-            CauseFinding::NeverWorked { is_one_job: false } => "these jobs have never worked".to_owned(),
+            CauseFinding::NeverWorked { is_one_job, is_open } => match (is_one_job, is_open) {
+                (true, true) => "the job has never worked",
+                (false, true) => "these jobs have never worked",
+                (true, false) => "the job had not worked before",
+                (false, false) => "these jobs had not worked before",
+            }
+            .to_owned(),
             CauseFinding::NotShared => "no common cause is known".to_owned(),
             CauseFinding::Unknown => "unknown".to_owned(),
         };
@@ -145,7 +152,8 @@ impl Problem {
     /// Returns what is known of the problem's cause. The first item is about its leading symptom, and always exists.
     #[doc(hidden)]
     pub fn attributions(&self) -> Vec<CauseAttribution<'_>> {
-        let never_worked = self.never_worked.then_some(CauseFinding::NeverWorked { is_one_job: true });
+        let never_worked =
+            self.never_worked.then_some(CauseFinding::NeverWorked { is_one_job: true, is_open: self.open });
         let known = self.cause.as_ref().map(CauseFinding::Act).or(self.outside_log.map(CauseFinding::OutsideLog));
         let finding = known.or(never_worked).unwrap_or(CauseFinding::Unknown);
         let has_cause = |stage: &&ProblemStage| has_same_act(stage.cause.as_ref(), self.cause.as_ref());
@@ -204,7 +212,9 @@ impl<'p> Incident<'p> {
                 CauseFinding::OutsideLog(system)
             }
             (_, Some(_)) => CauseFinding::NotShared,
-            _ if all(&|problem| problem.never_worked) => CauseFinding::NeverWorked { is_one_job: self.objects <= 1 },
+            _ if all(&|problem| problem.never_worked) => {
+                CauseFinding::NeverWorked { is_one_job: self.objects <= 1, is_open: all(&|problem| problem.open) }
+            }
             _ => CauseFinding::Unknown,
         })
     }

@@ -33,7 +33,7 @@ pub(super) fn section(
     let mut text = "## Causes\n".to_owned();
     text.extend(major.iter().map(|one| details(one, clock)));
     if !minor.is_empty() {
-        text += "\n### Warnings, and jobs that have never worked\n\n";
+        text += "\n### Warnings, and jobs that had not worked before\n\n";
         text.extend(minor.iter().map(|one| line(one, clock)));
     }
     if let more @ 1.. = more_major.len() + more_minor.len() {

@@ -54,6 +54,12 @@ fn what_is_known_takes_the_place_of_unknown() {
 }
 
 #[test]
+fn an_ended_problem_does_not_claim_that_its_job_has_never_worked() {
+    let text = run(&["doctor", "--all", "admin-ui", &fixture("night-1/server.tar.gz")]).stdout;
+    assert!(text.contains("The job had not worked before.") && !text.contains("never worked"), "{text}");
+}
+
+#[test]
 fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
     for output in &outputs("platform/log-shipper", LONG_NIGHT)[..3] {
         let output = output.replace("&quot;", "\"");
