@@ -164,7 +164,7 @@ fn doctor_says_when_and_by_whom_a_job_was_taken_down() {
 fn ended_and_open_problems_cannot_be_mistaken() {
     let all = ask("doctor --all billing-old acl.tar.xz").stdout;
     has(&all, "Ended:\n- billing-old was down: at worst 0 of 1 running\n  billing-old failed");
-    has(&ask("doctor --all cart acl-end.tar.xz").stdout, "- shop/cart was crash-looping");
+    has(&ask("doctor --all cart acl-end.tar.xz").stdout, "- shop/cart was down: at worst 0 of 2 running");
     has(&all, "until 18:22:2");
     let front = ask("acl.tar.xz").stdout;
     assert!(front.contains("Open now: 2 errors") && !front.contains("is right"), "{front}");
