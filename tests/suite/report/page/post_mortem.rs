@@ -35,7 +35,8 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
             let incident =
                 doctor["incidents"].as_array().unwrap().iter().find(|one| one["id"] == problem["incident"]).unwrap();
             let no_cause = match incident["problems"].as_array().unwrap().len() {
-                _ if problem["never_worked"] == true => " never worked",
+                _ if problem["never_worked"] == true && problem["open"] == true => " never worked",
+                _ if problem["never_worked"] == true => " had not worked before",
                 1 => "known",
                 // The headline of several problems says what they share.
                 _ => "",
