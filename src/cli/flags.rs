@@ -89,7 +89,7 @@ pub fn one_path(command: &str, paths: &[PathBuf]) -> Result<PathBuf, Error> {
     };
     let [a, b] = [first, second].map(|path| quote(&path.to_string_lossy()).into_owned());
     let is_index = |path: &PathBuf| !path.exists() && path.to_str().is_some_and(|t| t.parse::<LogMoment>().is_ok());
-    // `command` can go on with options. `raftscope PATH` is no subcommand, and has all the options that are advised here.
+    // `command` may include options after its name. `raftscope PATH` has no subcommand, and takes every option named here.
     let has_option = |long: &str| {
         let name = command.split(' ').next().unwrap_or(command);
         let all = super::Cli::command();

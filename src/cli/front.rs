@@ -104,7 +104,8 @@ impl FrontPage {
             found.problems.retain(|problem| problem.check != Problem::WRONG_COUNT);
             let mut words = ProblemText::new(&found, &self.output.style);
             words.headlines(&found.incidents(true), "`raftscope doctor`");
-            let overview = text::overview(&report, words.open_count().as_deref(), &self.output.style);
+            let overview =
+                text::overview(&report, found.totals().open_words_with_incidents().as_deref(), &self.output.style);
             self.output.ready_text(&(words.text + &overview))?;
             print_last(history, &self.output)?;
             let shown = shell::quote(&path.to_string_lossy()).into_owned() + &shell::backup_options(&evidence);

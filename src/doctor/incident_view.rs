@@ -8,7 +8,7 @@ use super::checks::CheckId;
 use super::headline::{Account, ViewHeadline};
 use super::problem::{SECOND, seconds_in_words};
 use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemSeverity};
-use crate::words::counted;
+use crate::words::{counted, times};
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
 const FEW_PROBLEMS: usize = 4;
@@ -99,6 +99,12 @@ impl ProblemTotals {
         (self.open() > 0).then(|| Vec::from_iter(counts.map(|(count, noun)| counted(count, noun))).join(" and "))
     }
 
+    /// `2 incidents with 3 errors and 1 warning`, or only the problems if each is an incident of its own.
+    pub fn open_words_with_incidents(self) -> Option<String> {
+        let (problems, incidents) = (self.open_words()?, counted(self.incidents, "incident"));
+        Some(if self.incidents < self.open() { format!("{incidents} with {problems}") } else { problems })
+    }
+
     /// `2 earlier problems ended`; `None` if none did.
     pub fn ended_words(self) -> Option<String> {
         (self.ended > 0).then(|| format!("{} ended", counted(self.ended, "earlier problem")))
@@ -114,10 +120,36 @@ impl DoctorReport {
         ProblemTotals { incidents, errors, warnings: open - errors, ended }
     }
 
+    /// Says what is open, or what may be concluded if nothing is. `unlisted` open problems are not in the report.
+    #[doc(hidden)]
+    pub fn outcome_words(&self, unlisted: usize) -> String {
+        match self.totals().open_words_with_incidents() {
+            Some(count) => count,
+            None if !self.complete => "Nothing was found".to_owned(),
+            None if unlisted > 0 => "No matching problem is open".to_owned(),
+            None => "No problem is open".to_owned(),
+        }
+    }
+
+    /// The sentence that follows the totals if the evidence is incomplete.
+    #[doc(hidden)]
+    pub fn doubt_words(&self) -> Option<&'static str> {
+        (!self.complete).then_some("Part of the evidence is missing or unreadable, so a problem could hide there.")
+    }
+
     /// The clock for an output that gives the date and the zone of the moment that was diagnosed.
     #[doc(hidden)]
     pub fn clock(&self) -> ViewClock {
         ViewClock { now: self.at, today: self.at.time }
+    }
+}
+
+impl Mark {
+    /// `11:09:21, entry 411 or earlier`. The date and the zone appear unless they are those of `today`.
+    #[doc(hidden)]
+    pub fn words(self, today: Option<Timestamp>) -> String {
+        let time = self.time.map(|time| format!("{}, ", times::beside(time, today))).unwrap_or_default();
+        format!("{time}entry {}{}", self.index, if self.or_earlier { " or earlier" } else { "" })
     }
 }
 

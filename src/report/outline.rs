@@ -83,8 +83,7 @@ impl ReportClock {
 
     /// `18:18:32, entry 192`.
     pub fn at(self, mark: Mark) -> String {
-        let time = mark.time.map(|time| times::beside(time, self.today.time) + ", ").unwrap_or_default();
-        format!("{time}entry {}{}", mark.index, if mark.or_earlier { " or earlier" } else { "" })
+        mark.words(self.today.time)
     }
 }
 

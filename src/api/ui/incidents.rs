@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
@@ -16,7 +15,6 @@ use crate::render::text::visible;
 use crate::replay::Replay;
 use crate::rows::{LogBodies, StateRow};
 use crate::types::Index;
-use crate::words::{counted, times};
 
 /// A page gets at most this many incidents, and this many problems, links and repairs of each.
 const MAX_INCIDENTS: usize = 200;
@@ -123,30 +121,14 @@ impl PageDiagnosis {
 }
 
 fn totals(ClusterDiagnosis { report, unlisted, .. }: &ClusterDiagnosis) -> String {
-    let totals = report.totals();
-    let found = match totals.open_words() {
-        Some(open) if totals.incidents < totals.open() => {
-            format!("{} with {open}", counted(totals.incidents, "incident"))
-        }
-        Some(open) => open,
-        None if !report.complete => "Nothing was found".to_owned(),
-        None if *unlisted > 0 => "No matching problem is open".to_owned(),
-        None => "No problem is open".to_owned(),
-    };
-    let mut words = format!("{found} at {}.", moment_words(report.at, None));
-    if let Some(ended) = totals.ended_words() {
+    let mut words = format!("{} at {}.", report.outcome_words(*unlisted), report.at.words(None));
+    if let Some(ended) = report.totals().ended_words() {
         words += &format!(" {ended}.");
     }
-    if !report.complete {
-        words += " Part of the evidence is missing or unreadable, so a problem could hide there.";
+    if let Some(doubt) = report.doubt_words() {
+        words += &format!(" {doubt}");
     }
     words
-}
-
-/// `11:09:21, entry 411 or earlier`. The date and the zone appear unless they are those of `today`.
-pub(super) fn moment_words(Mark { index, time, or_earlier }: Mark, today: Option<Timestamp>) -> String {
-    let time = time.map(|time| format!("{}, ", times::beside(time, today))).unwrap_or_default();
-    format!("{time}entry {index}{}", if or_earlier { " or earlier" } else { "" })
 }
 
 struct PageLayout<'r> {
@@ -199,7 +181,7 @@ impl PageLayout<'_> {
     }
 
     fn moment(&self, mark: Mark) -> PageMoment {
-        PageMoment { index: mark.index, text: moment_words(mark, self.clock.today) }
+        PageMoment { index: mark.index, text: mark.words(self.clock.today) }
     }
 
     fn objects(&self, problems: &[&Problem]) -> Shortened<PageLink> {

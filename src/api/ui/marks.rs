@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::incidents::moment_words;
 use super::moments::MomentRange;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding};
@@ -57,14 +56,7 @@ pub(super) struct TimeMark {
 impl TimeMark {
     fn new(kind: MarkKind, index: Index, start: Mark, text: &str) -> Self {
         let time = start.time.map(|time| TimeStyle::DateAndClock.of(time));
-        TimeMark {
-            kind,
-            index,
-            until: None,
-            time,
-            when: moment_words(start, None),
-            text: cut(text, LONGEST_TEXT).into_owned(),
-        }
+        TimeMark { kind, index, until: None, time, when: start.words(None), text: cut(text, LONGEST_TEXT).into_owned() }
     }
 
     fn is_open_at(&self, index: Index) -> bool {

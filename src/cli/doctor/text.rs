@@ -6,7 +6,7 @@ use raftscope::doctor::{
 };
 use raftscope::render::text::{visible, wrapped};
 use raftscope::render::{Style, Tone, table};
-use raftscope::words::times::{self, TimeStyle};
+use raftscope::words::times::TimeStyle;
 use raftscope::words::{self, counted};
 
 use crate::cli::terminal;
@@ -55,7 +55,7 @@ impl<'t> ProblemText<'t> {
         }
     }
 
-    /// Prints as much of the incidents as `room` lines hold, and says that there is more.
+    /// Shortens the incidents to `room` lines, and says what was left out.
     fn shortened(&mut self, views: &[IncidentView<'_>], room: usize) {
         let height = |position: usize, detail| {
             let mut trial = ProblemText { text: String::new(), ..*self };
@@ -198,22 +198,9 @@ impl<'t> ProblemText<'t> {
         self.text.push('\n');
     }
 
-    /// `2 incidents with 3 errors and 1 warning`; `None` if no problem is open.
-    pub fn open_count(&self) -> Option<String> {
-        let totals = self.report.totals();
-        let (problems, incidents) = (totals.open_words()?, counted(totals.incidents, "incident"));
-        Some(if totals.incidents < totals.open() { format!("{incidents} with {problems}") } else { problems })
-    }
-
     /// `unlisted` open problems do not match the filter or exceed the limit.
     pub fn totals(&mut self, unlisted: usize, all: bool) {
-        let DoctorReport { complete, at, .. } = self.report;
-        let mut words = match self.open_count() {
-            Some(count) => count,
-            None if !complete => "Nothing was found".to_owned(),
-            None if unlisted > 0 => "No matching problem is open".to_owned(),
-            None => "No problem is open".to_owned(),
-        };
+        let (at, mut words) = (self.report.at, self.report.outcome_words(unlisted));
         let time = at.time.map(|time| format!("{}, ", TimeStyle::Full.of(time))).unwrap_or_default();
         words += &format!(" at {time}entry {}.", at.index);
         if unlisted > 0 {
@@ -222,8 +209,8 @@ impl<'t> ProblemText<'t> {
         if let Some(ended) = self.report.totals().ended_words().filter(|_| !all) {
             words += &format!(" {ended}; see --all.");
         }
-        if !complete {
-            words += " Part of the evidence is missing or unreadable, so a problem could hide there.";
+        if let Some(doubt) = self.report.doubt_words() {
+            words += &format!(" {doubt}");
         }
         self.line(0, &words);
     }
@@ -238,9 +225,8 @@ impl<'t> ProblemText<'t> {
     }
 
     /// The date appears only if it is not that of the last entry.
-    fn mark(&self, Mark { index, time, or_earlier }: Mark) -> String {
-        let time = time.map(|time| format!("{}, ", times::beside(time, self.clock.today))).unwrap_or_default();
-        format!("{time}entry {index}{}", if or_earlier { " or earlier" } else { "" })
+    fn mark(&self, mark: Mark) -> String {
+        mark.words(self.clock.today)
     }
 
     /// `severity` is `None` for something that has ended.

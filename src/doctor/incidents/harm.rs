@@ -66,7 +66,7 @@ impl<'m> JobHarm<'m> {
         }]
     }
 
-    /// `; they lack 23 allocations`, for open problems of which none is an outage of a whole group.
+    /// Returns a clause such as `; they lack 23 allocations`, if all problems are open and no job is down.
     pub fn missing_allocations(&self) -> Option<String> {
         let missing = self.jobs.iter().map(|job| {
             let supply = job.problem.links.facts.as_ref()?.supply.as_ref()?;

@@ -54,7 +54,7 @@ pub(in crate::doctor) struct BriefWords {
     pub harm_to_others: String,
 }
 
-/// What the objects of an incident have in common, in the parts of which its sentences are made.
+/// The phrases that say what the objects of an incident have in common.
 struct SharedTraits<'a> {
     /// `20 jobs cannot start`.
     count: String,

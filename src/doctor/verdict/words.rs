@@ -7,7 +7,7 @@ use crate::doctor::checks::Symptom;
 use crate::doctor::wording::{Audience, Wording};
 use crate::health::runs::RunOutcome;
 use crate::health::supply::Supply;
-use crate::words::{Tense, counted, first_few, time_span, times};
+use crate::words::{Tense, counted, first_few, time_span};
 
 impl Verdict {
     /// `healthy_since` is `None` unless the object is healthy `now`.
@@ -38,9 +38,8 @@ impl Verdict {
     }
 }
 
-fn moment(Mark { index, time, or_earlier }: Mark) -> String {
-    let time = time.map(|time| format!("{}, ", times::TimeStyle::Full.of(time))).unwrap_or_default();
-    format!("{time}entry {index}{}", if or_earlier { " or earlier" } else { "" })
+fn moment(mark: Mark) -> String {
+    mark.words(None)
 }
 
 fn with_supply(words: &str, supply: Option<&Supply>) -> String {
