@@ -153,6 +153,8 @@ groups:
             {{ with label "explanation" $info }}{{ . }}.{{ else }}{{ with label "cause" $info }}What came before: {{ . }}.{{ else }}The cause is unknown.{{ end }}{{ end }}
             Affected: {{ label "objects" $info }}.
             Next: {{ label "next" $info }}
+            {{- with label "hint" $info }} Hint: {{ . }}{{ end }}
+            {{- with label "repair_note" $info }} About the repair: {{ . }}{{ end }}
             {{- with label "repair" $info }} Repair: {{ . }}{{ end }}
             {{- end }}
 

@@ -221,7 +221,7 @@ pub(crate) enum TaskWait {
     /// The client has not begun with the task.
     Turn,
     Restart {
-        /// The client's clock, unix nanoseconds.
+        /// Unix nanoseconds.
         due: i64,
         /// The task exited with 0, and the restart policy has attempts left.
         is_routine: bool,
@@ -233,15 +233,21 @@ pub(crate) enum TaskWait {
 impl TaskWait {
     /// `None` unless the task is pending.
     pub fn of(task: &TaskState<'_>) -> Option<Self> {
-        let wait = match &task.events[..] {
-            _ if task.state != "pending" => return None,
-            [.., exit, last] if last.kind == "Restarting" => TaskWait::Restart {
+        if task.state != "pending" {
+            return None;
+        }
+        // The client can report a passed deadline or a signal during a restart delay, which goes on all the same.
+        let is_remark =
+            |event: &&TaskEvent<'_>| matches!(&*event.kind, "Alloc Unhealthy" | "Signaling" | "Reconnected");
+        let mut steps = task.events.iter().rev().filter(|event| !is_remark(event));
+        let wait = match (steps.next(), steps.next(), task.events.last()) {
+            (Some(last), Some(exit), _) if last.kind == "Restarting" => TaskWait::Restart {
                 due: last.time.saturating_add(last.start_delay),
                 is_routine: exit.kind == "Terminated"
                     && TaskFailure::of_exit(exit) == TaskFailure::CLEAN_EXIT
                     && !last.reason().starts_with("Exceeded"),
             },
-            [.., last] if last.kind != "Received" => TaskWait::Step(ClientMessage::of(last)),
+            (.., Some(last)) if last.kind != "Received" => TaskWait::Step(ClientMessage::of(last)),
             _ => TaskWait::Turn,
         };
         Some(wait)

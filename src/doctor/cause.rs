@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use super::Mark;
@@ -244,6 +244,12 @@ impl ChangedObject {
 }
 
 impl CauseLink {
+    /// Returns how long after its act a version that worked at first began to fail.
+    pub fn time_to_failure(&self) -> Option<SignedDuration> {
+        let CauseLink::FailedSoonAfter { nanos } = self else { return None };
+        Some(SignedDuration::from_nanos(*nanos))
+    }
+
     /// Whether the link is one from the whole operation, rather than from the one act.
     pub fn is_from_operation(&self) -> bool {
         matches!(self, CauseLink::CapacityLost { .. } | CauseLink::CapacityUsed { .. } | CauseLink::NewOnNode)

@@ -46,6 +46,11 @@ impl CheckedAlloc<'_> {
         self.row.health.is_some_and(|health| health.canary)
     }
 
+    /// Returns `None` until the client has judged the allocation for a deployment.
+    pub fn is_healthy(&self) -> Option<bool> {
+        self.row.health?.healthy
+    }
+
     /// Whether it waits for the next run of a task that exits with 0 by design.
     pub fn is_between_runs(&self) -> bool {
         let mut tasks = self.tracked.tasks.iter();
@@ -82,6 +87,12 @@ impl<'e> CheckedJob<'e> {
     pub fn rows(&self) -> impl Iterator<Item = &'e Alloc> + use<'e> {
         let job = self.row;
         self.cluster.state.allocs_of(&job.key).map(|alloc| &**alloc).filter(move |alloc| belongs_to(alloc, job))
+    }
+
+    /// Returns all allocations of the job, in no order.
+    pub fn allocs(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'e> {
+        let health = self.cluster.health;
+        self.rows().map(|row| CheckedAlloc { row, tracked: health.alloc(&row.id) })
     }
 
     /// All of a group, oldest first. This takes time in a large job, so it is for the search for a cause.
@@ -243,9 +254,14 @@ impl<'e> CheckedJob<'e> {
         own
     }
 
+    /// Returns the last deployment of the job's current version.
+    pub fn current_deployment(&self) -> Option<&'e Deployment> {
+        self.deployments().pop().filter(|last| last.job_version == self.row.version)
+    }
+
     /// Whether the deployment of the job's current version has failed.
     pub fn has_failed_deployment(&self) -> bool {
-        self.deployments().pop().is_some_and(|last| last.status == "failed" && last.job_version == self.row.version)
+        self.current_deployment().is_some_and(|last| last.status == "failed")
     }
 
     /// The entry at which the job's last failed deployment failed.

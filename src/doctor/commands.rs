@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::cause::{ActChange, ChangedObject};
-use super::{Incident, Problem, ProblemCause, RepairKind};
+use super::{Incident, Problem, ProblemCause};
 use crate::acts::object::ObjectKind;
 use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::short;
@@ -35,6 +35,9 @@ pub(super) enum NextCommand {
 pub(super) struct NomadCommand {
     /// The subcommand with its fixed options, such as `job eval -force-reschedule`.
     subcommand: String,
+    /// `None` for the default region.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    region: Option<String>,
     /// `None` for the default namespace, and for an object that has no namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     namespace: Option<String>,
@@ -44,7 +47,11 @@ pub(super) struct NomadCommand {
 
 impl NomadCommand {
     pub fn new(subcommand: &str) -> Self {
-        NomadCommand { subcommand: subcommand.to_owned(), namespace: None, operands: Vec::new() }
+        NomadCommand { subcommand: subcommand.to_owned(), region: None, namespace: None, operands: Vec::new() }
+    }
+
+    pub fn in_region(self, region: &str) -> Self {
+        NomadCommand { region: (!["", "global"].contains(&region)).then(|| region.to_owned()), ..self }
     }
 
     pub fn in_namespace(self, namespace: &str) -> Self {
@@ -59,6 +66,9 @@ impl NomadCommand {
 
     pub fn line(&self) -> String {
         let mut line = format!("nomad {}", self.subcommand);
+        if let Some(region) = &self.region {
+            line += &format!(" -region={}", quote(region));
+        }
         if let Some(namespace) = &self.namespace {
             line += &format!(" -namespace={}", quote(namespace));
         }
@@ -192,10 +202,6 @@ impl Problem {
 
     /// Settles the commands that a report prints for the problem. `path` is that of the evidence.
     pub(super) fn suggest_commands(&mut self, path: &str) {
-        // A ledger closes a problem that ended in a gap without describing it again, and the problems of other jobs
-        // can clear a version of blame.
-        let is_version_blamed = self.cause.as_ref().is_some_and(|cause| cause.version.is_some());
-        self.repair.take_if(|repair| !self.open || (repair.kind == RepairKind::Revert && !is_version_blamed));
         match (self.cause.as_ref().and_then(NextCommand::showing), &self.repair, &self.links.next) {
             (Some(history), ..) => self.suggest(history),
             (None, Some(repair), Some(NextCommand::History(_))) => {

@@ -146,7 +146,7 @@ impl<'e> Diagnosis<'e> {
         self.next(NextCommand::Why(short(id)))
     }
 
-    /// `command` is a subcommand of `nomad` that changes nothing. Those that do are in `repairs/`.
+    /// `command` is a subcommand of `nomad` that changes nothing. Those that do are in `advice/`.
     pub fn next_nomad(self, command: &str, namespace: &str, operand: &str) -> Self {
         self.next(NextCommand::Nomad(NomadCommand::new(command).in_namespace(namespace).with(operand)))
     }

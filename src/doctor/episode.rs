@@ -122,6 +122,11 @@ impl Episode {
         Some(episode)
     }
 
+    /// Returns the target that the problem's words and its advice are about.
+    pub fn described_target(&self) -> Option<&CheckTarget> {
+        self.example.as_ref().or(self.targets.last())
+    }
+
     pub fn was_error(&self) -> bool {
         self.stages.iter().any(|stage| stage.worst.problem.severity == ProblemSeverity::Error)
     }

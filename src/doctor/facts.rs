@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::checks::{CheckId, Symptom};
@@ -71,6 +72,11 @@ impl ProblemFacts {
     /// True if the problem is still open, although its symptoms have ended.
     pub(super) fn is_recovering(&self, is_open: bool) -> bool {
         is_open && self.described_stages().all(|stage| stage.until.is_some())
+    }
+
+    fn next_attempt(&self) -> Option<Timestamp> {
+        let current = self.stages.iter().filter(|stage| stage.until.is_none() && !self.is_collected);
+        current.filter_map(|stage| stage.symptom.scope()?.next_attempt).min()
     }
 
     fn scope_words(&self, stage: &StageFacts, audience: Audience) -> String {
@@ -165,6 +171,7 @@ impl Problem {
     pub(crate) fn worded(mut self) -> Self {
         if let Some(facts) = &self.links.facts {
             self.text = facts.subject.clone() + &facts.predicate(self.open, Audience::Program);
+            self.next_attempt = if self.open { facts.next_attempt() } else { None };
             self.stages = Vec::from_iter(facts.stages.iter().map(|stage| ProblemStage {
                 check: stage.symptom.check().name().to_owned(),
                 since: stage.since,

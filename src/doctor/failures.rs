@@ -1,4 +1,4 @@
-//! The tasks of a job that fail, and what Nomad will do about them.
+//! The tasks of a job that fail.
 
 use std::collections::BTreeSet;
 
@@ -13,16 +13,13 @@ use super::links::SharedError;
 use super::name_list::NameList;
 use super::view::CheckedNode;
 use super::wording::Wording;
-use super::{Mark, ProblemObject, causes};
-use crate::acts::tasks::{TaskFailure, TaskWait};
-use crate::entry::body::details::AllocDetails;
+use super::{ProblemObject, causes};
+use crate::acts::tasks::TaskFailure;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
-use crate::health::stored::named;
 use crate::health::tasks::{FailureRun, TrackedTask};
-use crate::health::thresholds::{LONG_RETRY_DELAY, TIME_TO_START};
-use crate::rows::Row;
+use crate::health::thresholds::TIME_TO_START;
 use crate::words::{Tense, counted};
 
 /// A task whose last attempts failed.
@@ -40,7 +37,7 @@ pub(super) struct FailureScope {
     share: Option<FailingShare>,
     /// Empty for a crash loop, which moves from node to node.
     nodes: NameList,
-    next_attempt: Option<Timestamp>,
+    pub next_attempt: Option<Timestamp>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -163,7 +160,7 @@ impl<'e> CheckedJob<'e> {
         FailureScope {
             share: is_partial.then_some(share),
             nodes: NameList::of(on_known_nodes.map(|failing| self.cluster.host_of(failing.alloc.row))),
-            next_attempt: self.next_attempt(tasks).and_then(|at| at.time),
+            next_attempt: self.next_attempt(tasks),
         }
     }
 
@@ -231,54 +228,5 @@ impl<'e> CheckedJob<'e> {
     pub fn reported_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
         let (key, host) = (&self.row.key, self.cluster.host_of(alloc.row));
         SharedError::reported(text, &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host])
-    }
-
-    /// When the first of these tasks will be tried again, if none will be within a minute of its failure.
-    pub fn next_attempt(&self, tasks: &[FailingTask<'e>]) -> Option<Mark> {
-        let due = |failing: &FailingTask<'e>| {
-            let due = match &failing.task.pending {
-                Some(TaskWait::Restart { due, .. }) if !failing.alloc.row.is_terminal() => {
-                    Mark::at(self.cluster.now.index, *due)
-                }
-                _ => self.cluster.delay_of(
-                    self.cluster.state.eval(&failing.alloc.row.followup_eval).filter(|e| e.status == "pending")?,
-                )?,
-            };
-            let is_far = due.elapsed(Mark::at(due.index, failing.run.latest)) >= Some(LONG_RETRY_DELAY);
-            (is_far && !self.cluster.has_come(due)).then_some(due)
-        };
-        tasks.iter().map(due).collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|due| due.time)
-    }
-
-    /// Whether the client will restart the allocation's tasks, or the scheduler replace it.
-    pub fn will_retry(&self, alloc: CheckedAlloc<'e>) -> bool {
-        !alloc.row.is_terminal()
-            || !(self.is_on_every_node()
-                || self.is_in_failed_deployment(alloc)
-                || self.spent_reschedules(alloc).is_some())
-    }
-
-    /// The attempts of the reschedule policy, if none was left when the allocation failed.
-    pub fn spent_reschedules(&self, alloc: CheckedAlloc<'e>) -> Option<i64> {
-        if !alloc.row.followup_eval.is_empty() || alloc.row.is_server_terminal() {
-            return None;
-        }
-        // Most policies are unlimited, and that is much cheaper to read than the whole job with its defaults.
-        if self.cluster.stored.reschedules_without_limit(alloc.row.job.as_ref()?.origin, &alloc.row.task_group) {
-            return None;
-        }
-        let spec = self.spec_of(alloc)?;
-        let policy = &named(&spec, "TaskGroups", &alloc.row.task_group)["ReschedulePolicy"];
-        if policy["Unlimited"] == Row::Bool(true) {
-            return None;
-        }
-        let earliest = alloc.tracked.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
-        let value = self.cluster.stored.value(alloc.row.origin);
-        let used = value.read::<AllocDetails<'_>>().reschedules.events.iter().filter(|e| e.time > earliest).count();
-        Some(policy.int("Attempts")).filter(|attempts| used as i64 >= *attempts)
-    }
-
-    pub fn is_in_failed_deployment(&self, alloc: CheckedAlloc<'e>) -> bool {
-        self.cluster.state.deployment(&alloc.row.deployment_id).is_some_and(|deployment| deployment.status == "failed")
     }
 }

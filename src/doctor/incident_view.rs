@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::checks::CheckId;
 use super::headline::{Account, ViewHeadline};
 use super::problem::{SECOND, seconds_in_words};
-use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemSeverity};
+use super::{CauseAttribution, DoctorReport, Incident, Mark, Problem, ProblemRepair, ProblemSeverity};
 use crate::words::{counted, times};
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
@@ -71,7 +71,8 @@ pub struct IncidentView<'p> {
     pub part_of: Option<String>,
     /// A command that shows more. It is never one of the repairs.
     pub next: Option<&'p str>,
-    pub repairs: Vec<&'p str>,
+    pub repairs: Vec<&'p ProblemRepair>,
+    pub hints: Vec<&'p str>,
     /// The listed problems apart from `lead`. There can be thousands, so [`IncidentView::members`] words them on demand.
     others: Vec<&'p Problem>,
     clock: ViewClock,
@@ -195,8 +196,9 @@ impl<'p> Incident<'p> {
             cause_in_headline: None,
             names: &[],
             part_of: None,
-            next: self.next_command().filter(|next| !repairs.contains(next)),
+            next: self.next_command().filter(|next| repairs.iter().all(|repair| repair.command != *next)),
             repairs,
+            hints: self.hints(),
             others: self.problems.clone(),
             clock,
         };

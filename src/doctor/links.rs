@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::advice::RepairBasis;
 use super::commands::NextCommand;
 use super::facts::ProblemFacts;
 use super::{ExternalSystem, ProblemObject};
@@ -29,6 +30,8 @@ pub(crate) struct ProblemLinks {
     /// The command that the check suggests. An older ledger has only its text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) next: Option<NextCommand>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) repair_basis: Option<RepairBasis>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) lowest: Option<LowestCapacity>,
     /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the

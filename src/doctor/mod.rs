@@ -4,8 +4,9 @@
 //! state forgets. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
 //! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
 //! problems. A [`DoctorReport`] groups the problems into `incidents/`, and `incident_view.rs` words them for people.
-//! `continuation.rs` lets a doctor go on where an earlier one stopped.
+//! `advice/` says what to do about them, and `continuation.rs` lets a doctor go on where an earlier one stopped.
 
+mod advice;
 mod attribution;
 mod cause;
 mod causes;
@@ -32,9 +33,9 @@ mod older;
 mod places;
 mod problem;
 mod quiet;
-mod repairs;
 mod report;
 mod results;
+mod retries;
 mod revisions;
 mod schedule;
 mod screen;
@@ -64,6 +65,10 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
+pub use advice::ProblemRepair;
+#[doc(hidden)]
+pub use advice::RepairKind;
+pub(crate) use advice::withdraw_refuted_repairs;
 #[doc(hidden)]
 pub use attribution::{AttributionWords, CauseAttribution};
 pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
@@ -81,9 +86,6 @@ pub use incidents::IdPrefix;
 pub use incidents::Incident;
 pub(crate) use incidents::page_id;
 pub use problem::{Problem, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage};
-pub use repairs::ProblemRepair;
-#[doc(hidden)]
-pub use repairs::RepairKind;
 pub use report::DoctorReport;
 pub(crate) use revisions::ProblemRevision;
 use schedule::{Agenda, Schedule};
@@ -344,6 +346,7 @@ impl Subscriber for Doctor<'_> {
         }
         let outdated = self.episodes.follow_operations(&self.tracker, self.now.index);
         self.tracker.touched.extend(outdated);
+        self.episodes.note_placements(&entry);
         let touched = targets::touched(&entry, &mut self.tracker);
         let agenda = self.schedule.agenda(touched, &self.tracker.health, self.now);
         let occasion = match entry.message {

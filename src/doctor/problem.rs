@@ -1,5 +1,6 @@
 //! A problem as outputs and ledgers have it.
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::links::ProblemLinks;
@@ -74,6 +75,14 @@ pub struct Problem {
     /// The Nomad command that repairs an open problem, if the evidence supports one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<super::ProblemRepair>,
+    /// Sentences that say why Nomad does not try again by itself, or that name a step and its cost.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hints: Vec<String>,
+    /// When Nomad will next try to run a failed task, if that is a minute or more after the failure.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub next_attempt: Option<Timestamp>,
     pub evidence: ProblemEvidence,
     /// Each symptom that the problem has had, in order. It is empty for a wrong count, and in an older ledger.
     #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]

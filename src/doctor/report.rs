@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde::{Serialize, Serializer};
 
+use super::advice::withdraw_repairs;
 use super::causes::review::review;
 use super::checks::wrong_count;
 use super::commands::{EvidenceUse, operation_history};
@@ -80,7 +81,8 @@ impl DoctorReport {
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
         assign_ids(&mut problems);
-        review(&mut problems);
+        let cleared = review(&mut problems);
+        withdraw_repairs(&mut problems, &cleared);
         let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);

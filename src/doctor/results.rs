@@ -183,7 +183,11 @@ impl CheckResult<'_> {
         };
         evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
         evidence.tidy();
-        let next = next.unwrap_or_else(|| NextCommand::History(vec![history_of]));
+        let next = match next {
+            Some(NextCommand::Nomad(command)) => NextCommand::Nomad(command.in_region(&self.cluster.region())),
+            Some(other) => other,
+            None => NextCommand::History(vec![history_of]),
+        };
         let job = self.job.filter(|_| self.is_about_allocations);
         let is_overdue = self.check.info().role != CheckRole::LastResort
             && job.is_some_and(|job| !job.is_child() && job.is_overdue());
@@ -211,6 +215,8 @@ impl CheckResult<'_> {
             outside_log: None,
             next: next.line(),
             repair: None,
+            hints: Vec::new(),
+            next_attempt: None,
             evidence,
             stages: Vec::new(),
             shortfall: None,

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::Problem;
+use super::advice::AdviceInputs;
 use super::episodes::EpisodeKey;
 use super::targets::CheckTarget;
 use super::view::ClusterView;
+use super::{Mark, Problem};
 use crate::types::Index;
 
 /// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
@@ -30,7 +31,13 @@ pub(super) struct Revisions {
     /// The episodes that quote other objects which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
     is_scheduler_paused: bool,
-    /// For each object, the episodes of other objects whose facts or repairs depend on it.
+    /// What the advice for a target depends on, if that is more than the target itself.
+    #[serde(with = "crate::acts::pairs")]
+    advice_inputs: BTreeMap<CheckTarget, AdviceInputs>,
+    /// The current entry has placed or ended an allocation.
+    #[serde(skip)]
+    pub has_room_changed: bool,
+    /// For each object, the episodes of other objects whose facts depend on it.
     #[serde(with = "crate::acts::pairs")]
     dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,
 }
@@ -47,6 +54,33 @@ impl Revisions {
         if std::mem::replace(&mut self.is_scheduler_paused, is_paused) != is_paused {
             self.examined.extend(self.latest.keys().cloned());
         }
+    }
+
+    /// Returns the targets whose advice may have changed, although the entry did not touch them.
+    pub fn take_outdated_advice(&mut self, changed: &[CheckTarget], now: Mark) -> Vec<CheckTarget> {
+        let have_nodes_changed = std::mem::take(&mut self.has_room_changed)
+            || changed.iter().any(|target| matches!(target, CheckTarget::Node(_)));
+        let mut outdated = Vec::new();
+        self.advice_inputs.retain(|target, inputs| {
+            let is_outdated = inputs.has_expired(now)
+                || (inputs.reads_nodes && have_nodes_changed)
+                || inputs.dependency.as_ref().is_some_and(|dependency| changed.contains(dependency));
+            outdated.extend(is_outdated.then(|| target.clone()));
+            !is_outdated
+        });
+        outdated
+    }
+
+    pub fn note_advice_inputs(&mut self, target: &CheckTarget, inputs: AdviceInputs) {
+        if inputs == AdviceInputs::default() {
+            self.advice_inputs.remove(target);
+        } else {
+            self.advice_inputs.insert(target.clone(), inputs);
+        }
+    }
+
+    pub fn has_advice_expired(&self, target: &CheckTarget, now: Mark) -> bool {
+        self.advice_inputs.get(target).is_some_and(|inputs| inputs.has_expired(now))
     }
 
     pub fn note_dependencies(&mut self, key: &EpisodeKey, dependencies: impl IntoIterator<Item = CheckTarget>) {

@@ -18,6 +18,7 @@ use crate::fsm::table::{RowKey, TableRow};
 use crate::health::HealthRecord;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
+use crate::health::resources::ResourceAmounts;
 use crate::health::stored::StoredValues;
 use crate::types::{Index, JobKey};
 
@@ -137,6 +138,17 @@ impl<'e> ClusterView<'e> {
         let logged = self.health.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
         let at = self.onset(deployment.indexes.modify, deployment.modify_time);
         logged.unwrap_or(RecentAct::anonymous(at))
+    }
+
+    /// Returns the cluster's region, which only its jobs record. It is empty if there is no job.
+    pub fn region(&self) -> String {
+        let job = self.state.jobs().next().and_then(|job| self.stored.job(job.origin));
+        job.map(|job| job.text("Region").to_owned()).unwrap_or_default()
+    }
+
+    /// Returns what an allocation asks of its node.
+    pub fn demand_of(&self, alloc: &Alloc) -> ResourceAmounts {
+        alloc.job.as_ref().map(|job| self.stored.demand(job.origin, &alloc.task_group)).unwrap_or_default()
     }
 
     pub fn alloc(&self, id: &Id) -> Option<CheckedAlloc<'e>> {

@@ -55,7 +55,9 @@ impl AllocWait {
             let task = own.name.to_string();
             match &own.pending {
                 Some(TaskWait::Restart { due, is_routine }) => {
-                    return AllocWait::Restart { task, due: Mark::at(Index(0), *due).time, is_routine: *is_routine };
+                    let due = Mark::at(Index(0), *due);
+                    let due = if job.is_given_up_by(due, alloc) { None } else { due.time };
+                    return AllocWait::Restart { task, due, is_routine: *is_routine };
                 }
                 // The client has not begun with this task. Its last event can only be a passed deadline.
                 Some(TaskWait::Step(_)) if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}

@@ -11,7 +11,7 @@ use super::nodes::NodeTurnKind;
 use super::recount::is_finished_run;
 use super::stored::{StoredValues, read_at};
 use super::tasks::{EventContext, TrackedTask};
-use super::thresholds::UNRELATED_FAILURES;
+use super::thresholds::{STEADY_RUN, UNRELATED_FAILURES};
 use super::{HealthRecord, TrackedRequest};
 use crate::acts::job_key;
 use crate::acts::tasks::{ClientMessage, TaskWait};
@@ -97,6 +97,13 @@ impl TrackedAlloc {
         };
         let has_run = self.has_run || (self.tasks.is_empty() && row.client_status != "pending");
         self.healthy.is_some() || (has_run && !self.tasks.iter().any(has_not_worked))
+    }
+
+    /// Returns true if a task ran steadily in this allocation until it was stopped, and no task has failed in it.
+    pub fn ended_steady_run(&self) -> bool {
+        let mut runs = self.tasks.iter().filter_map(|task| task.good).filter(|run| run.placed == self.placed.index);
+        self.tasks.iter().all(|task| !task.has_failed_here)
+            && runs.any(|run| run.lasted.is_some_and(|lasted| lasted >= STEADY_RUN))
     }
 
     /// What the client said when it began to stop a task of this allocation.

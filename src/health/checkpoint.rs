@@ -46,8 +46,17 @@ impl HealthRecord {
         }
         providers.values_mut().for_each(|providers| providers.retain(|provider| provider.withdrawn.is_some()));
         let jobs = jobs.into_iter().map(|(key, job)| {
-            let TrackedJob { unplaced, failed_evals, worked_before_collection, .. } = *job;
-            (key, Box::new(TrackedJob { unplaced, failed_evals, worked_before_collection, ..TrackedJob::default() }))
+            let TrackedJob { unplaced, failed_evals, worked_before_collection, steady_version, .. } = *job;
+            (
+                key,
+                Box::new(TrackedJob {
+                    unplaced,
+                    failed_evals,
+                    worked_before_collection,
+                    steady_version,
+                    ..TrackedJob::default()
+                }),
+            )
         });
         let jobs = jobs.collect();
         HealthRecord { allocs, jobs, providers, removed_nodes, acts, now, ..HealthRecord::new(coverage, listener) }

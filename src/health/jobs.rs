@@ -33,6 +33,8 @@ pub struct TrackedJob {
     pub ended: Option<Box<RunEnd>>,
     /// Garbage collection has removed an allocation that may have worked.
     pub worked_before_collection: bool,
+    /// The newest version of which garbage collection has removed an allocation that ran steadily.
+    pub steady_version: Option<u64>,
     pub(super) runs: Option<Box<ParentRuns>>,
 }
 
@@ -96,6 +98,9 @@ impl HealthRecord {
                 && let Some(job) = self.jobs.get_mut(&alloc.job_key)
             {
                 job.worked_before_collection = true;
+                if self.allocs.get(&alloc.id).is_some_and(|tracked| tracked.ended_steady_run()) {
+                    job.steady_version = job.steady_version.max(alloc.job.as_ref().map(|own| own.version));
+                }
             }
             self.alloc_changed(alloc, state, stored);
             if recounted.last() != Some(&alloc.job_key) {

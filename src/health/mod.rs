@@ -16,6 +16,7 @@ pub mod allocs;
 mod backdating;
 pub mod capacity;
 mod checkpoint;
+mod client_clock;
 pub mod constraints;
 pub mod counts;
 pub mod evals;

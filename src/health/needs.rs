@@ -2,11 +2,8 @@
 
 mod networks;
 
-use std::cell::OnceCell;
-
 use super::constraints::{Constraint, DistinctProperty, is_glob_match};
 use super::nodes::TrackedNode;
-use super::resources::ResourceAmounts;
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::entry::body::details::{GroupDetails, JobDetails, RequestedVolume};
 use networks::NetworkNeeds;
@@ -36,8 +33,6 @@ pub struct GroupNeeds {
     /// Nanoseconds.
     pub min_healthy_time: i64,
     pub has_manual_health: bool,
-    /// What one allocation asks for. Only the search for a cause needs it, so that fills it in.
-    pub demand: OnceCell<ResourceAmounts>,
     /// Devices and CSI volumes exclude nodes too, by rules that only Nomad knows.
     has_other_needs: bool,
 }
@@ -146,7 +141,6 @@ impl GroupNeeds {
             services: services.map(|service| service.name.to_string()).collect(),
             min_healthy_time: group.update.min_healthy_time,
             has_manual_health: group.update.health_check == "manual",
-            demand: OnceCell::new(),
             has_other_needs: !csi_volumes.is_empty() || group.tasks.iter().any(|task| task.resources.devices.0),
             networks: NetworkNeeds::of(group.networks.iter()),
             borrowed_networks: NetworkNeeds::of(lenders.flat_map(|other| &other.networks)),

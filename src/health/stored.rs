@@ -2,22 +2,48 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
+use std::hash::Hash;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use super::needs::JobNeeds;
+use super::resources::ResourceAmounts;
 use crate::entry::body::details::JobDetails;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
-use crate::fsm::row::Origin;
+use crate::fsm::row::{Job, Origin};
 use crate::rows::bodies::Body;
-use crate::rows::{Bodies, Row, RowError, canonical};
+use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
+use crate::types::Index;
 
 pub struct StoredValues<'b> {
     bodies: &'b dyn Bodies,
-    jobs: RefCell<HashMap<Origin, Rc<Row>>>,
+    jobs: Cache<Origin, Option<Rc<Row>>>,
+    versions: Cache<(Origin, Index), Option<Rc<Row>>>,
+    demands: Cache<(Origin, Arc<str>), ResourceAmounts>,
     /// For each job, the groups whose reschedule policy is unlimited.
-    unlimited_groups: RefCell<HashMap<Origin, Vec<String>>>,
+    unlimited_groups: Cache<Origin, Rc<[String]>>,
     has_failed: Cell<bool>,
+}
+
+/// A cache that forgets everything when it is full.
+struct Cache<K, V> {
+    values: RefCell<HashMap<K, V>>,
+    capacity: usize,
+}
+
+impl<K: Eq + Hash, V: Clone> Cache<K, V> {
+    fn new(capacity: usize) -> Self {
+        Cache { values: RefCell::default(), capacity }
+    }
+
+    fn get(&self, key: K, read: impl FnOnce() -> V) -> V {
+        let mut values = self.values.borrow_mut();
+        if values.len() >= self.capacity && !values.contains_key(&key) {
+            values.clear();
+        }
+        values.entry(key).or_insert_with(read).clone()
+    }
 }
 
 /// Empty if it cannot be read.
@@ -37,8 +63,10 @@ impl<'b> StoredValues<'b> {
     pub fn new(bodies: &'b dyn Bodies) -> Self {
         StoredValues {
             bodies,
-            jobs: RefCell::default(),
-            unlimited_groups: RefCell::default(),
+            jobs: Cache::new(256),
+            versions: Cache::new(256),
+            demands: Cache::new(4096),
+            unlimited_groups: Cache::new(4096),
             has_failed: Cell::new(false),
         }
     }
@@ -49,27 +77,24 @@ impl<'b> StoredValues<'b> {
 
     /// A job as it was submitted.
     pub fn job(&self, origin: Origin) -> Option<Rc<Row>> {
-        const KEPT: usize = 256;
-        let mut jobs = self.jobs.borrow_mut();
-        if let Some(job) = jobs.get(&origin) {
-            return Some(job.clone());
-        }
-        if jobs.len() >= KEPT {
-            jobs.clear();
-        }
-        let job = Rc::new(canonical::job_of(origin, None, self).ok()?);
-        jobs.insert(origin, job.clone());
-        Some(job)
+        self.jobs.get(origin, || canonical::job_of(origin, None, self).ok().map(Rc::new))
+    }
+
+    /// Returns a version of a job as the state has it. Its status and its flag `Stable` can be out of date.
+    pub fn version(&self, job: &Arc<Job>) -> Option<Rc<Row>> {
+        self.versions
+            .get((job.origin, job.job_modify_index), || StateRow::Job(job.clone()).build(self).ok().map(Rc::new))
+    }
+
+    /// Returns what one allocation of a group asks for.
+    pub fn demand(&self, job: Origin, group: &Arc<str>) -> ResourceAmounts {
+        let read = || ResourceAmounts::of_group(named(&self.job(job).unwrap_or_default(), "TaskGroups", group));
+        self.demands.get((job, group.clone()), read)
     }
 
     /// Whether the job says that a group is rescheduled without limit. Each failed allocation raises this question.
     pub fn reschedules_without_limit(&self, job: Origin, group: &str) -> bool {
-        const KEPT: usize = 4096;
-        let mut known = self.unlimited_groups.borrow_mut();
-        if known.len() >= KEPT {
-            known.clear();
-        }
-        let unlimited = known.entry(job).or_insert_with(|| {
+        let unlimited = self.unlimited_groups.get(job, || {
             let value = self.value(job);
             let groups = value.read::<JobDetails<'_>>().groups;
             groups.iter().filter(|one| one.reschedule.is_unlimited).map(|one| one.name.to_string()).collect()

@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
 use super::Mark;
+use super::client_clock::ClientClock;
 use super::restart_history::{RestartHistory, RestartTrigger, UnrequestedRestarts};
 use super::runs::FailedTaskFacts;
 use super::thresholds::{SHORTEST_WORK, SIGNAL_EFFECT, STEADY_RUN, UNRELATED_FAILURES};
@@ -25,7 +26,7 @@ pub struct TrackedTask {
     pub restarts: u64,
     pub running_since: Option<Mark>,
     pub waiting: Option<Box<TemplateWait>>,
-    /// Set while the client calls it pending.
+    /// Set while the client calls it pending. The time of a restart is by the servers' clock.
     pub pending: Option<TaskWait>,
     /// The last run that did not fail.
     pub good: Option<TaskRun>,
@@ -43,6 +44,7 @@ pub struct TrackedTask {
     /// What ended the last run, until the task is started again.
     trigger: Option<Box<RestartTrigger>>,
     reader: TaskReader,
+    clock: ClientClock,
     /// By the client's clock.
     started: i64,
     signal: Option<Box<Signal>>,
@@ -96,8 +98,8 @@ pub struct FailureRun {
     pub trouble: Trouble,
     /// The version of the job that had the last failure.
     pub version: u64,
-    /// The time of the last failure, by the client's clock.
-    pub latest: i64,
+    /// When the last failure happened, by the servers' clock.
+    pub latest: Mark,
     /// The run that ended with the first failure.
     pub first_attempt: Option<TaskRun>,
     /// The signal that the client sent just before the first failure.
@@ -105,7 +107,7 @@ pub struct FailureRun {
     /// The restart by a template that began the first of these attempts, if that attempt was short.
     pub reloaded: Option<Mark>,
     /// The longest run between two of the failures.
-    longest: SignedDuration,
+    pub longest: SignedDuration,
 }
 
 impl FailureRun {
@@ -161,13 +163,20 @@ impl TrackedTask {
     pub(super) fn read(&mut self, state: &TaskState<'_>, context: EventContext<'_>) -> bool {
         let has_restarted = state.restarts > self.restarts;
         (self.restarts, self.pending) = (state.restarts, TaskWait::of(state));
+        let all_news = self.reader.read(state);
+        if let (false, Some(oldest), Some(newest)) = (all_news.is_empty(), state.events.first(), state.events.last()) {
+            self.clock.observe(oldest.time, newest.time, context.placed, context.at);
+        }
+        if let Some(TaskWait::Restart { due, .. }) = &mut self.pending {
+            *due = self.clock.server_time(*due);
+        }
         let mut has_run = false;
-        for news in self.reader.read(state) {
+        for news in all_news {
             // The run that was last seen may have ended at any time among the events that are lost.
             self.running_since.take_if(|_| has_restarted && news.step == TaskStep::Missed);
             has_run |= matches!(news.step, TaskStep::Started | TaskStep::Missed);
-            let at =
-                if context.at.or_earlier { Mark::at(context.at.index, news.time).at_the_latest() } else { context.at };
+            let happened = Mark::at(context.at.index, self.clock.server_time(news.time));
+            let at = if context.at.or_earlier { happened.at_the_latest() } else { context.at };
             self.note(news, &EventContext { at, ..context });
         }
         // The task's state decides whether it runs. Its events only explain.
@@ -315,7 +324,10 @@ impl TrackedTask {
         };
         let earlier = self.run.take().filter(|run| goes_on(run));
         let is_reworded = earlier.as_ref().is_none_or(|run| run.failure != failure || run.message().is_none());
-        let (version, latest) = (context.version, time);
+        let (version, latest) = (
+            context.version,
+            Mark { time: Mark::at(context.at.index, self.clock.server_time(time)).time, ..context.at },
+        );
         let mut run = match earlier {
             Some(run) => {
                 FailureRun { count: run.count + 1, longest: run.longest.max(lasted), failure, version, latest, ..*run }

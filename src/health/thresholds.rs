@@ -20,6 +20,8 @@ pub const UNRELATED_FAILURES: SignedDuration = minutes(10);
 pub const SHORTEST_WORK: SignedDuration = seconds(3);
 /// A template that restarts its task less often than this does its work, as with a secret that is rotated.
 pub const ROUTINE_TEMPLATE_RESTARTS: SignedDuration = seconds(90);
+/// A client's clock counts as right if it differs from the servers' by less than this.
+pub const CLOCK_TOLERANCE: SignedDuration = seconds(3);
 /// A signal explains an exit within this time.
 pub const SIGNAL_EFFECT: SignedDuration = seconds(10);
 /// The time of a task's next attempt is worth saying if it is at least this long after the failure.

@@ -69,6 +69,8 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         // Without an explanation, the rules would take the series for one of 0.3.0.
         let attributions = if view.attributions.is_empty() { incident.attributions() } else { view.attributions };
         let explanation = Vec::from_iter(attributions.iter().map(|one| one.words(None).sentence)).join(". ");
+        let repair = if let [only] = view.repairs[..] { Some(only) } else { None };
+        let hints = view.hints.join(" ");
         of(incident, 1.0)
             .text("text", text.unwrap_or(incident.text))
             .text("headline", &view.headline.to_string())
@@ -77,7 +79,9 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
             .text("sender", proven.and_then(|cause| cause.by.as_deref()).unwrap_or_default())
             .text("suspect", suspect.map_or("", |cause| &cause.text))
             .text("explanation", &explanation)
-            .text("repair", if let [only] = view.repairs[..] { only } else { "" })
+            .command("repair", repair.map_or("", |repair| &repair.command))
+            .text("repair_note", repair.and_then(|repair| repair.note.as_deref()).unwrap_or_default())
+            .text("hint", if names.len() == 1 { &hints } else { "" })
             .text("objects", &first_of(&names, NAMES))
             .text("next", incident.next_command().unwrap_or_default())
     });

@@ -38,6 +38,11 @@ impl Series {
         self
     }
 
+    /// A label with a command. A part of a command could do something else, so a long one is left out and not cut.
+    pub fn command(self, name: &str, line: &str) -> Self {
+        self.text(name, if cut(line, LONGEST_TEXT) == line { line } else { "" })
+    }
+
     /// A label for people to read.
     pub fn text(self, name: &str, text: &str) -> Self {
         self.label(name, &visible(&cut(text, LONGEST_TEXT)))

@@ -54,6 +54,9 @@ struct PageIncident {
     objects: Shortened<PageLink>,
     next: Option<String>,
     repairs: Shortened<String>,
+    /// The note of each of the `repairs`, in the same order.
+    repair_notes: Shortened<Option<String>>,
+    hints: Shortened<String>,
 }
 
 /// What is said of an incident, or of one of its problems.
@@ -159,7 +162,9 @@ impl PageLayout<'_> {
             members: Shortened::of(view.members(), |member| self.member(&member)),
             objects: self.objects(&incident.problems),
             next: view.next.map(shown),
-            repairs: Shortened::of(view.repairs.iter().copied(), shown),
+            repairs: Shortened::of(view.repairs.iter(), |repair| shown(&repair.command)),
+            repair_notes: Shortened::of(view.repairs.iter(), |repair| repair.note.as_deref().map(shown)),
+            hints: Shortened::of(view.hints.iter().copied(), shown),
         }
     }
 

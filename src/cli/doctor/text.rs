@@ -177,17 +177,24 @@ impl<'t> ProblemText<'t> {
         self.line(indent, &format!("{}{at}.", words.sentence));
     }
 
-    /// Prints the suggested command of an incident, and the repairs of its problems.
+    /// Prints the suggested command of an incident, and the repairs and hints of its problems.
     fn commands(&mut self, view: &IncidentView<'_>, detail: IncidentDetail) {
         if let Some(next) = view.next {
             self.command("Next", next, Tone::Dim);
         }
-        let shown = if detail == IncidentDetail::All { view.repairs.len() } else { PER_INCIDENT };
+        let shown = if detail == IncidentDetail::All { usize::MAX } else { PER_INCIDENT };
         for repair in view.repairs.iter().take(shown) {
-            self.command("Repair", repair, Tone::Plain);
+            self.command("Repair", &repair.command, Tone::Plain);
+            self.reason(4, repair.note.as_deref());
         }
         if let more @ 1.. = view.repairs.len().saturating_sub(shown) {
             self.line(2, &format!("and {}; see --all", counted(more, "more repair")));
+        }
+        for hint in view.hints.iter().take(shown) {
+            self.line(2, &format!("Hint: {hint}"));
+        }
+        if let more @ 1.. = view.hints.len().saturating_sub(shown) {
+            self.line(2, &format!("and {}; see --all", counted(more, "more hint")));
         }
         self.text.push('\n');
     }

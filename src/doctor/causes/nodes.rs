@@ -27,7 +27,7 @@ impl<'e> From<CheckedNode<'e>> for KnownNode<'e> {
 }
 
 impl<'e> ClusterView<'e> {
-    pub(super) fn known_nodes(&'e self) -> impl Iterator<Item = KnownNode<'e>> {
+    pub fn known_nodes(&'e self) -> impl Iterator<Item = KnownNode<'e>> {
         let removed = self.health.removed_nodes.iter().map(|(id, node)| (id, &node.tracked));
         self.health.nodes.iter().chain(removed).map(|(id, tracked)| KnownNode { cluster: self, id, tracked })
     }

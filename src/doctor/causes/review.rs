@@ -31,9 +31,10 @@ struct Correction {
     cause: Option<ProblemCause>,
 }
 
-pub fn review(problems: &mut [Problem]) {
+/// Returns the entries of the updates that an open problem had blamed, and that are innocent.
+pub fn review(problems: &mut [Problem]) -> HashSet<Index> {
     complete_operations(problems);
-    withdraw_innocent_updates(problems);
+    withdraw_innocent_updates(problems)
 }
 
 /// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
@@ -72,7 +73,7 @@ fn complete_operations(problems: &mut [Problem]) {
     }
 }
 
-fn withdraw_innocent_updates(problems: &mut [Problem]) {
+fn withdraw_innocent_updates(problems: &mut [Problem]) -> HashSet<Index> {
     let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
         if let Some(error) = &problem.links.error {
@@ -95,11 +96,16 @@ fn withdraw_innocent_updates(problems: &mut [Problem]) {
             }));
         }
     }
+    let mut cleared = HashSet::default();
     for Correction { position, update, cause } in corrections {
         if let Some(problem) = problems.get_mut(position) {
+            if problem.open && cause.as_ref().is_none_or(|cause| cause.index != update) {
+                cleared.insert(update);
+            }
             problem.replace_cause(update, cause);
         }
     }
+    cleared
 }
 
 /// An error that names what the update changed proves it, whatever other jobs do.

@@ -145,8 +145,7 @@ fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask
     let (name, allocs) = (&*failing.task.name, job.all_allocs(&failing.alloc.row.task_group));
     let is_unrecovered = |other: &FailingTask<'e>| {
         let mut later = allocs.iter().filter(|alloc| alloc.row.indexes.create > other.run.first.index);
-        let is_recent =
-            failing.run.first.is_within(UNRELATED_FAILURES, Mark::at(other.run.first.index, other.run.latest));
+        let is_recent = failing.run.first.is_within(UNRELATED_FAILURES, other.run.latest);
         other.task.has_trouble(job.cluster.now)
             && (is_recent || job.is_left_failed(other.alloc))
             && !later.any(|alloc| alloc.has_run_well(job, name, failing.run.first))

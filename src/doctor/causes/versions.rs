@@ -67,6 +67,20 @@ pub struct ChangedField<'v> {
     pub new: &'v Row,
 }
 
+/// Compares one group in two rows of a job. A task that was added or removed counts as a change of each of its fields.
+pub fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, aspect: Aspect) -> Vec<ChangedField<'v>> {
+    let [old_group, new_group] = [old, new].map(|job| named(job, "TaskGroups", group));
+    let mut parts = vec![(old, new, aspect.job), (old_group, new_group, aspect.group)];
+    let counterpart = |group: &'v Row, task: &Row| named(group, "Tasks", task.text("Name"));
+    parts.extend(new_group.list("Tasks").iter().map(|task| (counterpart(old_group, task), task, aspect.task)));
+    let removed = old_group.list("Tasks").iter().filter(|task| counterpart(new_group, task).is_null());
+    parts.extend(removed.map(|task| (task, &Row::Null, aspect.task)));
+    let fields = parts
+        .into_iter()
+        .flat_map(|(old, new, keys)| keys.iter().map(move |key| ChangedField { old: &old[key], new: &new[key] }));
+    fields.filter(|field| !is_same(field.old, field.new)).collect()
+}
+
 /// The versions that Nomad keeps of one job, the oldest first.
 pub struct VersionHistory<'e> {
     cluster: &'e ClusterView<'e>,
@@ -143,19 +157,8 @@ impl<'v> JobVersion<'v> {
         self.request().map_or_else(stored, |act| act.at)
     }
 
-    /// A task that was added or removed counts as a change of each of its fields.
     pub fn changed_fields(self, group: &str, aspect: Aspect) -> Vec<ChangedField<'v>> {
-        let (old, new) = (self.previous().unwrap_or(&Row::Null), self.row());
-        let [old_group, new_group] = [old, new].map(|job| named(job, "TaskGroups", group));
-        let mut parts = vec![(old, new, aspect.job), (old_group, new_group, aspect.group)];
-        let counterpart = |group: &'v Row, task: &Row| named(group, "Tasks", task.text("Name"));
-        parts.extend(new_group.list("Tasks").iter().map(|task| (counterpart(old_group, task), task, aspect.task)));
-        let removed = old_group.list("Tasks").iter().filter(|task| counterpart(new_group, task).is_null());
-        parts.extend(removed.map(|task| (task, &Row::Null, aspect.task)));
-        let fields = parts
-            .into_iter()
-            .flat_map(|(old, new, keys)| keys.iter().map(move |key| ChangedField { old: &old[key], new: &new[key] }));
-        fields.filter(|field| !is_same(field.old, field.new)).collect()
+        changed_fields(self.previous().unwrap_or(&Row::Null), self.row(), group, aspect)
     }
 
     /// The act as a suspect for a problem of its own job. A job's first registration is never a cause.

@@ -32,6 +32,10 @@ impl Check for CannotStart {
         tense.pick("fails", "failed").to_owned()
     }
 
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        Some(&self.failure)
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(wording.failure(&self.failure))
     }

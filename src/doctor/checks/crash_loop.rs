@@ -39,6 +39,10 @@ impl Check for CrashLoop {
         format!("{} crash-looping", tense.is())
     }
 
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        Some(&self.failure)
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         let often = match self.restarts {
             restarts if restarts.saturating_add(1) >= self.failures as u64 => counted(restarts, "restart"),

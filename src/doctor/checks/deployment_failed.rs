@@ -55,8 +55,18 @@ impl Check for DeploymentFailed {
         format!("{} a failed deployment {}{}", tense.has(), self.deployment, remark.unwrap_or_default())
     }
 
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        self.deployment.failure.as_ref()
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.deployment.reason(wording)? + self.remark(wording.tense).unwrap_or_default())
+    }
+}
+
+impl Symptom {
+    pub fn is_failed_deployment_of(&self, version: u64) -> bool {
+        matches!(self, Symptom::DeploymentFailed(failed) if failed.deployment.version == version)
     }
 }
 

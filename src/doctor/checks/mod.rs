@@ -99,6 +99,11 @@ trait Check {
         None
     }
 
+    /// Returns how a task failed, if the symptom says that.
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        None
+    }
+
     fn job<'e>(_job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         None
     }
@@ -199,6 +204,13 @@ macro_rules! checks {
                 match self {
                     $(Symptom::$check(facts) => phrase(facts, wording),)*
                     Symptom::Older(older) => SymptomPhrase { state: older.words.clone(), separator: "", reason: None },
+                }
+            }
+
+            pub fn failure(&self) -> Option<&FailedTaskFacts> {
+                match self {
+                    $(Symptom::$check(facts) => facts.failure(),)*
+                    Symptom::Older(_) => None,
                 }
             }
 

@@ -42,6 +42,10 @@ impl Check for ReschedulesExhausted {
         }
     }
 
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        self.failure.as_ref()
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         self.failure.as_ref().map(|failure| wording.failure(failure))
     }

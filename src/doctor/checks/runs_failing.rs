@@ -50,8 +50,12 @@ impl Check for RunsFailing {
         }
     }
 
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        let RunOutcome::Failed(failure) = &self.outcome else { return None };
+        failure.as_ref()
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
-        let RunOutcome::Failed(Some(failure)) = &self.outcome else { return None };
-        Some(wording.failure(failure))
+        Some(wording.failure(self.failure()?))
     }
 }

@@ -47,6 +47,10 @@ impl Check for TaskFailed {
         "failed".to_owned()
     }
 
+    fn failure(&self) -> Option<&FailedTaskFacts> {
+        Some(&self.failure)
+    }
+
     fn reason(&self, wording: Wording) -> Option<String> {
         let outlook =
             if self.will_retry { String::new() } else { format!(", and {} not restarted", wording.tense.is()) };

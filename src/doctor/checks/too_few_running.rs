@@ -176,6 +176,10 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let deployment = job.deployments().pop().filter(|last| last.is_active() || job.has_failed_deployment());
     let wait = match (objection, due, pending, deployment) {
         (Some((node, objection)), ..) => PlacementWait::Node(UnfitNode::of(node.tracked, objection)),
+        // An evaluation places nothing for a deployment that has failed or is paused.
+        (.., Some(halted)) if halted.status == "failed" || halted.status == "paused" => {
+            PlacementWait::Deployment { status: halted.status.to_string() }
+        }
         (_, Some(due), ..) => PlacementWait::DelayedEvaluation(due),
         (_, _, Some(eval), _) => {
             PlacementWait::Evaluation { trigger: eval.triggered_by.to_string(), status: eval.status.to_string() }

@@ -35,6 +35,8 @@ pub fn problem(fault: &Fault) -> Problem {
         outside_log: None,
         next: next.line(),
         repair: None,
+        hints: Vec::new(),
+        next_attempt: None,
         evidence: ProblemEvidence::default(),
         stages: Vec::new(),
         shortfall: None,

@@ -64,6 +64,8 @@ impl Stage {
             text: String::new(),
             cause: stage.cause.clone().filter(|cause| cause.index <= at && !cause.is_first_registration()),
             repair: None,
+            hints: Vec::new(),
+            next_attempt: None,
             incident: String::new(),
             links,
             ..recorded.clone()

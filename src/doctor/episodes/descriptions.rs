@@ -1,14 +1,18 @@
 //! Turns the open episodes into problems, either on request or as revisions after each entry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::{EpisodeKey, Episodes};
 use crate::doctor::Problem;
+use crate::doctor::advice::advise;
 use crate::doctor::episode::Episode;
 use crate::doctor::results::run_checks;
 use crate::doctor::revisions::{ProblemRevision, Revisions};
 use crate::doctor::targets::CheckTarget;
 use crate::doctor::view::ClusterView;
+use crate::fsm::row::Alloc;
+use crate::replay::Replayed;
 
 /// Where the description of an open problem comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -19,28 +23,34 @@ pub(crate) enum DescriptionSource {
     Revisions,
 }
 
-/// Returns the other objects, apart from nodes, whose changes can change a problem's facts or its repair.
-fn dependencies(episode: &Episode, problem: &Problem, cluster: &ClusterView<'_>) -> Vec<CheckTarget> {
+/// Returns the other objects, apart from nodes, whose changes can change a problem's facts.
+fn dependencies(episode: &Episode, cluster: &ClusterView<'_>) -> Vec<CheckTarget> {
     match &episode.example {
         Some(CheckTarget::Node(id)) if episode.checks().any(|check| check.info().quotes_jobs_on_node) => {
             let allocs = cluster.health.allocs_on(id).filter_map(|alloc| cluster.state.alloc(alloc));
             allocs.map(|alloc| CheckTarget::Job(alloc.job_key.clone())).collect()
         }
-        example => Vec::from_iter(example.as_ref().and_then(|own| problem.repair_dependency(own, cluster))),
+        _ => Vec::new(),
     }
 }
 
 impl Episodes {
     /// The problem as it is now. What it quotes can have changed since its target was examined.
     fn describe(&self, key: &EpisodeKey, episode: &Episode, cluster: &ClusterView<'_>) -> Option<Problem> {
-        let (target, mut episode) = (episode.example.as_ref().or(episode.targets.last())?, episode.clone());
+        let (target, mut episode) = (episode.described_target()?, episode.clone());
         let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
         run_checks(target, cluster, open, &mut |result| {
             if result.topic() == key.topic {
                 episode.reword(result.describe(|_| false));
             }
         });
-        Some(episode.open_problem()?.with_repair(target, cluster))
+        episode.open_problem()
+    }
+
+    /// Returns the open episodes that describe a target. They get their advice together.
+    fn describing<'s>(&'s self, target: &'s CheckTarget) -> impl Iterator<Item = (&'s EpisodeKey, &'s Episode)> {
+        let episodes = self.of_target.get(target).into_iter().flatten().filter_map(|key| self.open.get_key_value(key));
+        episodes.filter(move |(_, episode)| episode.described_target() == Some(target))
     }
 
     /// Returns the ended and the open problems. The `outstanding` targets are examined first, in a copy.
@@ -54,11 +64,27 @@ impl Episodes {
         let current = copy.as_ref().unwrap_or(self);
         let revisions = self.revisions.as_ref().filter(|_| source == DescriptionSource::Revisions);
         let is_unchanged = |key| current.revisions.as_ref().is_none_or(|own| !own.examined.contains(key));
-        let open = current.open.iter().filter_map(|(key, episode)| {
-            let revised = revisions.filter(|_| is_unchanged(key)).and_then(|revisions| revisions.current(key));
-            Some(episode.with_aliases(revised.cloned().or_else(|| current.describe(key, episode, cluster))?))
-        });
-        let mut problems = Vec::from_iter(current.resolved.iter().cloned().chain(open.flatten()).map(Problem::worded));
+        let mut open = BTreeMap::new();
+        for target in BTreeSet::from_iter(current.open.values().filter_map(Episode::described_target)) {
+            let (mut episodes, mut problems) = (Vec::new(), Vec::new());
+            let mut needs_advice = revisions.is_some_and(|revisions| revisions.has_advice_expired(target, cluster.now));
+            for (key, episode) in current.describing(target) {
+                let revised = revisions.filter(|_| is_unchanged(key)).and_then(|revisions| revisions.current(key));
+                needs_advice |= revised.is_none();
+                if let Some(problem) = revised.cloned().or_else(|| current.describe(key, episode, cluster)) {
+                    episodes.push((key, episode));
+                    problems.push(problem);
+                }
+            }
+            if needs_advice {
+                advise(target, &mut problems, cluster);
+            }
+            for ((key, episode), problem) in episodes.into_iter().zip(problems) {
+                open.insert(key, episode.with_aliases(problem));
+            }
+        }
+        let open = open.into_values().flatten();
+        let mut problems = Vec::from_iter(current.resolved.iter().cloned().chain(open).map(Problem::worded));
         problems.iter_mut().for_each(|problem| problem.measure(cluster.now));
         problems
     }
@@ -81,6 +107,14 @@ impl Episodes {
         self.revisions = Some(Revisions::default());
     }
 
+    /// Notes whether an entry changes how full the nodes are.
+    pub fn note_placements(&mut self, entry: &Replayed<'_>) {
+        if let Some(revisions) = &mut self.revisions {
+            let is_live = |alloc: Option<&Arc<Alloc>>| alloc.is_some_and(|alloc| !alloc.is_terminal());
+            revisions.has_room_changed = entry.net.allocs.iter().any(|row| is_live(row.before) != is_live(row.after));
+        }
+    }
+
     /// Notes the facts of each problem that has changed with the `targets` of an entry.
     pub fn revise(&mut self, cluster: &ClusterView<'_>, targets: &[CheckTarget]) {
         let Some(mut revisions) = self.revisions.take() else { return };
@@ -95,6 +129,8 @@ impl Episodes {
             };
             quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
         }
+        let unadvised = revisions.take_outdated_advice(targets, cluster.now);
+        let mut to_revise = BTreeSet::from_iter(&unadvised);
         for key in std::mem::take(&mut revisions.examined).union(&quoting) {
             let Some(episode) = self.open.get(key) else { continue };
             if quoting.contains(key) {
@@ -104,16 +140,29 @@ impl Episodes {
             {
                 revisions.outdated.remove(key);
             }
-            let problem = match episode.example.as_ref().filter(|_| !revisions.outdated.contains(key)) {
-                Some(described) => episode.open_problem().map(|problem| problem.with_repair(described, cluster)),
-                None => self.describe(key, episode, cluster),
-            };
-            if let Some(problem) = problem {
-                revisions.note_dependencies(key, dependencies(episode, &problem, cluster));
-                revisions.note(key, cluster.now.index, problem);
-            }
+            to_revise.extend(episode.described_target());
+        }
+        for target in to_revise {
+            self.revise_target(target, &mut revisions, cluster);
         }
         self.revisions = Some(revisions);
+    }
+
+    fn revise_target(&self, target: &CheckTarget, revisions: &mut Revisions, cluster: &ClusterView<'_>) {
+        let (mut keys, mut problems) = (Vec::new(), Vec::new());
+        for (key, episode) in self.describing(target) {
+            let is_current = episode.example.is_some() && !revisions.outdated.contains(key);
+            let problem = if is_current { episode.open_problem() } else { self.describe(key, episode, cluster) };
+            if let Some(problem) = problem {
+                revisions.note_dependencies(key, dependencies(episode, cluster));
+                keys.push(key);
+                problems.push(problem);
+            }
+        }
+        revisions.note_advice_inputs(target, advise(target, &mut problems, cluster));
+        for (key, problem) in keys.into_iter().zip(problems) {
+            revisions.note(key, cluster.now.index, problem);
+        }
     }
 
     pub fn take_revisions(&mut self) -> Vec<ProblemRevision> {

@@ -11,8 +11,9 @@ use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::replay::Replay;
 use crate::types::Index;
 
-/// A checkpoint has the doctor's own types, so only the release that wrote it can read it.
-const RELEASE: &str = env!("CARGO_PKG_VERSION");
+/// A checkpoint has the doctor's own types, so only the release that wrote it can read it. The suffix rises
+/// when those types change and the version does not.
+const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+1");
 
 impl LedgerWriter<'_> {
     /// Returns the entry of the newest checkpoint that is part of the replay's history. If the replay has a state

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
-use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems};
+use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, withdraw_refuted_repairs};
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
@@ -139,6 +139,7 @@ impl LedgerWriter<'_> {
         self.revisions = PendingRevisions::default();
         let Some(from) = self.problems_from() else { return };
         let saved = self.problems.take();
+        withdraw_refuted_repairs(&mut problems);
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.

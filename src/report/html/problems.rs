@@ -80,7 +80,6 @@ fn incident(incident: &Incident<'_>, clock: ViewClock, moments: &Moments<'_>, ro
     let (shown, rest) = members.split_at(members.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
     let look = look_of(view.is_open, view.severity);
-    let own_repair = view.lead.and_then(|lead| lead.repair.as_ref());
     html! {
         article.incident {
             div {
@@ -92,7 +91,7 @@ fn incident(incident: &Incident<'_>, clock: ViewClock, moments: &Moments<'_>, ro
                         @if let Some(next) = view.next { ". Next: " code { (visible(next)) } }
                     }
                     @if let Some(whole) = &view.part_of { p.quiet { "Part of an incident: " (visible(whole)) "." } }
-                    @if let Some(repair) = own_repair { p { "Repair: " code { (visible(&repair.command)) } } }
+                    @if let Some(lead) = view.lead { (advice(lead)) }
                     @for one in shown { (member(one, moments)) }
                 }
                 @if !rest.is_empty() {
@@ -133,8 +132,18 @@ fn member(view: &ProblemView<'_>, moments: &Moments<'_>) -> Markup {
                 @let words = attribution.words(moments.today);
                 p.quiet { (visible(&words.sentence)) @if let Some(at) = words.at { " (" (moments.at(at)) ")" } "." }
             }
-            @if let Some(repair) = repair { p { "Repair: " code { (visible(repair)) } } }
+            (advice(problem))
         }
+    }
+}
+
+fn advice(problem: &Problem) -> Markup {
+    html! {
+        @if let Some(repair) = &problem.repair {
+            p { "Repair: " code { (visible(&repair.command)) } }
+            @if let Some(note) = &repair.note { p.quiet { (visible(note)) } }
+        }
+        @for hint in &problem.hints { p.quiet { "Hint: " (visible(hint)) } }
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::text::{command, plain};
 use crate::doctor::{
-    CauseAttribution, Incident, IncidentView, ProblemCause, ProblemObject, ProblemSeverity, ViewPeriod,
+    CauseAttribution, Incident, IncidentView, ProblemCause, ProblemObject, ProblemRepair, ProblemSeverity, ViewPeriod,
 };
 use crate::report::fit::Allowance;
 use crate::report::outline::{NumberedIncident, ReportClock};
@@ -84,6 +84,7 @@ fn details(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
     items.extend(view.part_of.iter().map(|whole| format!("**Part of:** {}", plain(whole))));
     items.extend(view.next.map(|next| format!("**Next:** {}", command(next))));
     items.extend(repairs(view));
+    items.extend(view.hints.iter().take(REPAIRS).map(|hint| format!("**Hint:** {}", plain(hint))));
     format!("\n### {}\n\n{}", title(one), String::from_iter(items.iter().map(|item| format!("- {item}\n"))))
 }
 
@@ -117,8 +118,15 @@ fn affected(incident: &Incident<'_>, most: usize) -> String {
     format!("**Affected:** {}", first_of(&names, most))
 }
 
+fn repair(repair: &ProblemRepair) -> String {
+    match &repair.note {
+        Some(note) => format!("{} ({})", command(&repair.command), plain(note)),
+        None => command(&repair.command),
+    }
+}
+
 fn repairs(view: &IncidentView<'_>) -> Option<String> {
-    let commands = Vec::from_iter(view.repairs.iter().take(REPAIRS).map(|repair| command(repair))).join(", ");
+    let commands = Vec::from_iter(view.repairs.iter().take(REPAIRS).map(|one| repair(one))).join(", ");
     let more = match view.repairs.len().saturating_sub(REPAIRS) {
         0 => String::new(),
         more => format!("; `raftscope doctor --all` lists {}", counted(more, "more repair")),

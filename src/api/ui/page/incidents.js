@@ -26,6 +26,8 @@
  * @property {Shortened<PageLink>} objects
  * @property {?string} next
  * @property {Shortened<string>} repairs
+ * @property {Shortened<string | null>} repairNotes
+ * @property {Shortened<string>} hints
  *
  * @typedef {PageAccount & IncidentDetails} PageIncident
  *
@@ -100,7 +102,7 @@ const commandLine = (label, command) => line(`${label}: `, element('code', {}, c
  * @returns {HTMLElement}
  */
 const incidentElement = (incident) => {
-  const { partOf, members, objects, next, repairs } = incident;
+  const { partOf, members, objects, next, repairs, repairNotes, hints } = incident;
   const links = objects.items.map(({ page, name }) => pageLink(page, name));
   const otherLinks = links.slice(UNFOLDED_LINKS);
   const details = [
@@ -108,8 +110,13 @@ const incidentElement = (incident) => {
     ...members.items.map(accountElement),
     ...leftOutLine(members),
     ...(next ? [commandLine('Next', next)] : []),
-    ...repairs.items.map((repair) => commandLine('Repair', repair)),
+    ...repairs.items.flatMap((repair, position) => {
+      const note = repairNotes.items[position];
+      return [commandLine('Repair', repair), ...(note ? [line(note)] : [])];
+    }),
     ...leftOutLine(repairs),
+    ...hints.items.map((hint) => line(`Hint: ${hint}`)),
+    ...leftOutLine(hints),
   ];
   const problems = members.items.length + members.leftOut;
   const label = problems ? `${countWords(problems, 'problem')}, and what to do` : 'What to do';

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 
 use foldhash::HashSet;
 
-use super::{CapacityChange, CapacitySearch, ShortageEvidence, demand, sum};
+use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 use crate::doctor::ProblemCause;
 use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
 use crate::doctor::causes::versions::{JobVersion, VersionHistory};
 use crate::doctor::checked_job::CheckedAlloc;
 use crate::fsm::row::Job;
-use crate::health::needs::GroupNeeds;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
 use crate::types::Index;
 
@@ -57,13 +56,8 @@ impl<'e> CapacitySearch<'_, 'e> {
 
     /// How much these allocations of a job, or of its runs, hold.
     fn held(&self, job: &Job, allocs: &[CheckedAlloc<'_>]) -> i64 {
-        let cluster = self.job.cluster;
-        let needs = cluster.health.job(&job.key).needs.clone().unwrap_or_else(|| cluster.stored.needs(job.origin));
-        let of_group = |group: &GroupNeeds| {
-            let read = || demand(&cluster.stored.job(job.origin).unwrap_or_default(), &group.name);
-            group.demand.get_or_init(read).of(self.resource)
-        };
-        sum(allocs.iter().filter_map(|alloc| needs.group(&alloc.row.task_group)).map(of_group))
+        let stored = self.job.cluster.stored;
+        sum(allocs.iter().map(|alloc| stored.demand(job.origin, &alloc.row.task_group).of(self.resource)))
     }
 
     fn took_capacity(&self, cause: ProblemCause) -> ProblemCause {

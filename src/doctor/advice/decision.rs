@@ -1,0 +1,134 @@
+//! Chooses the one repair of a job, and its hints.
+//!
+//! A step is a repair only if there is evidence that it helps, and if it takes away nothing that works. A step that
+//! may help at a cost becomes a hint that names the cost.
+
+use super::revert::RevertCandidate;
+use super::situation::{DeploymentState, JobSituation};
+use super::steps::{Hint, RepairStep, RevertCost};
+use super::versions::VersionHealth;
+use crate::doctor::retries::NoRetry;
+
+#[derive(Debug, Default, PartialEq)]
+pub struct Advice {
+    pub repair: Option<RepairStep>,
+    pub hints: Vec<Hint>,
+}
+
+pub fn decide(job: &JobSituation) -> Advice {
+    // Every other step needs the scheduler.
+    if job.is_scheduler_paused {
+        return Advice { repair: job.waits_for_scheduler.then_some(RepairStep::ResumeScheduler), hints: Vec::new() };
+    }
+    // A revert gives up a version, so the steps that keep it come first.
+    if let Some(step) = [retry_now, continue_deployment, place_missing].iter().find_map(|choose| choose(job)) {
+        return Advice { repair: Some(step), hints: Vec::new() };
+    }
+    let mut hints = Vec::from_iter(outlook(job));
+    if let Some(candidate) = job.revert.as_ref().filter(|candidate| would_revert_help(candidate)) {
+        let revert = candidate.revert.clone();
+        let Some(cost) = cost_of(candidate) else { return Advice { repair: Some(RepairStep::Revert(revert)), hints } };
+        hints.push(Hint::CostlyRevert { revert, cost });
+    } else if let Some(alloc) = job.stalled.delayed_allocs.first()
+        && job.deployment == DeploymentState::Done
+    {
+        let working_tasks = job.stalled.working_tasks.iter().cloned().collect();
+        hints.push(Hint::SkipRestartDelay { short_id: alloc.clone(), working_tasks });
+    }
+    Advice { repair: None, hints }
+}
+
+/// Failed tasks need not wait for their next attempt if what broke them has been undone.
+fn retry_now(job: &JobSituation) -> Option<RepairStep> {
+    let stalled = &job.stalled;
+    // A deployment decides for itself whether its allocations are replaced.
+    if !stalled.is_cause_undone || job.deployment != DeploymentState::Done || job.outdated_allocs > 0 {
+        return None;
+    }
+    let Some(alloc) = stalled.delayed_allocs.first() else {
+        // A forced reschedule overrides a delay and spent attempts, but not a policy that allows no attempt at all.
+        let can_be_forced = stalled.given_up.iter().all(|reason| *reason == NoRetry::ReschedulesSpent);
+        return can_be_forced.then_some(RepairStep::Reschedule);
+    };
+    // A client cannot restart a task that waits out its restart delay, so the whole allocation has to be replaced.
+    if !stalled.working_tasks.is_empty() || stalled.has_failed_alloc {
+        return None;
+    }
+    if stalled.delayed_allocs.len() == 1 {
+        return Some(RepairStep::ReplaceAllocation { short_id: alloc.clone() });
+    }
+    stalled.are_all_delayed.then_some(RepairStep::ReplaceAllocations)
+}
+
+/// A deployment may go on replacing allocations only if its version has shown that it works.
+fn continue_deployment(job: &JobSituation) -> Option<RepairStep> {
+    let replaced = job.outdated_allocs;
+    let is_safe = match job.version {
+        VersionHealth::Working => true,
+        VersionHealth::Untried => replaced == 0,
+        VersionHealth::Failing => false,
+    };
+    if !is_safe || job.has_failure_since_last_start || job.is_unplaceable {
+        return None;
+    }
+    match job.deployment.clone() {
+        DeploymentState::AwaitingPromotion { short_id } => Some(RepairStep::Promote { short_id, replaced }),
+        DeploymentState::Paused { short_id } => Some(RepairStep::Resume { short_id, replaced }),
+        _ => None,
+    }
+}
+
+/// Any new evaluation also goes on with an unfinished rollout, so that must be harmless too.
+fn place_missing(job: &JobSituation) -> Option<RepairStep> {
+    let may_place = match job.deployment {
+        DeploymentState::Done => job.outdated_allocs == 0 || job.version == VersionHealth::Working,
+        DeploymentState::Running | DeploymentState::AwaitingPromotion { .. } => job.version != VersionHealth::Failing,
+        DeploymentState::Paused { .. } | DeploymentState::Failed | DeploymentState::Collected => false,
+    };
+    if !may_place || job.has_failing_tasks {
+        return None;
+    }
+    if job.lacks_evaluation {
+        return Some(RepairStep::Evaluate);
+    }
+    let node = job.ineligible_node.as_ref()?;
+    (node.has_room && !node.is_in_wave).then(|| RepairStep::MakeEligible(node.clone()))
+}
+
+fn would_revert_help(candidate: &RevertCandidate) -> bool {
+    if candidate.has_old_failed || candidate.would_old_fail_too {
+        return false;
+    }
+    candidate.old_works_beside
+        || candidate.is_change_named
+        || !candidate.has_new_run_steadily
+        || (candidate.crashed_soon_after_risky_change && !candidate.has_other_suspect)
+}
+
+/// An outside fault that breaks only new starts looks like a bad deploy. A working allocation that is replaced is then
+/// lost, so it may be replaced only if the trouble is known to be of another kind.
+fn cost_of(candidate: &RevertCandidate) -> Option<RevertCost> {
+    let can_start = (candidate.is_change_named && candidate.is_about_resources)
+        || (candidate.crashed_soon_after_risky_change && candidate.runs_between_crashes);
+    if !candidate.removed_groups.is_empty() {
+        Some(RevertCost::RemovesGroups(candidate.removed_groups.clone()))
+    } else if candidate.forbids_current_count {
+        Some(RevertCost::LowersScalingLimit)
+    } else if candidate.endangered_allocs > 0 && !can_start {
+        Some(RevertCost::ReplacesWorking(candidate.endangered_allocs))
+    } else {
+        None
+    }
+}
+
+/// Says why Nomad will not repair the job by itself.
+fn outlook(job: &JobSituation) -> Option<Hint> {
+    match job.deployment {
+        DeploymentState::Failed => Some(Hint::GivenUp(NoRetry::DeploymentFailed)),
+        DeploymentState::Collected => Some(Hint::DeploymentCollected),
+        _ => job.stalled.given_up.first().copied().map(Hint::GivenUp),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,130 @@
+use super::*;
+use crate::doctor::RepairKind;
+use crate::doctor::advice::eligibility::IneligibleNode;
+use crate::doctor::advice::stalled::StalledTasks;
+
+/// Changes one fact of a situation.
+type Variation<T> = fn(&mut T);
+
+fn kind(job: &JobSituation) -> Option<RepairKind> {
+    decide(job).repair.as_ref().map(RepairStep::kind)
+}
+
+/// Asserts that the situation gets this repair, and that each objection alone takes it away.
+#[track_caller]
+fn assert_only_without(job: &JobSituation, repair: RepairKind, objections: &[Variation<JobSituation>]) {
+    assert_eq!(kind(job), Some(repair));
+    for object in objections {
+        let mut job = job.clone();
+        object(&mut job);
+        assert_eq!(kind(&job), None, "{job:#?}");
+    }
+}
+
+/// Returns a job with a suspect version for which nothing speaks but the variations.
+fn with_suspect(variations: &[Variation<RevertCandidate>]) -> JobSituation {
+    let mut candidate = RevertCandidate { has_new_run_steadily: true, ..RevertCandidate::default() };
+    variations.iter().for_each(|vary| vary(&mut candidate));
+    JobSituation { revert: Some(candidate), version: VersionHealth::Failing, ..JobSituation::default() }
+}
+
+fn waiting_deployments() -> [DeploymentState; 2] {
+    [DeploymentState::AwaitingPromotion { short_id: "d".into() }, DeploymentState::Paused { short_id: "d".into() }]
+}
+
+const EVIDENCE: [Variation<RevertCandidate>; 4] = [
+    |candidate| candidate.old_works_beside = true,
+    |candidate| candidate.is_change_named = true,
+    |candidate| candidate.has_new_run_steadily = false,
+    |candidate| candidate.crashed_soon_after_risky_change = true,
+];
+
+#[test]
+fn a_revert_needs_one_piece_of_evidence_and_nothing_against_it() {
+    assert_eq!(decide(&with_suspect(&[])), Advice::default());
+    for evidence in EVIDENCE {
+        assert_eq!(kind(&with_suspect(&[evidence])), Some(RepairKind::Revert));
+        assert_eq!(decide(&with_suspect(&[evidence, |old| old.has_old_failed = true])), Advice::default());
+        assert_eq!(decide(&with_suspect(&[evidence, |old| old.would_old_fail_too = true])), Advice::default());
+    }
+    assert_eq!(kind(&with_suspect(&[EVIDENCE[3], |candidate| candidate.has_other_suspect = true])), None);
+}
+
+#[test]
+fn a_revert_with_a_cost_is_a_hint() {
+    let costs: [Variation<RevertCandidate>; 3] = [
+        |candidate| candidate.endangered_allocs = 2,
+        |candidate| candidate.removed_groups = vec!["worker".into()],
+        |candidate| candidate.forbids_current_count = true,
+    ];
+    for evidence in EVIDENCE {
+        for cost in costs {
+            let advice = decide(&with_suspect(&[evidence, cost]));
+            assert_eq!(advice.repair, None);
+            assert!(matches!(advice.hints[..], [Hint::CostlyRevert { .. }]), "{advice:?}");
+        }
+    }
+}
+
+#[test]
+fn working_allocations_are_replaced_if_new_ones_can_start() {
+    let endanger: Variation<RevertCandidate> = |candidate| candidate.endangered_allocs = 4;
+    let too_large = with_suspect(&[endanger, EVIDENCE[1], |candidate| candidate.is_about_resources = true]);
+    let leaking = with_suspect(&[endanger, EVIDENCE[3], |candidate| candidate.runs_between_crashes = true]);
+    assert_eq!([kind(&too_large), kind(&leaking)], [Some(RepairKind::Revert); 2]);
+}
+
+#[test]
+fn a_deployment_goes_on_only_with_a_version_that_works() {
+    let kinds = [RepairKind::PromoteDeployment, RepairKind::ResumeDeployment];
+    for (deployment, repair) in waiting_deployments().into_iter().zip(kinds) {
+        let failing = JobSituation { deployment: deployment.clone(), ..with_suspect(&EVIDENCE) };
+        assert_eq!(kind(&failing), Some(RepairKind::Revert));
+        let job =
+            JobSituation { deployment, version: VersionHealth::Working, outdated_allocs: 3, ..Default::default() };
+        let objections: [Variation<JobSituation>; 5] = [
+            |job| job.version = VersionHealth::Failing,
+            |job| job.version = VersionHealth::Untried,
+            |job| job.has_failure_since_last_start = true,
+            |job| job.is_unplaceable = true,
+            |job| job.is_scheduler_paused = true,
+        ];
+        assert_only_without(&job, repair, &objections);
+    }
+}
+
+#[test]
+fn a_placement_is_advised_only_if_it_spreads_no_failure() {
+    let objections: [Variation<JobSituation>; 5] = [
+        |job| job.has_failing_tasks = true,
+        |job| job.outdated_allocs = 2,
+        |job| job.deployment = DeploymentState::Failed,
+        |job| job.deployment = DeploymentState::Collected,
+        |job| (job.deployment, job.version) = (DeploymentState::Running, VersionHealth::Failing),
+    ];
+    let idle = JobSituation { lacks_evaluation: true, ..Default::default() };
+    assert_only_without(&idle, RepairKind::Evaluate, &objections);
+    let node = IneligibleNode { has_room: true, ..Default::default() };
+    let displaced = JobSituation { ineligible_node: Some(node), ..Default::default() };
+    assert_only_without(&displaced, RepairKind::MakeEligible, &objections);
+    let of_node: [Variation<JobSituation>; 2] = [
+        |job| job.ineligible_node.as_mut().unwrap().is_in_wave = true,
+        |job| job.ineligible_node.as_mut().unwrap().has_room = false,
+    ];
+    assert_only_without(&displaced, RepairKind::MakeEligible, &of_node);
+}
+
+#[test]
+fn an_allocation_with_a_working_task_is_replaced_only_by_a_hint() {
+    let stalled = StalledTasks { delayed_allocs: ["a".into()].into(), is_cause_undone: true, ..Default::default() };
+    let mut job = JobSituation { stalled, ..Default::default() };
+    let objections: [Variation<JobSituation>; 3] = [
+        |job| job.stalled.is_cause_undone = false,
+        |job| job.deployment = DeploymentState::Running,
+        |job| _ = job.stalled.delayed_allocs.insert("b".into()),
+    ];
+    assert_only_without(&job, RepairKind::ReplaceAllocation, &objections);
+    job.stalled.working_tasks.insert("app".into());
+    let hint = Hint::SkipRestartDelay { short_id: "a".into(), working_tasks: vec!["app".into()] };
+    assert_eq!(decide(&job), Advice { repair: None, hints: vec![hint] });
+}

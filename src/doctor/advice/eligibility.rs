@@ -1,0 +1,107 @@
+//! The node whose drain or ineligibility has left a job without room.
+
+use super::AdviceInputs;
+use super::room::Footprint;
+use super::symptoms::JobSymptoms;
+use crate::acts::{message, short};
+use crate::doctor::ProblemCause;
+use crate::doctor::cause::{ActChange, CauseAct, ChangedObject};
+use crate::doctor::causes::nodes::{KnownNode, ineligibility};
+use crate::doctor::checked_job::CheckedJob;
+use crate::doctor::checks::CheckId;
+use crate::doctor::view::CheckedNode;
+use crate::entry::wire::{Pairs, WireText};
+use crate::fsm::id::Id;
+use crate::health::nodes::NodeTurnKind::{DrainFinished, DrainStarted, MadeIneligible};
+use crate::health::thresholds::ROLLOUT_PAUSE;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct IneligibleNode {
+    pub short_id: String,
+    pub name: String,
+    pub was_drained: bool,
+    pub drain_message: Option<String>,
+    /// The node has room for everything that the job lacks.
+    pub has_room: bool,
+    /// Other nodes are being taken out of service in the same way, or were a short time ago.
+    pub is_in_wave: bool,
+}
+
+impl IneligibleNode {
+    /// Returns the node only if it is up and its drain is over, because Nomad cannot use it before.
+    pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> Option<Self> {
+        if !symptoms.has(CheckId::Unplaceable) {
+            return None;
+        }
+        let id = symptoms.causes().find_map(withdrawn_node)?;
+        inputs.reads_nodes = true;
+        let node = job.cluster.node(&id)?;
+        if node.row.status != "ready" || node.row.drain.is_some() {
+            return None;
+        }
+        let act = ineligibility(node)?;
+        let was_drained = matches!(act.act.as_ref()?.change, ActChange::DrainStarted { .. });
+        let drain_message = if was_drained { drain_message(node) } else { None };
+        Some(IneligibleNode {
+            short_id: short(&id),
+            name: node.tracked.name.clone(),
+            was_drained,
+            has_room: has_room(job, node),
+            is_in_wave: is_in_wave(node, &act, drain_message.as_deref()),
+            drain_message,
+        })
+    }
+}
+
+/// Returns the node that somebody took out of service. If the leader did that, the node itself is faulty.
+fn withdrawn_node(cause: &ProblemCause) -> Option<Id> {
+    match cause.act.as_deref()? {
+        CauseAct {
+            object: ChangedObject::Node { id, .. },
+            change: ActChange::DrainStarted { .. } | ActChange::MadeIneligible { were_plans_rejected: false },
+        } => Some(Id::new(id)),
+        _ => None,
+    }
+}
+
+fn drain_message(node: CheckedNode<'_>) -> Option<String> {
+    let value = node.cluster.stored.value(node.row.last_drain.as_ref()?.meta);
+    let meta: Pairs<WireText<'_>, WireText<'_>> = value.read();
+    let (_, text) = meta.0.iter().find(|(key, _)| key == "message")?;
+    message(text)
+}
+
+fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
+    let (spec, needs) = (job.spec(), job.needs());
+    let mut short_groups = job.row.groups.iter().filter(|group| job.counts(&group.name).placed() < group.count);
+    job.unplaced_group().is_some()
+        && short_groups.all(|group| {
+            let Some(needs) = needs.group(&group.name) else { return false };
+            let here = job.rows().filter(|alloc| alloc.node_id == node.row.id && alloc.task_group == group.name);
+            let held = here.filter(|alloc| !alloc.is_terminal()).count() as i64;
+            let missing = group.count - job.counts(&group.name).placed();
+            needs.has_known_constraints(node.tracked)
+                && Footprint::new(job, &spec, needs).room_on(node) >= missing.saturating_add(held)
+        })
+}
+
+/// Another node belongs to the same maintenance if it shares the pool, the drain's message or the operation of `act`.
+fn is_in_wave(node: CheckedNode<'_>, act: &ProblemCause, own_message: Option<&str>) -> bool {
+    let cluster = node.cluster;
+    let is_related = |other: KnownNode<'_>| {
+        other.tracked.pool == node.tracked.pool
+            || (own_message.is_some() && cluster.node(other.id).and_then(drain_message).as_deref() == own_message)
+    };
+    let mut last_steps = Vec::from_iter(act.operation.as_ref().map(|operation| operation.last));
+    for other in cluster.known_nodes().filter(|other| *other.id != node.row.id) {
+        let Some(turn) = other.tracked.last(&[DrainStarted, DrainFinished, MadeIneligible]) else { continue };
+        if !is_related(other) {
+            continue;
+        }
+        if cluster.state.node(other.id).is_some_and(|row| row.drain.is_some()) {
+            return true;
+        }
+        last_steps.push(turn.at);
+    }
+    last_steps.into_iter().any(|step| step.time.is_some() && !cluster.has_passed(ROLLOUT_PAUSE, step))
+}

@@ -1,0 +1,111 @@
+//! What a person should do about a problem: at most one Nomad command for each job, and hints. raftscope runs nothing.
+//!
+//! 1. `situation.rs` turns a job and all its open problems into plain data, with the help of `revert.rs`,
+//!    `eligibility.rs`, `stalled.rs` and `room.rs`. These modules only observe.
+//! 2. `decision.rs` chooses the repair and the hints from that data alone.
+//! 3. `steps.rs` words the choice as commands and sentences.
+//! 4. `withdrawal.rs` removes a repair that the other problems refute, or that an older release chose. It never adds one.
+//!
+//! The advice is worked out anew whenever its inputs change, so it never outlasts the state that supported it.
+
+mod decision;
+mod eligibility;
+mod repair;
+mod revert;
+mod room;
+mod situation;
+mod stalled;
+mod steps;
+mod symptoms;
+mod versions;
+mod withdrawal;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::checked_job::CheckedJob;
+use super::checks::Symptom;
+use super::targets::CheckTarget;
+use super::view::ClusterView;
+use super::{Mark, Problem};
+use crate::types::JobKey;
+use decision::Advice;
+pub(super) use repair::RepairBasis;
+pub use repair::{ProblemRepair, RepairKind};
+use situation::JobSituation;
+use steps::{CommandScope, RepairStep};
+use symptoms::JobSymptoms;
+pub(crate) use withdrawal::withdraw_refuted_repairs;
+pub(super) use withdrawal::withdraw_repairs;
+
+/// What the advice for a job depends on, apart from the job itself and the scheduler's settings.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct AdviceInputs {
+    /// The variable or the job whose change can bring back what the tasks lack.
+    pub dependency: Option<CheckTarget>,
+    /// True if the advice depends on the nodes, and on how full they are.
+    pub reads_nodes: bool,
+    /// The time at which the advice can change without any entry.
+    expires: Option<Timestamp>,
+}
+
+impl AdviceInputs {
+    pub fn has_expired(&self, now: Mark) -> bool {
+        self.expires.zip(now.time).is_some_and(|(expires, now)| expires <= now)
+    }
+}
+
+/// Sets the repair and the hints of `problems`, which must be all the open problems that describe `target`.
+pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &ClusterView<'_>) -> AdviceInputs {
+    let mut inputs = AdviceInputs::default();
+    for problem in problems.iter_mut() {
+        problem.withdraw_repair();
+        problem.hints.clear();
+    }
+    match target {
+        CheckTarget::Scheduler => problems.iter_mut().for_each(|problem| advise_on_scheduler(problem, cluster)),
+        CheckTarget::Job(key) => {
+            cluster.take_recheck();
+            advise_on_job(key, problems, cluster, &mut inputs);
+            inputs.expires = cluster.take_recheck();
+        }
+        _ => {}
+    }
+    inputs
+}
+
+fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
+    let repair = problem.stage_facts().find_map(|stage| match stage.symptom {
+        Symptom::SchedulerPaused(_) => Some(RepairStep::ResumeScheduler),
+        Symptom::RegistrationRejected(_) => Some(RepairStep::AcceptRegistrations),
+        _ => None,
+    });
+    let scope = CommandScope { region: &cluster.region(), job: &JobKey::new("", "") };
+    problem.take_advice(&Advice { repair, hints: Vec::new() }, scope);
+}
+
+fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
+    let Some(row) = cluster.state.job(key).filter(|row| !row.stop) else { return };
+    let Some(symptoms) = JobSymptoms::of(problems) else { return };
+    let advice = decision::decide(&JobSituation::of(&CheckedJob::new(cluster, row), &symptoms, inputs));
+    if advice == Advice::default() {
+        return;
+    }
+    let scope = CommandScope { region: &cluster.region(), job: key };
+    for problem in problems.iter_mut().filter(|problem| symptoms::takes_advice(problem)) {
+        problem.take_advice(&advice, scope);
+    }
+}
+
+impl Problem {
+    fn take_advice(&mut self, advice: &Advice, scope: CommandScope<'_>) {
+        self.repair = advice.repair.as_ref().map(|step| step.repair(scope));
+        self.links.repair_basis = advice.repair.as_ref().map(RepairStep::basis);
+        self.hints = advice.hints.iter().map(|hint| hint.words(scope)).collect();
+    }
+
+    fn withdraw_repair(&mut self) {
+        self.repair = None;
+        self.links.repair_basis = None;
+    }
+}

@@ -1,0 +1,312 @@
+//! The version to which a job could go back, and the evidence for and against doing so.
+
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+
+use super::AdviceInputs;
+use super::room::Footprint;
+use super::symptoms::JobSymptoms;
+use super::versions::{KeptVersions, changes_without_counts};
+use crate::acts::job_changes::JobChange;
+use crate::acts::trouble::Trouble;
+use crate::acts::versions::is_same;
+use crate::doctor::ProblemCause;
+use crate::doctor::cause::{ActChange, CauseLink};
+use crate::doctor::causes::errors::{OutsideFault, names_new_address};
+use crate::doctor::causes::versions::{Aspect, ChangedField, EXECUTION, NODE_CHOICE, changed_fields};
+use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
+use crate::doctor::checks::{CheckId, Symptom};
+use crate::fsm::row::Job;
+use crate::health::counts::AllocPhase;
+use crate::health::resources::{Resource, ResourceAmounts};
+use crate::health::runs::FailedTaskFacts;
+use crate::health::stored::named;
+use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
+use crate::rows::Row;
+use crate::types::Index;
+
+/// These fields decide whether an allocation finds a node.
+const PLACEMENT: Aspect = Aspect {
+    group: &["Constraints", "Networks", "Volumes", "EphemeralDisk"],
+    task: &["Driver", "Constraints", "Resources"],
+    ..NODE_CHOICE
+};
+
+const fn task_fields(task: &'static [&'static str]) -> Aspect {
+    Aspect { job: &[], group: &[], task }
+}
+
+/// What a revert would do.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Revert {
+    pub version: u64,
+    /// The entry of the update that is the cause or the suspect.
+    pub blamed: Index,
+    /// The job's modify index, by which Nomad can tell that the job has changed since the diagnosis.
+    pub check_index: Index,
+    /// The changes since `version`, without those of counts.
+    pub undone: Vec<JobChange>,
+    pub have_counts_changed: bool,
+    /// The old version has canaries that a person must promote.
+    pub may_need_promotion: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct RevertCandidate {
+    pub revert: Revert,
+    pub old_works_beside: bool,
+    /// The error, or the scheduler's reason, names what has changed since the old version.
+    pub is_change_named: bool,
+    /// The trouble is a lack of memory or of a node, which no outside system can cause.
+    pub is_about_resources: bool,
+    pub has_new_run_steadily: bool,
+    /// The image or the command has changed or a resource was lowered, and the first crash came soon afterwards.
+    pub crashed_soon_after_risky_change: bool,
+    /// A failing task has started again since its first crash, and has then run steadily for a time.
+    pub runs_between_crashes: bool,
+    pub has_other_suspect: bool,
+    /// The old version has failed too, just before the update or since.
+    pub has_old_failed: bool,
+    /// The trouble has a reason that the old version would meet as well: a node, an outside system or a lack of room.
+    pub would_old_fail_too: bool,
+    /// The scaling policy of the old version does not allow a current count.
+    pub forbids_current_count: bool,
+    /// The number of working allocations that would be replaced, although nothing shows that they could start again.
+    pub endangered_allocs: usize,
+    /// The groups that the old version lacks, unless it has other groups in their place and nothing in them works.
+    pub removed_groups: Vec<String>,
+}
+
+/// Compares the current version of a job with the last one that worked.
+struct Comparison<'c, 'e> {
+    job: &'e CheckedJob<'e>,
+    versions: &'c KeptVersions<'e>,
+    good: &'c Job,
+    old: &'c Row,
+    /// The earliest update that any stage of the job's problems blames.
+    first_blamed: &'c ProblemCause,
+    failures: Vec<&'c FailedTaskFacts>,
+}
+
+/// Returns true if the cause is a version of the job that changed more than counts.
+fn is_update(cause: &&ProblemCause) -> bool {
+    cause.version.is_some() && cause.act.as_ref().is_some_and(|act| !matches!(act.change, ActChange::Scaled { .. }))
+}
+
+impl RevertCandidate {
+    /// Returns `None` unless an update is blamed, the current version has the trouble, and an older one has worked.
+    pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'e>, inputs: &mut AdviceInputs) -> Option<Self> {
+        // Any version can crash once and be restarted.
+        let is_serious = symptoms.problems.iter().any(|problem| problem.is_open_error())
+            || job.failing_tasks().iter().any(|failing| failing.alloc.row.is_terminal());
+        if job.is_child() || !is_serious {
+            return None;
+        }
+        let blamed = symptoms.causes().filter(is_update).max_by_key(|cause| (cause.basis, cause.index))?;
+        let versions = &KeptVersions::of(job)?;
+        if !has_current_version_trouble(job, versions, symptoms) {
+            return None;
+        }
+        let earlier = symptoms.stages().filter(|stage| stage.symptom.check() != CheckId::AwaitingPromotion);
+        let updates = earlier.filter_map(|stage| stage.cause.as_ref()).filter(is_update);
+        let first_blamed = updates.chain([blamed]).min_by_key(|cause| cause.index)?;
+        let good = versions.last_that_worked(first_blamed.index)?;
+        let old = &*versions.spec(good.version)?;
+        let comparison = Comparison { job, versions, good, old, first_blamed, failures: symptoms.failures() };
+        let revert = comparison.revert(blamed);
+        // After an automatic rollback, the current version is a copy of the one that worked.
+        if revert.undone.is_empty() {
+            return None;
+        }
+        let first_crash = blamed.links.iter().find_map(CauseLink::time_to_failure);
+        let mut candidate = RevertCandidate {
+            revert,
+            is_change_named: blamed.links.contains(&CauseLink::NamedInError),
+            is_about_resources: comparison.is_unplaced() || comparison.is_out_of_memory(),
+            has_new_run_steadily: first_crash.is_some_and(|after| after >= STEADY_RUN),
+            crashed_soon_after_risky_change: first_crash.is_some_and(|after| after < SOON_AFTER_DEPLOY)
+                && comparison.has_risky_change(),
+            runs_between_crashes: job.failing_tasks().iter().any(|failing| failing.run.longest >= STEADY_RUN),
+            has_other_suspect: blamed.alternative.is_some(),
+            has_old_failed: comparison.has_old_failed(symptoms),
+            would_old_fail_too: comparison.has_outside_fault() || !comparison.would_old_be_placed(inputs),
+            forbids_current_count: comparison.forbids_current_count(),
+            removed_groups: comparison.removed_groups(),
+            ..RevertCandidate::default()
+        };
+        comparison.count_working_allocs(&mut candidate);
+        Some(candidate)
+    }
+}
+
+fn has_failed_placement(job: &CheckedJob<'_>, versions: &KeptVersions<'_>) -> bool {
+    job.tracked.unplaced.as_ref().is_some_and(|unplaced| unplaced.last.index > versions.deployed.job_modify_index)
+}
+
+/// Returns false for a version that has yet to be tried, because it may be somebody's repair.
+fn has_current_version_trouble(job: &CheckedJob<'_>, versions: &KeptVersions<'_>, symptoms: &JobSymptoms<'_>) -> bool {
+    let deployed = versions.deployed;
+    symptoms.is_collected()
+        || job.unsettled.iter().any(|alloc| versions.shows_failure(*alloc))
+        || symptoms.current().any(|symptom| match symptom {
+            Symptom::Unplaceable(_) => has_failed_placement(job, versions),
+            Symptom::DeploymentFailed(_) | Symptom::DeploymentStalled(_) => {
+                job.deployments().pop().is_some_and(|last| last.job_version >= deployed.version)
+            }
+            Symptom::RunsFailing(_) => {
+                job.tracked.runs().failing.as_ref().is_some_and(|runs| runs.last.launch > deployed.job_modify_index)
+            }
+            _ => false,
+        })
+}
+
+impl Comparison<'_, '_> {
+    fn revert(&self, blamed: &ProblemCause) -> Revert {
+        let has_manual_canaries =
+            |group: &Row| group["Update"].int("Canary") > 0 && group["Update"]["AutoPromote"] != Row::Bool(true);
+        let mut groups = self.good.groups.iter();
+        Revert {
+            version: self.good.version,
+            blamed: blamed.index,
+            check_index: self.job.row.job_modify_index,
+            undone: changes_without_counts(self.old, &self.versions.current),
+            have_counts_changed: groups.any(|old| self.job.group(&old.name).is_some_and(|now| now.count != old.count)),
+            may_need_promotion: self.old.list("TaskGroups").iter().any(has_manual_canaries),
+        }
+    }
+
+    /// Returns the fields of all groups that differ between the two versions.
+    fn changed(&self, aspect: Aspect) -> Vec<ChangedField<'_>> {
+        let groups = self.job.row.groups.iter();
+        groups.flat_map(|group| changed_fields(self.old, &self.versions.current, &group.name, aspect)).collect()
+    }
+
+    fn has_changed_config(&self, keys: &[&str]) -> bool {
+        let configs = self.changed(task_fields(&["Config"]));
+        configs.iter().any(|config| keys.iter().any(|key| !is_same(&config.old[key], &config.new[key])))
+    }
+
+    fn has_risky_change(&self) -> bool {
+        let has_less = self.good.groups.iter().any(|group| {
+            let [old, new] = [self.old, &self.versions.current]
+                .map(|spec| ResourceAmounts::of_group(named(spec, "TaskGroups", &group.name)));
+            Resource::ALL.into_iter().any(|resource| new.of(resource) < old.of(resource))
+        });
+        has_less
+            || self.has_changed_config(&["image", "command", "args", "entrypoint"])
+            || !self.changed(task_fields(&["Artifacts"])).is_empty()
+    }
+
+    /// Returns true if the only trouble is that the scheduler finds no node.
+    fn is_unplaced(&self) -> bool {
+        self.failures.is_empty() && has_failed_placement(self.job, self.versions)
+    }
+
+    fn is_out_of_memory(&self) -> bool {
+        !self.failures.is_empty() && self.failures.iter().all(|failure| failure.trouble == Trouble::OutOfMemory)
+    }
+
+    fn has_old_failed(&self, symptoms: &JobSymptoms<'_>) -> bool {
+        let (job, update) = (self.job, self.first_blamed.at());
+        // Garbage collection removes failed allocations, but their replacements keep the times of the reschedules.
+        let was_rescheduled_before = |alloc: &CheckedAlloc<'_>| {
+            let mut times = job.reschedule_times(*alloc).into_iter();
+            times.any(|at| update.is_after(at) && update.is_within(UNRELATED_FAILURES, at))
+        };
+        let mut old_failures = job.unsettled.iter().flat_map(|alloc| alloc.failures()).filter(|failing| {
+            failing.run.version >= self.good.version
+                && self.first_blamed.version.is_some_and(|blamed| failing.run.version < blamed)
+        });
+        symptoms.stages().any(|stage| stage.symptom.failure().is_some() && update.is_after(stage.since))
+            || old_failures.any(|failing| failing.run.latest.is_after(update))
+            || job.failing_tasks().first().is_some_and(|failing| was_rescheduled_before(&failing.alloc))
+    }
+
+    fn has_outside_fault(&self) -> bool {
+        let of_tasks = self.job.failing_tasks().iter().filter_map(|failing| failing.run.message());
+        let messages = self.failures.iter().filter_map(|failure| failure.trouble.message()).chain(of_tasks);
+        BTreeSet::from_iter(messages).into_iter().any(|message| match OutsideFault::of(message) {
+            None => false,
+            Some(OutsideFault::Node) => true,
+            Some(OutsideFault::LoginRefused) if self.has_changed_login() => false,
+            Some(fault) => !names_new_address(message, fault, &self.changed(EXECUTION)),
+        })
+    }
+
+    fn has_changed_login(&self) -> bool {
+        self.has_changed_config(&["auth"]) || !self.changed(task_fields(&["Vault", "Consul", "Identities"])).is_empty()
+    }
+
+    /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.
+    fn would_old_be_placed(&self, inputs: &mut AdviceInputs) -> bool {
+        let (job, is_unplaced) = (self.job, self.is_unplaced());
+        if self.changed(PLACEMENT).is_empty() {
+            return !is_unplaced;
+        }
+        inputs.reads_nodes = true;
+        let needs = job.cluster.stored.needs(self.good.origin);
+        self.good.groups.iter().zip(needs.groups()).all(|(group, needs)| {
+            let wanted = job.group(&group.name).unwrap_or(group).count;
+            let count = if is_unplaced { wanted } else { job.counts(&group.name).placed().max(1).min(wanted) };
+            Footprint::new(job, self.old, needs).fits(count)
+        })
+    }
+
+    fn forbids_current_count(&self) -> bool {
+        self.good.groups.iter().any(|old| match (&old.scaling, self.job.group(&old.name)) {
+            (Some(scaling), Some(now)) => now.count > scaling.max,
+            _ => false,
+        })
+    }
+
+    fn removed_groups(&self) -> Vec<String> {
+        let job = self.job;
+        let is_new = |name: &str| self.good.groups.iter().all(|old| *old.name != *name);
+        let removed = Vec::from_iter(job.row.groups.iter().filter(|group| group.count > 0 && is_new(&group.name)));
+        let counts = self.good.groups.iter().map(|old| job.group(&old.name).unwrap_or(old).count);
+        let wants_as_many = counts.fold(0, i64::saturating_add) >= job.wanted();
+        let mut allocs = removed.iter().flat_map(|group| job.all_allocs(&group.name));
+        if wants_as_many && !allocs.any(|alloc| self.works(alloc)) {
+            return Vec::new();
+        }
+        removed.iter().map(|group| group.name.to_string()).collect()
+    }
+
+    /// Returns true if the allocation runs, and does not share the job's trouble.
+    fn works(&self, alloc: CheckedAlloc<'_>) -> bool {
+        let has_failed_lately = alloc.failures().any(|failing| {
+            let is_recent = failing.run.latest.is_after(self.first_blamed.at())
+                && !self.job.cluster.has_passed(UNRELATED_FAILURES, failing.run.latest);
+            // A task that could not start has recovered when it runs.
+            is_recent && !failing.run.failure.is_at_start()
+        });
+        // If no task fails, the trouble is that allocations run without becoming healthy.
+        let is_healthy = alloc.is_healthy().unwrap_or(alloc.row.deployment_id.is_empty() || !self.failures.is_empty());
+        alloc.tracked.phase == Some(AllocPhase::Working) && is_healthy && !has_failed_lately
+    }
+
+    /// Sorts the working allocations into those that a revert updates in place, and those that it replaces.
+    /// Canaries do not count, because the job has them in addition to what it wants.
+    fn count_working_allocs(&self, candidate: &mut RevertCandidate) {
+        let job = self.job;
+        let first_failure = job.failing_tasks().first();
+        let mut is_replaced = HashMap::default();
+        for alloc in job.allocs().filter(|alloc| !alloc.is_canary() && self.works(*alloc)) {
+            let group = &*alloc.row.task_group;
+            let differs = || {
+                let spec = self.versions.spec(alloc.version()).or_else(|| job.spec_of(alloc));
+                spec.is_none_or(|spec| !changed_fields(self.old, &spec, group, EXECUTION).is_empty())
+            };
+            let of_other_group = first_failure.filter(|failing| *failing.alloc.row.task_group != *group);
+            if !*is_replaced.entry((alloc.version(), group)).or_insert_with(differs) {
+                candidate.old_works_beside |= of_other_group.is_none();
+                continue;
+            }
+            // A group that has started beside the failing one is not affected by whatever breaks that one.
+            if of_other_group.is_none_or(|failing| !failing.run.first.is_within(STEADY_RUN, alloc.tracked.placed)) {
+                candidate.endangered_allocs += 1;
+            }
+        }
+    }
+}

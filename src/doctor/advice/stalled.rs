@@ -1,0 +1,112 @@
+//! The failed tasks that wait long for another attempt or get none, and whether what broke them has been undone.
+
+use std::collections::BTreeSet;
+
+use super::AdviceInputs;
+use super::symptoms::JobSymptoms;
+use crate::acts::{job_name, short};
+use crate::doctor::cause::{CauseLink, ChangedObject};
+use crate::doctor::checked_job::CheckedJob;
+use crate::doctor::retries::{NoRetry, Retry};
+use crate::doctor::targets::CheckTarget;
+use crate::doctor::view::ClusterView;
+use crate::doctor::{Mark, ProblemCause};
+use crate::entry::body::details::VariableDetails;
+use crate::fsm::table::{RowKey, TableName};
+use crate::health::services::Provider;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct StalledTasks {
+    /// The short IDs of the allocations in which a task waits out a long restart delay.
+    pub delayed_allocs: BTreeSet<String>,
+    /// The job has no live allocation apart from `delayed_allocs`.
+    pub are_all_delayed: bool,
+    /// The tasks that work in `delayed_allocs`.
+    pub working_tasks: BTreeSet<String>,
+    /// An allocation has failed, and waits long for its replacement or gets none.
+    pub has_failed_alloc: bool,
+    /// The reasons for which Nomad does not replace a failed allocation.
+    pub given_up: BTreeSet<NoRetry>,
+    /// Every failing task is stalled, what it lacked is back, and it has not failed since.
+    pub is_cause_undone: bool,
+}
+
+impl StalledTasks {
+    pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> Self {
+        let mut stalled = StalledTasks::default();
+        let mut are_all_stalled = !job.failing_tasks().is_empty();
+        for &failing in job.failing_tasks() {
+            match job.retry(failing) {
+                Retry::Soon => are_all_stalled = false,
+                Retry::Restart(_) => {
+                    stalled.delayed_allocs.insert(short(&failing.alloc.row.id));
+                    let working = failing.alloc.tracked.tasks.iter().filter(|task| task.running_since.is_some());
+                    stalled.working_tasks.extend(working.map(|task| task.name.to_string()));
+                }
+                Retry::Reschedule(_) => stalled.has_failed_alloc = true,
+                Retry::Never(reason) => {
+                    stalled.has_failed_alloc = true;
+                    stalled.given_up.insert(reason);
+                }
+            }
+        }
+        stalled.are_all_delayed = !stalled.delayed_allocs.is_empty()
+            && job.rows().filter(|alloc| !alloc.is_terminal()).count() == stalled.delayed_allocs.len();
+        stalled.is_cause_undone = are_all_stalled && job.is_service() && is_cause_undone(job, symptoms, inputs);
+        stalled
+    }
+}
+
+fn is_cause_undone<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'_>, inputs: &mut AdviceInputs) -> bool {
+    let lost = symptoms.causes().find_map(|cause| Some((cause, LostInput::lost_through(cause, job)?)));
+    let Some((cause, input)) = lost else { return false };
+    inputs.dependency = Some(input.target());
+    let Some(renewed) = input.renewed(job.cluster) else { return false };
+    renewed.index > cause.index && job.failing_tasks().iter().all(|failing| renewed.is_after(failing.run.latest))
+}
+
+/// Something that a task needs, and that the cause of its failure took away.
+enum LostInput<'e> {
+    Variable(RowKey),
+    Service(&'e Provider),
+}
+
+impl<'e> LostInput<'e> {
+    fn lost_through(cause: &ProblemCause, job: &'e CheckedJob<'e>) -> Option<Self> {
+        match (cause.links.last(), &cause.act.as_ref()?.object) {
+            (Some(CauseLink::ServiceDown { service, .. }), _) => {
+                let providers =
+                    job.cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), &**service))?;
+                let is_blamed = |provider: &&Provider| cause.through.as_ref() == Some(&job_name(&provider.job));
+                providers.iter().find(is_blamed).map(LostInput::Service)
+            }
+            (_, ChangedObject::Variable(key)) => Some(LostInput::Variable(key.clone())),
+            _ => None,
+        }
+    }
+
+    /// The object whose change can bring the input back.
+    fn target(&self) -> CheckTarget {
+        match self {
+            LostInput::Variable(key) => CheckTarget::Row(TableName::Variables, key.clone()),
+            LostInput::Service(provider) => CheckTarget::Job(provider.job.clone()),
+        }
+    }
+
+    /// When the variable was last written, or since when the service has worked again.
+    fn renewed(&self, cluster: &ClusterView<'_>) -> Option<Mark> {
+        match self {
+            LostInput::Variable(key) => {
+                let row = cluster.state.row(TableName::Variables, key)?;
+                let time = cluster.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
+                Some(Mark::at(row.indexes.modify, time))
+            }
+            LostInput::Service(provider) => {
+                let job = CheckedJob::new(cluster, cluster.state.job(&provider.job)?);
+                let group = job.tracked.allocs.group(&provider.group)?;
+                let works = provider.withdrawn.is_none() && group.count.working > 0 && job.failing_tasks().is_empty();
+                group.downtime?.until.filter(|_| works)
+            }
+        }
+    }
+}

@@ -1,0 +1,209 @@
+//! The steps that a person can take, as commands and sentences.
+
+use super::eligibility::IneligibleNode;
+use super::revert::Revert;
+use super::{ProblemRepair, RepairBasis, RepairKind};
+use crate::acts::job_name;
+use crate::doctor::commands::NomadCommand;
+use crate::doctor::retries::NoRetry;
+use crate::types::JobKey;
+use crate::words::{counted, first_few, job_changes};
+
+/// `replaced` is the number of running allocations that a deployment has yet to update.
+#[derive(Debug, PartialEq)]
+pub enum RepairStep {
+    Revert(Revert),
+    MakeEligible(IneligibleNode),
+    Evaluate,
+    Reschedule,
+    ReplaceAllocation { short_id: String },
+    ReplaceAllocations,
+    Resume { short_id: String, replaced: usize },
+    Promote { short_id: String, replaced: usize },
+    ResumeScheduler,
+    AcceptRegistrations,
+}
+
+#[derive(Debug, PartialEq)]
+pub enum Hint {
+    GivenUp(NoRetry),
+    DeploymentCollected,
+    CostlyRevert { revert: Revert, cost: RevertCost },
+    SkipRestartDelay { short_id: String, working_tasks: Vec<String> },
+}
+
+#[derive(Debug, PartialEq)]
+pub enum RevertCost {
+    RemovesGroups(Vec<String>),
+    LowersScalingLimit,
+    ReplacesWorking(usize),
+}
+
+/// The region and the job that a command addresses.
+#[derive(Clone, Copy)]
+pub struct CommandScope<'s> {
+    pub region: &'s str,
+    pub job: &'s JobKey,
+}
+
+impl CommandScope<'_> {
+    fn in_region(self, subcommand: &str) -> NomadCommand {
+        NomadCommand::new(subcommand).in_region(self.region)
+    }
+
+    fn in_namespace(self, subcommand: &str) -> NomadCommand {
+        self.in_region(subcommand).in_namespace(&self.job.namespace)
+    }
+
+    fn for_job(self, subcommand: &str) -> NomadCommand {
+        self.in_namespace(subcommand).with(&self.job.id)
+    }
+}
+
+impl RepairStep {
+    pub fn repair(&self, scope: CommandScope<'_>) -> ProblemRepair {
+        ProblemRepair { kind: self.kind(), command: self.command(scope), note: self.note() }
+    }
+
+    pub fn basis(&self) -> RepairBasis {
+        match self {
+            RepairStep::Revert(revert) => RepairBasis::Update(revert.blamed),
+            _ => RepairBasis::State,
+        }
+    }
+
+    pub fn kind(&self) -> RepairKind {
+        match self {
+            RepairStep::Revert(_) => RepairKind::Revert,
+            RepairStep::MakeEligible(_) => RepairKind::MakeEligible,
+            RepairStep::Evaluate => RepairKind::Evaluate,
+            RepairStep::Reschedule => RepairKind::Reschedule,
+            RepairStep::ReplaceAllocation { .. } => RepairKind::ReplaceAllocation,
+            RepairStep::ReplaceAllocations => RepairKind::ReplaceAllocations,
+            RepairStep::Resume { .. } => RepairKind::ResumeDeployment,
+            RepairStep::Promote { .. } => RepairKind::PromoteDeployment,
+            RepairStep::ResumeScheduler => RepairKind::ResumeScheduler,
+            RepairStep::AcceptRegistrations => RepairKind::AcceptRegistrations,
+        }
+    }
+
+    fn command(&self, scope: CommandScope<'_>) -> String {
+        let command = match self {
+            RepairStep::Revert(revert) => return revert.command(scope),
+            RepairStep::MakeEligible(node) => scope.in_region("node eligibility -enable").with(&node.short_id),
+            RepairStep::Evaluate => scope.for_job("job eval"),
+            RepairStep::Reschedule => scope.for_job("job eval -force-reschedule"),
+            RepairStep::ReplaceAllocation { short_id } => scope.in_namespace("alloc stop").with(short_id),
+            // Without `-on-error`, the command refuses to run in a script.
+            RepairStep::ReplaceAllocations => scope.for_job("job restart -reschedule -on-error=fail"),
+            RepairStep::Resume { short_id, .. } => scope.in_namespace("deployment resume").with(short_id),
+            RepairStep::Promote { short_id, .. } => scope.in_namespace("deployment promote").with(short_id),
+            RepairStep::ResumeScheduler => scope.in_region("operator scheduler set-config -pause-eval-broker=false"),
+            RepairStep::AcceptRegistrations => {
+                scope.in_region("operator scheduler set-config -reject-job-registration=false")
+            }
+        };
+        command.line()
+    }
+
+    fn note(&self) -> Option<String> {
+        match self {
+            RepairStep::Revert(revert) => Some(revert.note()),
+            RepairStep::MakeEligible(node) => {
+                let act = match &node.drain_message {
+                    Some(message) => format!("drained with the message \"{message}\""),
+                    None if node.was_drained => "drained without a message".to_owned(),
+                    None => "made ineligible".to_owned(),
+                };
+                Some(format!("Node {} was {act}. Check first that the work on it is done.", node.name))
+            }
+            RepairStep::Resume { replaced: count @ 1.., .. } | RepairStep::Promote { replaced: count @ 1.., .. } => {
+                Some(format!("Nomad then replaces {} of an older version.", counted(count, "running allocation")))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Revert {
+    fn command(&self, scope: CommandScope<'_>) -> String {
+        if !self.have_counts_changed {
+            return scope.for_job("job revert").with(self.version).line();
+        }
+        // `nomad job revert` would restore the old counts too.
+        let inspect = scope.for_job(&format!("job inspect -version={}", self.version));
+        let run = scope.in_namespace(&format!("job run -json -preserve-counts -check-index={}", self.check_index));
+        format!("{} | {} -", inspect.line(), run.line())
+    }
+
+    fn note(&self) -> String {
+        let counts = if self.have_counts_changed { "keeps the current counts, and " } else { "" };
+        let changes = job_changes(&self.undone).join(", ");
+        let promotion = if self.may_need_promotion { " If Nomad starts canaries, promote them." } else { "" };
+        format!("It {counts}undoes what has changed since version {}: {changes}.{promotion}", self.version)
+    }
+}
+
+impl Hint {
+    pub fn words(&self, scope: CommandScope<'_>) -> String {
+        let job = job_name(scope.job);
+        match self {
+            Hint::GivenUp(reason) => given_up_words(*reason, scope),
+            Hint::DeploymentCollected => format!(
+                "Nomad does not retry the failed deployment of {job} by itself. Garbage collection has removed it, so \
+                 the job's next evaluation rolls out the same version again."
+            ),
+            Hint::CostlyRevert { revert, cost } => {
+                let cost = match cost {
+                    RevertCost::RemovesGroups(groups) => format!("remove the group {}", first_few(groups)),
+                    RevertCost::LowersScalingLimit => "set the scaling limit below the current count".to_owned(),
+                    RevertCost::ReplacesWorking(count) => format!(
+                        "replace {}, which may not start again if the fault lies elsewhere",
+                        counted(count, "working allocation")
+                    ),
+                };
+                format!("Going back to version {} of {job} may help, but it would {cost}.", revert.version)
+            }
+            Hint::SkipRestartDelay { short_id, working_tasks } => {
+                let command = RepairStep::ReplaceAllocation { short_id: short_id.clone() }.command(scope);
+                let cost = match working_tasks.len() {
+                    0 => String::new(),
+                    1 => format!(" That also stops its working task {}.", first_few(working_tasks)),
+                    _ => format!(" That also stops its working tasks {}.", first_few(working_tasks)),
+                };
+                format!("Once the fault of {job} is fixed, `{command}` replaces that allocation without a delay.{cost}")
+            }
+        }
+    }
+}
+
+fn given_up_words(reason: NoRetry, scope: CommandScope<'_>) -> String {
+    let job = job_name(scope.job);
+    let after_fix =
+        |step: RepairStep| format!("Once the fault is fixed, `{}` makes it try again.", step.command(scope));
+    match reason {
+        NoRetry::DeploymentFailed => format!(
+            "Nomad does not continue the failed deployment of {job}, or replace its failed allocations. A new version \
+             of the job makes it try again."
+        ),
+        NoRetry::DeadlineComesFirst => format!(
+            "The deployment of {job} reaches its progress deadline before another attempt is due, and Nomad then gives \
+             up on this version. A new version of the job makes it try again."
+        ),
+        NoRetry::DeploymentPaused => {
+            format!("Nomad does not replace the failed allocations of {job} while its deployment is paused.")
+        }
+        NoRetry::SchedulerPaused => {
+            format!("Nomad does not replace allocations of {job} while its scheduler is paused.")
+        }
+        NoRetry::ReschedulesSpent => {
+            format!("Nomad has stopped rescheduling {job}. {}", after_fix(RepairStep::Reschedule))
+        }
+        NoRetry::ReschedulesForbidden => {
+            format!("Nomad does not reschedule {job}. A new version with changed tasks makes it try again.")
+        }
+        NoRetry::SystemJob => {
+            format!("Nomad does not reschedule the system job {job}. {}", after_fix(RepairStep::Evaluate))
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The symptoms of all open problems of one job, seen together.
+
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::facts::StageFacts;
+use crate::doctor::{Problem, ProblemCause};
+use crate::health::runs::FailedTaskFacts;
+
+pub struct JobSymptoms<'p> {
+    pub problems: Vec<&'p Problem>,
+}
+
+/// Returns true if the problem is about the job's allocations, runs or deployment. No repair ends any other problem.
+pub fn takes_advice(problem: &Problem) -> bool {
+    use CheckId::{AwaitingPromotion, DeploymentPaused, DeploymentStalled, EvalsFailing, RunsFailing};
+    problem.stage_facts().map(|stage| stage.symptom.check()).any(|check| {
+        check.info().role != CheckRole::Other
+            || matches!(check, AwaitingPromotion | DeploymentPaused | DeploymentStalled | EvalsFailing | RunsFailing)
+    })
+}
+
+impl<'p> JobSymptoms<'p> {
+    /// Returns `None` if none of the problems takes advice.
+    pub fn of(problems: &'p [Problem]) -> Option<Self> {
+        let problems = Vec::from_iter(problems.iter().filter(|problem| takes_advice(problem)));
+        (!problems.is_empty()).then_some(JobSymptoms { problems })
+    }
+
+    /// Returns every stage, including those that have ended.
+    pub fn stages(&self) -> impl Iterator<Item = &'p StageFacts> {
+        self.problems.iter().flat_map(|problem| problem.stage_facts())
+    }
+
+    fn current_stages(&self) -> impl Iterator<Item = &'p StageFacts> {
+        self.stages().filter(|stage| stage.until.is_none())
+    }
+
+    pub fn current(&self) -> impl Iterator<Item = &'p Symptom> {
+        self.current_stages().map(|stage| &stage.symptom)
+    }
+
+    pub fn has(&self, check: CheckId) -> bool {
+        self.current().any(|symptom| symptom.check() == check)
+    }
+
+    /// Returns the causes and suspects of what is wrong now. A deploy that only waits for promotion has broken nothing.
+    pub fn causes(&self) -> impl Iterator<Item = &'p ProblemCause> {
+        let faults = self.problems.iter().filter(|problem| problem.check != CheckId::AwaitingPromotion.name());
+        faults.flat_map(|problem| {
+            let current = problem.stage_facts().filter(|stage| stage.until.is_none());
+            problem.cause.iter().chain(current.filter_map(|stage| stage.cause.as_ref()))
+        })
+    }
+
+    /// Returns the failures that the current symptoms quote. While the job only waits, it returns its last failure.
+    pub fn failures(&self) -> Vec<&'p FailedTaskFacts> {
+        let current = Vec::from_iter(self.current().filter_map(Symptom::failure));
+        if !current.is_empty() {
+            return current;
+        }
+        let failed = self.stages().filter(|stage| stage.symptom.failure().is_some());
+        let last = failed.max_by_key(|stage| stage.until.map(|until| until.index));
+        Vec::from_iter(last.and_then(|stage| stage.symptom.failure()))
+    }
+
+    /// Returns true if garbage collection has removed a symptom, and the job has not changed since.
+    pub fn is_collected(&self) -> bool {
+        self.problems.iter().filter_map(|problem| problem.links.facts.as_ref()).any(|facts| facts.is_collected)
+    }
+}

@@ -1,0 +1,148 @@
+//! How the versions of a job have fared. Versions that differ only in their counts are treated as one.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use crate::acts::job_changes::{self, JobChange};
+use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
+use crate::fsm::row::Job;
+use crate::fsm::state::fold;
+use crate::health::counts::AllocPhase;
+use crate::health::tasks::TrackedTask;
+use crate::health::thresholds::STEADY_RUN;
+use crate::rows::Row;
+use crate::types::Index;
+
+/// What the allocations of a job's current version have shown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum VersionHealth {
+    #[default]
+    Untried,
+    /// At least one allocation is healthy, and none has had a failure.
+    Working,
+    Failing,
+}
+
+pub struct KeptVersions<'e> {
+    job: &'e CheckedJob<'e>,
+    /// The versions that Nomad keeps, the oldest first.
+    kept: Vec<&'e Arc<Job>>,
+    pub current: Rc<Row>,
+    /// The version that last changed more than a count, or the oldest copy of it that Nomad keeps.
+    pub deployed: &'e Job,
+}
+
+/// Returns the changes from one version to another, without those of counts.
+pub fn changes_without_counts(before: &Row, after: &Row) -> Vec<JobChange> {
+    let mut changes = job_changes::changes(before, after);
+    changes.retain(|change| !matches!(change, JobChange::Count { .. }));
+    changes
+}
+
+impl<'e> KeptVersions<'e> {
+    /// Returns `None` if a version cannot be read.
+    pub fn of(job: &'e CheckedJob<'e>) -> Option<Self> {
+        let (cluster, key) = (job.cluster, &job.row.key);
+        let kept = Vec::from_iter(cluster.state.versions(&fold(key)).iter().filter(|version| version.key == *key));
+        let current = cluster.stored.version(cluster.state.job(key)?)?;
+        let mut deployed = job.row;
+        for older in kept.iter().rev().skip(1) {
+            if older.version.saturating_add(1) != deployed.version
+                || !changes_without_counts(&*cluster.stored.version(older)?, &current).is_empty()
+            {
+                break;
+            }
+            deployed = older;
+        }
+        Some(KeptVersions { job, kept, current, deployed })
+    }
+
+    pub fn spec(&self, number: u64) -> Option<Rc<Row>> {
+        self.job.cluster.stored.version(self.kept.iter().find(|version| version.version == number)?)
+    }
+
+    /// Returns the newest version before an entry that is known to have worked.
+    pub fn last_that_worked(&self, before: Index) -> Option<&'e Job> {
+        let mut pairs = self.kept.iter().zip(self.kept.iter().skip(1));
+        let (good, _) =
+            pairs.rfind(|(version, next)| version.job_modify_index < before && self.has_worked(version, next))?;
+        Some(good)
+    }
+
+    /// `next` is the next version that Nomad keeps.
+    fn has_worked(&self, version: &Job, next: &Job) -> bool {
+        let job = self.job;
+        if version.stop || version.groups.iter().all(|group| group.count == 0) {
+            return false;
+        }
+        if job.row.is_parent() {
+            let lifetime = version.job_modify_index..next.job_modify_index;
+            return next.version == version.version + 1 && lifetime.contains(&job.tracked.runs().last_success);
+        }
+        // A scaling copies the flag `Stable`, so the version's own deployment is better evidence.
+        match job.deployments().into_iter().rfind(|deployment| deployment.job_version == version.version) {
+            Some(deployment) => deployment.status == "successful",
+            None => version.stable || job.tracked.steady_version == Some(version.version) || self.ran_steadily(version),
+        }
+    }
+
+    /// Returns true if every group of a job without deployments had an allocation of this version that ran steadily.
+    fn ran_steadily(&self, version: &Job) -> bool {
+        let job = self.job;
+        let was_steady = |alloc: &CheckedAlloc<'_>| {
+            alloc.version() == version.version
+                && (alloc.tracked.ended_steady_run()
+                    || (alloc.is_working() && job.cluster.has_passed(STEADY_RUN, alloc.tracked.changed)))
+        };
+        let mut wanted = version.groups.iter().filter(|group| group.count > 0);
+        (job.is_service() || job.row.kind == "system")
+            && wanted.all(|group| job.all_allocs(&group.name).iter().any(was_steady))
+    }
+
+    /// Returns true if the allocation shows a failure of the current version. The failure need not last.
+    pub fn shows_failure(&self, alloc: CheckedAlloc<'_>) -> bool {
+        let is_live = !alloc.row.is_terminal();
+        // The scheduler can give a new version to an allocation that has already failed.
+        let has_run_version = is_live || alloc.row.indexes.create > self.deployed.job_modify_index;
+        let has_failed = |task: &TrackedTask| {
+            task.run.as_ref().is_some_and(|run| run.version >= self.deployed.version)
+                || (is_live && task.waiting.is_some())
+                || (has_run_version && task.has_failed_here && task.has_trouble(self.job.cluster.now))
+        };
+        alloc.version() >= self.deployed.version
+            && (alloc.tracked.tasks.iter().any(has_failed) || (has_run_version && alloc.is_healthy() == Some(false)))
+    }
+
+    pub fn health(&self) -> VersionHealth {
+        let job = self.job;
+        let deployments = job.deployments().into_iter().filter(|one| one.job_version >= self.deployed.version);
+        if deployments.flat_map(|deployment| &deployment.groups).any(|(_, group)| group.unhealthy > 0) {
+            return VersionHealth::Failing;
+        }
+        let mut health = VersionHealth::Untried;
+        for alloc in job.allocs().filter(|alloc| alloc.version() >= self.deployed.version) {
+            if self.shows_failure(alloc) || self.replaces_collected_failure(alloc) {
+                return VersionHealth::Failing;
+            }
+            if alloc.is_working() && (alloc.is_healthy() == Some(true) || alloc.row.deployment_id.is_empty()) {
+                health = VersionHealth::Working;
+            }
+        }
+        health
+    }
+
+    /// Returns true if the allocation replaces a failed one that is gone, and that may have had the current version.
+    fn replaces_collected_failure(&self, alloc: CheckedAlloc<'_>) -> bool {
+        alloc.row.indexes.create > self.deployed.job_modify_index
+            && !alloc.row.previous.is_empty()
+            && self.job.cluster.state.alloc(&alloc.row.previous).is_none()
+            && !self.job.reschedule_times(alloc).is_empty()
+    }
+}
+
+impl CheckedAlloc<'_> {
+    /// Returns true if the allocation runs, and none of its tasks has failed in it.
+    fn is_working(&self) -> bool {
+        self.tracked.phase == Some(AllocPhase::Working) && self.tracked.tasks.iter().all(|task| !task.has_failed_here)
+    }
+}

@@ -1,0 +1,58 @@
+//! Removes the repairs that only the whole list of problems shows to be unsupported.
+
+use foldhash::{HashMap, HashSet};
+
+use super::{RepairBasis, RepairKind};
+use crate::doctor::causes::review::review;
+use crate::doctor::{Problem, ProblemObject};
+use crate::types::Index;
+
+/// 0.4.0 chose repairs of these kinds without asking whether they do harm.
+const UNCHECKED_KINDS: [RepairKind; 4] =
+    [RepairKind::Revert, RepairKind::PromoteDeployment, RepairKind::ResumeDeployment, RepairKind::MakeEligible];
+
+const UNCONFIRMED: &str = "An earlier release stored a repair without checking that it does no harm. \
+                           To get advice, diagnose the server's log, or continue this ledger with it.";
+
+/// `cleared` has the entries of the updates that the problems of other jobs have shown to be innocent.
+pub fn withdraw_repairs(problems: &mut [Problem], cleared: &HashSet<Index>) {
+    for problem in problems.iter_mut() {
+        // A ledger closes a problem that ended in a gap without describing it again.
+        if !problem.open {
+            problem.withdraw_repair();
+            problem.hints.clear();
+        }
+        let Some(repair) = &problem.repair else { continue };
+        match problem.links.repair_basis {
+            Some(RepairBasis::Update(entry)) if cleared.contains(&entry) => problem.withdraw_repair(),
+            None if UNCHECKED_KINDS.contains(&repair.kind) => {
+                problem.withdraw_repair();
+                problem.hints.push(UNCONFIRMED.to_owned());
+            }
+            _ => {}
+        }
+    }
+    keep_one_for_each_job(problems);
+}
+
+/// The runs of a parent are jobs of their own, but are listed under its name. The oldest problem keeps its repair.
+fn keep_one_for_each_job(problems: &mut [Problem]) {
+    let is_repaired = |problem: &&mut Problem| problem.object_kind == ProblemObject::Job && problem.repair.is_some();
+    let mut repaired = Vec::from_iter(problems.iter_mut().filter(is_repaired));
+    repaired.sort_by(|a, b| (a.since.index, &a.id).cmp(&(b.since.index, &b.id)));
+    let mut chosen = HashMap::default();
+    for problem in repaired {
+        if *chosen.entry(problem.object_key()).or_insert_with(|| problem.repair.clone()) != problem.repair {
+            problem.withdraw_repair();
+        }
+    }
+}
+
+/// Leaves the problems that a ledger is about to store with the repairs that a report would print. Their causes stay.
+pub fn withdraw_refuted_repairs(problems: &mut [Problem]) {
+    let mut cleared = HashSet::default();
+    if problems.iter().any(|problem| matches!(problem.links.repair_basis, Some(RepairBasis::Update(_)))) {
+        cleared = review(&mut problems.to_vec());
+    }
+    withdraw_repairs(problems, &cleared);
+}
