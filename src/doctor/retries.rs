@@ -39,6 +39,10 @@ pub(super) enum NoRetry {
 impl<'e> CheckedJob<'e> {
     pub fn retry(&self, failing: FailingTask<'e>) -> Retry {
         let (cluster, alloc) = (self.cluster, failing.alloc);
+        // The scheduler has yet to decide what a new version means for this allocation.
+        if alloc.version() < self.row.version && self.pending_evals().any(|eval| eval.triggered_by == "job-register") {
+            return Retry::Soon;
+        }
         if let Some(reason) = self.reason_not_to_replace(alloc) {
             return Retry::Never(reason);
         }

@@ -82,7 +82,9 @@ fn continue_deployment(job: &JobSituation) -> Option<RepairStep> {
 fn place_missing(job: &JobSituation) -> Option<RepairStep> {
     let may_place = match job.deployment {
         DeploymentState::Done => job.outdated_allocs == 0 || job.version == VersionHealth::Working,
-        DeploymentState::Running | DeploymentState::AwaitingPromotion { .. } => job.version != VersionHealth::Failing,
+        DeploymentState::Running | DeploymentState::AwaitingPromotion { .. } => {
+            job.outdated_allocs == 0 || job.version != VersionHealth::Failing
+        }
         DeploymentState::Paused { .. } | DeploymentState::Failed | DeploymentState::Collected => false,
     };
     if !may_place || job.has_failing_tasks {

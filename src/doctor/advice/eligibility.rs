@@ -95,7 +95,9 @@ fn is_in_wave(node: CheckedNode<'_>, act: &ProblemCause, own_message: Option<&st
     let mut last_steps = Vec::from_iter(act.operation.as_ref().map(|operation| operation.last));
     for other in cluster.known_nodes().filter(|other| *other.id != node.row.id) {
         let Some(turn) = other.tracked.last(&[DrainStarted, DrainFinished, MadeIneligible]) else { continue };
-        if !is_related(other) {
+        // A wave of drains returns its nodes one by one, but a node that was only ineligible for a time is no sign of one.
+        let is_undone = turn.kind == MadeIneligible && other.takes_work();
+        if is_undone || !is_related(other) {
             continue;
         }
         if cluster.state.node(other.id).is_some_and(|row| row.drain.is_some()) {

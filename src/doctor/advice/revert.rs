@@ -241,7 +241,7 @@ impl Comparison<'_, '_> {
     /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.
     fn would_old_be_placed(&self, inputs: &mut AdviceInputs) -> bool {
         let (job, is_unplaced) = (self.job, self.is_unplaced());
-        if self.changed(PLACEMENT).is_empty() {
+        if self.changed(PLACEMENT).is_empty() && (is_unplaced || !has_failed_placement(job, self.versions)) {
             return !is_unplaced;
         }
         inputs.reads_nodes = true;

@@ -150,8 +150,8 @@ impl Hint {
         match self {
             Hint::GivenUp(reason) => given_up_words(*reason, scope),
             Hint::DeploymentCollected => format!(
-                "Nomad does not retry the failed deployment of {job} by itself. Garbage collection has removed it, so \
-                 the job's next evaluation rolls out the same version again."
+                "Garbage collection has removed the failed deployment of {job}. Nomad does not try again until the job's \
+                 next evaluation, which rolls out the same version."
             ),
             Hint::CostlyRevert { revert, cost } => {
                 let cost = match cost {

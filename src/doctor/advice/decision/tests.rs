@@ -100,7 +100,9 @@ fn a_placement_is_advised_only_if_it_spreads_no_failure() {
         |job| job.outdated_allocs = 2,
         |job| job.deployment = DeploymentState::Failed,
         |job| job.deployment = DeploymentState::Collected,
-        |job| (job.deployment, job.version) = (DeploymentState::Running, VersionHealth::Failing),
+        |job| {
+            (job.deployment, job.version, job.outdated_allocs) = (DeploymentState::Running, VersionHealth::Failing, 2)
+        },
     ];
     let idle = JobSituation { lacks_evaluation: true, ..Default::default() };
     assert_only_without(&idle, RepairKind::Evaluate, &objections);
