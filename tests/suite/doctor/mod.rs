@@ -16,6 +16,7 @@ mod long_night;
 mod next;
 mod nights;
 mod outages;
+mod predictions;
 mod repairs;
 mod stops;
 mod subjects;

@@ -1,19 +1,32 @@
 //! Which problems get a repair, and when. `tests/live/repairs.rs` shows that the repairs work.
 
+use std::collections::BTreeSet;
+use std::fs::File;
+
 use serde_json::Value;
 
 use super::{LONG_NIGHT, NIGHT_1, NIGHT_2, VAULT_NIGHT, problems};
 use crate::support::commands::{fixture, run};
 
 const DRAIN: &str = "post-mortem/acl.tar.xz";
+const HARMFUL: &str = "repairs/harmful.tar.xz";
+const CLOCKS: &str = "repairs/client-clock.tar.xz";
+const DOCKER: &str = "docker-deploys/later.tar.xz";
 
-/// Returns the repairs of an object that has an open problem.
+#[track_caller]
+fn open_problems(evidence: &str, object: &str, options: &[&str]) -> Vec<Value> {
+    let mut own = problems(evidence, options);
+    own.retain(|problem| problem["object"] == object);
+    assert!(!own.is_empty(), "{object} has no problem");
+    own
+}
+
+/// Returns the different repairs of an object that has an open problem.
 #[track_caller]
 fn repairs(evidence: &str, object: &str, options: &[&str]) -> Vec<String> {
-    let all = problems(evidence, options);
-    let own = Vec::from_iter(all.iter().filter(|problem| problem["object"] == object));
-    assert!(!own.is_empty(), "{object} has no problem");
-    own.iter().filter_map(|problem| Some(problem["repair"]["command"].as_str()?.to_owned())).collect()
+    let own = open_problems(evidence, object, options);
+    let commands = own.iter().filter_map(|problem| Some(problem["repair"]["command"].as_str()?.to_owned()));
+    BTreeSet::from_iter(commands).into_iter().collect()
 }
 
 #[test]
@@ -34,6 +47,12 @@ fn no_repair_is_printed_without_evidence() {
         (LONG_NIGHT, "log-shipper", "its version explains only an earlier stage"),
         ("night-3/server.tar.gz", "oneshot", "its allocation failed before it was collected"),
         ("night-2/backup.snap", "search", "the scheduler is paused"),
+        (VAULT_NIGHT, "sentinel", "its last version only changed a count"),
+        (CLOCKS, "web", "the node's disk is full"),
+        (CLOCKS, "billing", "the registry refuses a login that has not changed"),
+        ("docker-deploys/backup.snap", "sessions", "its version worked, and changed only its environment"),
+        ("reports/drain-during-crash-loop/raft.tar.gz", "pay", "the old version would find no node"),
+        ("reports/plans-rejected/raft.tar.gz", "encoder", "the leader found its node to be faulty"),
     ] {
         assert_eq!(repairs(evidence, job, &[]), [""; 0], "{job}: {reason}");
     }
@@ -60,13 +79,13 @@ fn a_repair_is_printed_once_on_a_line_of_its_own() {
 /// These repairs change with an entry that does not touch their job: a node, a service or the scheduler changes.
 #[test]
 fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
-    for (evidence, entries) in [(DRAIN, 262..=292), (NIGHT_2, 494..=497)] {
+    for (evidence, entries) in [(DRAIN, 262..=292), (NIGHT_2, 494..=497), (HARMFUL, 286..=291)] {
         let (log, dir) = (fixture(evidence), tempfile::tempdir().unwrap());
         let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
         run(&["audit", "--db", &ledger, &log]);
         let mut answers = Vec::<Value>::new();
         for entry in entries.map(|entry| entry.to_string()) {
-            let jq = "[.problems[] | select(.repair) | [.object, .repair]]";
+            let jq = "[.problems[] | [.object, .repair, .hints]]";
             let [kept, expected] =
                 [&ledger, &log].map(|path| run(&["doctor", "--until", &entry, "--jq", jq, path]).json());
             assert_eq!(kept, expected, "{evidence} at {entry}");
@@ -74,4 +93,110 @@ fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
         }
         assert_ne!(answers.first(), answers.last(), "{evidence}");
     }
+}
+
+#[test]
+fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
+    assert_eq!(repairs(HARMFUL, "api", &["--until", "274"]), [""; 0]);
+    let repair = &open_problems(HARMFUL, "feed", &["--until", "274"])[0]["repair"];
+    let command = "nomad job inspect -version=0 -region=eu feed | \
+                   nomad job run -json -preserve-counts -check-index=165 -region=eu -";
+    let note = "It keeps the current counts, and undoes what has changed since version 0: driver configuration.";
+    assert_eq!([&repair["command"], &repair["note"]], [command, note]);
+    for output in [&["doctor"][..], &["doctor", "--format", "prometheus"], &["report", "--format", "markdown"]] {
+        let text = run(&[output, &["--until", "274", "feed", &fixture(HARMFUL)]].concat()).stdout;
+        assert!(text.contains(command) && text.contains(note), "{text}");
+    }
+}
+
+#[test]
+fn a_version_that_crashes_is_reverted_and_not_rolled_out() {
+    for (job, entry) in [("checkout", "274"), ("search", "274"), ("basket", "274"), ("basket", "399")] {
+        assert_eq!(repairs(HARMFUL, job, &["--until", entry]), [format!("nomad job revert -region=eu {job} 0")]);
+    }
+    let promotion = "nomad deployment promote -namespace=shop 80e059d1";
+    assert_eq!(repairs(DOCKER, "storefront", &["--until", "1067"]), [promotion]);
+}
+
+#[test]
+fn a_revert_outlasts_a_collected_deployment_and_dropped_versions() {
+    for job in ["ledger", "many"] {
+        assert_eq!(repairs(HARMFUL, job, &["--until", "555"]), [format!("nomad job revert -region=eu {job} 0")]);
+    }
+}
+
+#[test]
+fn a_refused_login_is_reverted_if_the_version_changed_the_registry() {
+    assert_eq!(repairs(DOCKER, "billing", &["--until", "1067"]), ["nomad job revert -namespace=shop billing 0"]);
+}
+
+#[test]
+fn a_wrong_clock_changes_neither_the_repair_nor_the_next_attempt() {
+    for job in ["mail-default", "mail-ahead", "mail-behind"] {
+        let problem = &open_problems(CLOCKS, job, &[])[0];
+        assert_eq!(problem["repair"]["kind"], "replace_allocation", "{job}");
+        let [failed, due] = [&problem["since"]["time"], &problem["next_attempt"]]
+            .map(|time| time.as_str().unwrap().parse::<jiff::Timestamp>().unwrap());
+        assert!((198..=252).contains(&due.duration_since(failed).as_secs()), "{problem}");
+    }
+}
+
+#[test]
+fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
+    let note = &open_problems("disasters/one-server-old.tar.xz", "api", &[])[0]["repair"]["note"];
+    assert!(note.as_str().unwrap().contains("\"disk swap TCK-9\""), "{note}");
+    assert_eq!(repairs("disasters/one-server-old.tar.xz", "oak", &[]), [""; 0]);
+    let in_wave = problems("fleet-operations/raft.tar.zst", &["--until", "4500"]);
+    assert!(in_wave.iter().any(|problem| problem["cause"]["operation"]["kind"] == "drains"));
+    assert!(in_wave.iter().all(|problem| problem["repair"]["kind"] != "make_eligible"));
+}
+
+#[test]
+fn no_attempt_is_promised_after_a_deployment_fails() {
+    for (problems, words) in [
+        (open_problems(LONG_NIGHT, "assets", &[]), "reaches its progress deadline"),
+        (open_problems(DOCKER, "web", &["--until", "1067"]), "does not continue the failed deployment"),
+    ] {
+        assert_eq!(problems[0]["next_attempt"], Value::Null);
+        assert!(problems[0]["hints"][0].as_str().unwrap().contains(words), "{}", problems[0]);
+    }
+}
+
+#[test]
+fn a_restart_delay_is_still_known_after_the_allocation_is_called_unhealthy() {
+    let seed = &open_problems(HARMFUL, "seed", &[])[0];
+    assert!(seed["next_attempt"].as_str().unwrap().contains("T11:43:46"), "{seed}");
+}
+
+#[test]
+fn a_step_that_stops_a_working_task_is_a_hint() {
+    let text = run(&["doctor", "db", &fixture("repairs/restart-delay.tar.xz")]).stdout;
+    assert!(text.contains("`nomad alloc stop e5925def`") && text.contains("stops its working task app"), "{text}");
+    assert!(!text.contains("Repair:"), "{text}");
+}
+
+#[test]
+fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    let packed = File::open(fixture("repairs/harmful-274.db.xz")).unwrap();
+    std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&ledger).unwrap()).unwrap();
+    let advised = |path: &str, entry| {
+        let jq = "[.problems[].repair.command | values] | unique";
+        run(&["doctor", "--until", entry, "--jq", jq, path]).json()
+    };
+    let stored = || {
+        let sql =
+            "SELECT DISTINCT json ->> '$.repair.command' AS line FROM problem WHERE lasts AND line NOT NULL ORDER BY 1";
+        let conn = rusqlite::Connection::open(&ledger).unwrap();
+        let mut query = conn.prepare(sql).unwrap();
+        Vec::<String>::from_iter(query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap))
+    };
+    assert_eq!(advised(&ledger, "274"), serde_json::json!([]));
+    assert!(stored().contains(&"nomad job revert api 0".to_owned()));
+
+    run(&["audit", "--last-index", "280", "--db", &ledger, &fixture(HARMFUL)]);
+    assert_eq!(advised(&ledger, "280"), advised(&fixture(HARMFUL), "280"));
+    assert_eq!(advised(&ledger, "280"), Value::from(stored()));
+    assert!(stored().contains(&"nomad job revert -region=eu checkout 0".to_owned()));
 }

@@ -9,33 +9,15 @@ use raftscope::entry::redact::Redactor;
 use raftscope::evidence::Evidence;
 use raftscope::fsm::state::State;
 use raftscope::fsm::table::TableName;
-use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource, Replayed, Subscriber};
+use raftscope::replay::{Purpose, Replay, Replayed, Subscriber};
 use raftscope::rows::LogBodies;
 use raftscope::types::Position;
 use serde_json::Value;
 
 use crate::support::cases::fixtures;
+use crate::support::recordings::{logs, open};
 use crate::support::rows::whole_state;
 use crate::support::table_judge::{differences, saved_tables};
-
-/// Its snapshot was made to disagree with its log.
-const MADE_TO_DISAGREE: &str = "compacted_mismatch";
-
-/// The archives and raft directories below `folder`.
-fn logs(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let of = |path: PathBuf| match path.is_dir() {
-        true if path.join("snapshots").exists() || path.join("raft.db").exists() => vec![path],
-        true => logs(&path),
-        false => Vec::from_iter(path.to_str().unwrap().contains(".tar.").then_some(path)),
-    };
-    paths.flat_map(of).filter(|path| !path.ends_with("random.tar.xz") && !path.ends_with(MADE_TO_DISAGREE)).collect()
-}
-
-/// `None` for what is no log of Nomad, or is too damaged to replay.
-fn open(path: &Path, purpose: Purpose) -> Option<Replay> {
-    ReplaySource::open(path, ()).ok()?.replay(&ReplayPlan { purpose, ..ReplayPlan::default() }, ()).ok()?
-}
 
 /// A state that a server saved, and the evidence that its rows point into.
 struct Saved {

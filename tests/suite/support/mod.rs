@@ -12,11 +12,12 @@ pub mod findings;
 pub mod memory;
 pub mod readable;
 pub mod recorded_entry;
+#[cfg(unix)]
+pub mod recordings;
 pub mod restart_log;
 pub mod rows;
 pub mod run;
 pub mod scrape;
-#[cfg(unix)]
 pub mod served_ui;
 pub mod synth;
 pub mod table_judge;
