@@ -50,15 +50,19 @@ fn the_five_incidents_of_a_hundred_nodes_are_five_alerts_also_under_the_released
             |server| json!({ "series": format!("{name},instance=\"{server}\"}}"), "values": format!("{value}x5") });
         series.extend(["a", "b", "c"].map(on));
     }
-    // Today's alerts have the IDs of pages, and those of 0.3.0 have the IDs of incidents.
+    // Since 0.4.0, alerts have the IDs of pages, and those of 0.3.0 have the IDs of incidents.
     let pages = r#"label_replace(raftscope_error_start_index, "incident", "$1", "page", "(.+)")"#;
-    for (folder, ids) in [("deploy/prometheus", pages), ("fixtures/released", "raftscope_incident_info")] {
+    for (rules, ids) in [
+        ("deploy/prometheus/raftscope.rules.yml", pages),
+        ("fixtures/released/174e3611.rules.yml", pages),
+        ("fixtures/released/3885597.rules.yml", "raftscope_incident_info"),
+    ] {
         let counts =
             ["count(ALERTS)".to_owned(), format!("count(ALERTS{{alertstate=\"firing\"}} and on (incident) {ids})")];
         let counts = counts
             .map(|expr| json!({ "expr": expr, "eval_time": "3m", "exp_samples": [{ "labels": "{}", "value": 5 }] }));
         let test = json!({
-            "rule_files": [root.join(folder).join("raftscope.rules.yml")],
+            "rule_files": [root.join(rules)],
             "tests": [{ "interval": "1m", "input_series": series, "promql_expr_test": counts }],
         });
         std::fs::write(dir.path().join("fleet.yml"), test.to_string()).unwrap();

@@ -17,7 +17,7 @@ fn every_ledger() -> Vec<(i64, String)> {
         Some((schema.parse().unwrap(), name.to_owned()))
     };
     let ledgers: Vec<_> = files.filter_map(parse).filter(|(_, name)| name != "one-bit").collect();
-    assert!(ledgers.len() >= 19);
+    assert!(ledgers.len() >= 28);
     ledgers
 }
 
@@ -58,6 +58,11 @@ fn a_migration_keeps_every_stored_value() {
         let before = values();
         migrate(&db);
         assert!(values() == before, "{schema} {name}");
+        if schema >= 11 {
+            // Since schema 11, ledgers record health and `closed_idx`, so a migration derives neither.
+            assert_eq!(ask(&db, "SELECT count(*) FROM meta WHERE key = 'no_health_through'"), "0\n");
+            continue;
+        }
         assert_eq!(ask(&db, "SELECT count(*) FROM problem WHERE closed_idx IS NOT until_idx"), "0\n");
         assert_eq!(ask(&db, "SELECT count(*) FROM undone_problem WHERE closed_idx IS NOT until_idx"), "0\n");
         let unrecorded = ask(&db, "SELECT value FROM meta WHERE key = 'no_health_through'");
@@ -67,7 +72,7 @@ fn a_migration_keeps_every_stored_value() {
 
 #[test]
 fn an_older_ledger_answers_alike_before_and_after_its_migration() {
-    for schema in [4, 7, 8, 9, 10] {
+    for schema in [4, 7, 8, 9, 10, 11] {
         let (_dir, db) = released(schema, "real-2.0.5-s1");
         let questions: [&[&str]; 5] =
             [&["history", "--all"], &["history", "etl"], &["doctor", "--all"], &["why", "162"], &["spec", "web"]];

@@ -31,7 +31,11 @@ const SCHEMA_9: [(i64, &str, &str); 2] =
 const SCHEMA_10: [(i64, &str, &str); 2] =
     [(10, "horizontal_hey", "horizontal_hey"), (10, "real-2.0.5-s1", "real-2.0.5/s1")];
 
-/// Ledgers of schema 10 with their logs. The last two have incidents with causes, and a history that a rebuild undid.
+const SCHEMA_11: [(i64, &str, &str); 2] =
+    [(11, "horizontal_hey", "horizontal_hey"), (11, "real-2.0.5-s1", "real-2.0.5/s1")];
+
+/// Ledgers of schemas 10 and 11 with their logs. The last two have incidents with causes, and a history that a rebuild
+/// undid.
 const WITH_IDS: [(&str, &str); 4] = [
     ("horizontal_hey", "horizontal_hey"),
     ("real-2.0.5-s1", "real-2.0.5/s1"),
@@ -83,7 +87,7 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 
 #[test]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10) {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11) {
         let (_dir, db) = released(schema, name);
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
         let queries = queries(&db);
@@ -91,7 +95,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
         assert_eq!(
             before.len(),
             match schema {
-                9 | 10 => 15,
+                9..=11 => 15,
                 8 => 14,
                 _ => 13,
             }
@@ -107,7 +111,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 
 #[test]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10) {
+    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11) {
         let (dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
@@ -156,25 +160,36 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 }
 
 #[test]
-fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schema_10() {
+fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_and_11() {
     let columns = |db: &str| {
         let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
         BTreeSet::from_iter(ask(db, sql).lines().map(String::from))
     };
-    let (dir, migrated) = released(10, "real-2.0.5-s1");
-    let promised = columns(&migrated);
-    assert!(promised.len() > 300);
-    for db in [dir.path().join("new.db").to_str().unwrap(), &migrated] {
-        audit(db, &fixture("real-2.0.5/s1"));
-        assert_eq!(&promised - &columns(db), BTreeSet::new(), "{db} lacks these");
+    for schema in [10, 11] {
+        let (dir, migrated) = released(schema, "real-2.0.5-s1");
+        let promised = columns(&migrated);
+        assert!(promised.len() > 300);
+        for db in [dir.path().join("new.db").to_str().unwrap(), &migrated] {
+            audit(db, &fixture("real-2.0.5/s1"));
+            assert_eq!(&promised - &columns(db), BTreeSet::new(), "{db} lacks these of schema {schema}");
+        }
     }
 }
 
 #[test]
 fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
-    let recorded = fs::read_to_string(fixture("ledgers/schema-10-problems.txt")).unwrap();
+    assert_keeps_acts_and_ids(10);
+}
+
+#[test]
+fn schema_11_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
+    assert_keeps_acts_and_ids(11);
+}
+
+fn assert_keeps_acts_and_ids(schema: i64) {
+    let recorded = fs::read_to_string(fixture(&format!("ledgers/schema-{schema}-problems.txt"))).unwrap();
     for (name, log) in WITH_IDS {
-        let (_dir, db) = released(10, name);
+        let (_dir, db) = released(schema, name);
         let expected = BTreeSet::from_iter(recorded.lines().filter_map(|line| line.strip_prefix(&format!("{name} "))));
         assert!(!expected.is_empty(), "{name}");
         let assert_same_problems = || {
@@ -206,7 +221,7 @@ fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
 
 #[test]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
-    for schema in [4, 7, 9, 10] {
+    for schema in [4, 7, 9, 10, 11] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");

@@ -34,13 +34,13 @@ fn barrier(server: &mut StandInServer, index: u64, after: u64, seconds: i64) {
     server.append(&[Entry { index, term, kind: LogType::Barrier, data: Vec::new(), appended_at }]);
 }
 
-struct Serving {
-    following: Following,
+pub(super) struct Serving {
+    pub(super) following: Following,
     address: SocketAddr,
 }
 
 impl Serving {
-    fn start(command: &[&str], path: &Path) -> Self {
+    pub(super) fn start(command: &[&str], path: &Path) -> Self {
         let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let following =
             Following::with(&[command, &["--follow", "--metrics-listen", &address.to_string()]].concat(), path);
@@ -48,7 +48,7 @@ impl Serving {
     }
 
     #[track_caller]
-    fn scrape_until(&self, is_done: impl Fn(&Metrics) -> bool) -> Metrics {
+    pub(super) fn scrape_until(&self, is_done: impl Fn(&Metrics) -> bool) -> Metrics {
         Metrics::parse(&scrape_until(self.address, |text| is_done(&Metrics::parse(text))))
     }
 }

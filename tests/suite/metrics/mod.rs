@@ -9,6 +9,8 @@ use crate::support::commands::{fixture, refused, run_to};
 
 #[cfg(target_os = "linux")]
 mod following;
+#[cfg(target_os = "linux")]
+mod released_recorder;
 
 const FLEET: &str = "fleet-100/raft.tar.zst";
 
