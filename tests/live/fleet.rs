@@ -4,12 +4,12 @@
 //! recording knows who is to blame. "Real servers" in CONTRIBUTING.md has the commands.
 
 mod answer;
-mod clients;
+pub mod clients;
 mod judge;
-mod plan;
+pub mod plan;
 mod run;
 mod score;
-mod server;
+pub mod server;
 mod truth;
 
 use std::path::{Path, PathBuf};

@@ -15,7 +15,8 @@ use std::collections::BTreeMap;
 
 use super::truth::{Fault, FaultKind, FaultNumber};
 use crate::dice::Dice;
-pub use jobs::{Change, JobPlan, MIN_HEALTHY_TIME, RESTART_ATTEMPTS, RESTART_DELAY};
+pub use jobs::{Change, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY};
+pub use names::{Names, shuffled};
 use planner::Planner;
 use scene::Scene;
 
@@ -169,7 +170,7 @@ pub enum Condition {
 }
 
 /// Spreads the bits of a small seed, since the first throws would otherwise be alike.
-fn dice_for(seed: u64) -> Dice {
+pub fn dice_for(seed: u64) -> Dice {
     let mut dice = Dice(seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
     dice.below(1);
     dice
@@ -178,7 +179,7 @@ fn dice_for(seed: u64) -> Dice {
 /// Seeds 1 to 3 deal from one shuffled deck, and so do 4 to 6 and so on. Each such group has every kind of fault.
 fn kinds_of(seed: u64) -> Vec<FaultKind> {
     let hands = FaultKind::ALL.len().div_ceil(FAULTS_PER_SEED) as u64;
-    let deck = names::shuffled(&FaultKind::ALL, &mut dice_for(!seed.div_ceil(hands)));
+    let deck = shuffled(&FaultKind::ALL, &mut dice_for(!seed.div_ceil(hands)));
     let dealt = (seed % hands) as usize * FAULTS_PER_SEED;
     deck.into_iter().cycle().skip(dealt).take(FAULTS_PER_SEED).collect()
 }

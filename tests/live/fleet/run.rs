@@ -215,17 +215,8 @@ impl Run {
             else {
                 continue;
             };
-            let id = text(row, "ID");
-            let fetch = || self.server.get(&format!("allocation/{id}?namespace={}", text(row, "Namespace"))).body;
-            let allocation = client.allocations.entry(id.to_owned()).or_insert_with(|| {
-                let parent = text(row, "JobID").split('/').next().unwrap();
-                Allocation::new(&fetch(), &self.jobs[parent])
-            });
-            if row["DesiredStatus"] != "run" {
-                allocation.stop();
-            } else if row["JobVersion"] != allocation.job_version {
-                allocation.update_in_place(&fetch());
-            }
+            let parent = text(row, "JobID").split('/').next().unwrap();
+            client.follow(row, &self.jobs[parent], &self.server);
         }
     }
 }

@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::agent::{eventually, has_active_key, stdout_of, text};
 use crate::http::{self, Response};
-use crate::process::{AgentProcess, Ports, Role, Settings};
+use crate::process::{AgentProcess, Ports, Role, Settings, program};
 
 pub const VERSION: &str = "1.11.3";
 
@@ -85,6 +85,22 @@ impl Server {
 
     pub fn send(&self, sender: &str, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         http::request(self.ports.http, &self.tokens[sender], method, path, body).map(|response| response.body)
+    }
+
+    /// A shell that runs `line`. Its `nomad` talks to this server with the bootstrap token.
+    pub fn shell(&self, line: &str) -> Command {
+        let path = format!("{}:/usr/bin:/bin", program(VERSION).parent().unwrap().display());
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line]).stdin(Stdio::null()).env_clear().env("PATH", path);
+        shell.env("NOMAD_ADDR", format!("http://127.0.0.1:{}", self.ports.http)).env("NOMAD_TOKEN", &self.root);
+        shell
+    }
+
+    /// Freezes the server while its raft directory is copied to `copy`.
+    pub fn copy_log(&self, copy: &Path) {
+        self.process.signal("STOP");
+        stdout_of(Command::new("cp").arg("-r").arg(self.dir.path().join("data/server/raft")).arg(copy));
+        self.process.signal("CONT");
     }
 
     /// Ends the server, and copies its raft directory into `dir`.

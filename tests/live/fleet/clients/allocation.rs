@@ -49,7 +49,9 @@ pub struct Allocation {
 impl Allocation {
     /// `row` is the allocation as the API returns it, with its job.
     pub fn new(row: &Value, job: &JobPlan) -> Self {
-        let specs = row["Job"]["TaskGroups"][0]["Tasks"].as_array().unwrap();
+        let groups = row["Job"]["TaskGroups"].as_array().unwrap();
+        let group = groups.iter().find(|group| group["Name"] == row["TaskGroup"]).unwrap();
+        let specs = group["Tasks"].as_array().unwrap();
         let mut allocation = Allocation {
             id: text(row, "ID").to_owned(),
             job: job.name.clone(),
@@ -106,6 +108,10 @@ impl Allocation {
 
     pub fn crash_in(&mut self, seconds: u32) {
         self.tasks.iter_mut().for_each(|task| task.crash_in(seconds));
+    }
+
+    pub fn crash_once(&mut self) {
+        self.tasks.iter_mut().for_each(Task::crash_once);
     }
 
     pub fn restart_for_template(&mut self) {

@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 
 use super::allocation::Allocation;
 use super::link::Link;
-use crate::fleet::plan::NodePlan;
+use crate::agent::text;
+use crate::fleet::plan::{JobPlan, NodePlan};
+use crate::fleet::server::Server;
 use crate::process::Ports;
 
 pub struct Client {
@@ -91,6 +93,18 @@ impl Client {
 
     pub fn live_allocations(&self) -> impl Iterator<Item = &Allocation> {
         self.allocations.values().filter(|allocation| !allocation.is_ending())
+    }
+
+    /// Starts, updates or stops an allocation as its row in the API's list demands.
+    pub fn follow(&mut self, row: &Value, job: &JobPlan, server: &Server) {
+        let id = text(row, "ID");
+        let fetch = || server.get(&format!("allocation/{id}?namespace={}", text(row, "Namespace"))).body;
+        let allocation = self.allocations.entry(id.to_owned()).or_insert_with(|| Allocation::new(&fetch(), job));
+        if row["DesiredStatus"] != "run" {
+            allocation.stop();
+        } else if row["JobVersion"] != allocation.job_version {
+            allocation.update_in_place(&fetch());
+        }
     }
 
     pub fn report_changes(&mut self) {

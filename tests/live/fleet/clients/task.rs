@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::events::{self, WireTime};
-use crate::fleet::plan::{Failure, RESTART_ATTEMPTS, RESTART_DELAY};
+use crate::fleet::plan::{Failure, RESTART_DELAY};
 
 /// A client keeps only a task's latest events.
 const MAX_EVENTS: usize = 10;
@@ -115,6 +115,13 @@ impl Task {
         }
     }
 
+    /// Makes a running task exit for a reason that does not last.
+    pub fn crash_once(&mut self) {
+        if self.report.state == Phase::Running {
+            self.retry(events::terminated(2, false));
+        }
+    }
+
     pub fn restart_for_template(&mut self) {
         if self.report.state == Phase::Running && !self.report.failed {
             self.emit(events::template_changed());
@@ -172,8 +179,9 @@ impl Task {
     fn retry(&mut self, failure: Value) {
         self.emit(failure);
         self.failures += 1;
-        if self.failures > RESTART_ATTEMPTS {
-            self.end(events::not_restarting(RESTART_ATTEMPTS));
+        let attempts = self.spec["RestartPolicy"]["Attempts"].as_u64().unwrap() as u32;
+        if self.failures > attempts {
+            self.end(events::not_restarting(attempts));
         } else {
             self.restart(RESTART_DELAY, "Restart within policy");
         }

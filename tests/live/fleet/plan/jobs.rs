@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::{Harm, SECOND};
 
 pub const MAIN_TASK: &str = "app";
-pub const RESTART_ATTEMPTS: u32 = 2;
+const RESTART_ATTEMPTS: u32 = 2;
 
 // These times are in seconds. They are shorter than Nomad's defaults, so that a run takes only a few minutes.
 pub const RESTART_DELAY: u32 = 4;
