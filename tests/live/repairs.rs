@@ -1,6 +1,7 @@
 //! Each kind of repair that `doctor` prints is run as printed, through a shell, and its job must recover.
 
 mod faults;
+mod judge;
 
 use std::process::Command;
 use std::sync::Mutex;
