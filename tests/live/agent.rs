@@ -102,6 +102,16 @@ impl Agent {
         command
     }
 
+    /// A line as an operator would paste it into a shell, with the bootstrap token. It is stopped after five minutes.
+    pub fn shell(&self, line: &str) -> Command {
+        let path = format!("{}:/usr/bin:/bin", program(&self.version).parent().unwrap().display());
+        let mut command = Command::new("timeout");
+        command.args(["300", "sh", "-c", line]).stdin(Stdio::null()).env_clear().env("PATH", path);
+        command.env("NOMAD_ADDR", format!("http://127.0.0.1:{}", self.ports.http));
+        command.env("NOMAD_TOKEN", self.root_secret());
+        command
+    }
+
     /// A request with the bootstrap token.
     pub fn send(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
         http::request(self.ports.http, self.root_secret(), method, path, body).map(|response| response.body)

@@ -14,6 +14,7 @@ mod browser;
 mod checks;
 #[path = "../suite/support/dice.rs"]
 mod dice;
+mod docker;
 mod doctor;
 mod fleet;
 mod http;
