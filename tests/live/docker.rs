@@ -3,19 +3,12 @@
 mod engine;
 mod service;
 
-use std::process::Command;
-use std::thread;
-use std::time::Duration;
-
 use serde_json::{Value, json};
 
 use crate::agent::{Agent, eventually, stdout_of};
-use crate::seeds::judged_program;
+use crate::repairs::{SETTINGS, copy_log, doctor, doctor_as_json};
 use engine::{DockerEngine, PUBLISHED_TAG};
 use service::{Release, Service};
-
-/// The log stays whole, and the client does not spend its time on measuring tasks.
-const SETTINGS: &str = "server {\nraft_snapshot_threshold = 100000\n}\ntelemetry {\ncollection_interval = \"10m\"\n}";
 
 const FIRST: Release = Release { tag: PUBLISHED_TAG, log_level: "info", count: 2 };
 
@@ -75,12 +68,8 @@ fn diagnose(service: &Service<'_>, error: &str) -> Diagnosis {
     let agent = service.agent;
     let mut report = Value::Null;
     let copy = eventually(|| {
-        // A copy freezes the server for a moment, so it needs time to work between copies.
-        thread::sleep(Duration::from_secs(1));
-        // The log's time advances only with its entries.
-        agent.send("PUT", "var/clock", &json!({"Items": {"index": agent.last_index().to_string()}})).unwrap();
-        let copy = agent.copy_raft(service.id);
-        report = serde_json::from_str(&doctor(&["--format", "json", &copy])).unwrap();
+        let copy = copy_log(agent, service.id);
+        report = doctor_as_json(&copy);
         let quotes_error = |problem: &Value| problem["object"] == service.id && problem.to_string().contains(error);
         report["problems"].as_array()?.iter().any(quotes_error).then_some(copy)
     });
@@ -92,10 +81,4 @@ fn diagnose(service: &Service<'_>, error: &str) -> Diagnosis {
 
 fn printed_repair(printed: &str) -> Option<&str> {
     printed.lines().find_map(|line| line.trim_start().strip_prefix("Repair: "))
-}
-
-fn doctor(arguments: &[&str]) -> String {
-    let output = Command::new(judged_program()).arg("doctor").args(arguments).output().unwrap();
-    assert!(matches!(output.status.code(), Some(0 | 1)), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
 }

@@ -12,13 +12,14 @@ use raftscope::doctor::RepairKind;
 use serde_json::{Value, json};
 
 use crate::agent::{Agent, eventually, stdout_of, text};
-use crate::process::program;
+use crate::seeds::judged_program;
 use faults::{Fault, TestJob};
 
 const VERSION: &str = "1.11.3";
 
 /// The log stays whole, and the clients do not spend their time on measuring tasks.
-const SETTINGS: &str = "server {\nraft_snapshot_threshold = 100000\n}\ntelemetry {\ncollection_interval = \"10m\"\n}";
+pub const SETTINGS: &str =
+    "server {\nraft_snapshot_threshold = 100000\n}\ntelemetry {\ncollection_interval = \"10m\"\n}";
 
 #[test]
 #[ignore = "needs Nomad 1.11.3"]
@@ -60,10 +61,7 @@ fn suffer_and_repair(agent: &Agent, kind: RepairKind, fault: &Fault) {
     let command = printed_repair(job, kind, fault.object.unwrap_or(fault.job));
     assert!(!(fault.has_recovered)(job), "{} recovered without `{command}`", job.id);
     println!("{}: {command}", job.id);
-    let path = format!("{}:/usr/bin:/bin", program(VERSION).parent().unwrap().display());
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &command]).env_clear().env("PATH", path).env("NOMAD_TOKEN", agent.root_secret());
-    stdout_of(shell.env("NOMAD_ADDR", format!("http://127.0.0.1:{}", agent.ports.http)));
+    stdout_of(&mut agent.shell(&command));
     let has_recovered = eventually(|| (fault.has_recovered)(job).then_some(()));
     assert!(has_recovered.is_some(), "{} did not recover after `{command}`", job.id);
 }
@@ -84,7 +82,7 @@ fn printed_repair(job: &TestJob<'_>, kind: RepairKind, object: &str) -> String {
 }
 
 /// Copies the log after writing a variable, because the log's time advances only with its entries.
-fn copy_log(agent: &Agent, name: &str) -> String {
+pub fn copy_log(agent: &Agent, name: &str) -> String {
     // A copy freezes the server for a moment, so copies take turns and leave it time to work.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     thread::sleep(Duration::from_secs(2));
@@ -93,12 +91,12 @@ fn copy_log(agent: &Agent, name: &str) -> String {
     agent.copy_raft(&format!("copy-{name}"))
 }
 
-fn doctor(arguments: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_raftscope")).arg("doctor").args(arguments).output().unwrap();
+pub fn doctor(arguments: &[&str]) -> String {
+    let output = Command::new(judged_program()).arg("doctor").args(arguments).output().unwrap();
     assert!(matches!(output.status.code(), Some(0 | 1)), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn doctor_as_json(copy: &str) -> Value {
+pub fn doctor_as_json(copy: &str) -> Value {
     serde_json::from_str(&doctor(&["--format", "json", copy])).unwrap()
 }
