@@ -9,6 +9,9 @@ use super::steps::{Hint, RepairStep, RevertCost};
 use super::versions::VersionHealth;
 use crate::doctor::retries::NoRetry;
 
+/// Only the message of its drain can show that a node is about to go away. These words only ever withhold a repair.
+const SIGNS_OF_REMOVAL: [&str; 6] = ["terminat", "interrupt", "preempt", "decommission", "retir", "shutting down"];
+
 #[derive(Debug, Default, PartialEq)]
 pub struct Advice {
     pub repair: Option<RepairStep>,
@@ -94,7 +97,9 @@ fn place_missing(job: &JobSituation) -> Option<RepairStep> {
         return Some(RepairStep::Evaluate);
     }
     let node = job.ineligible_node.as_ref()?;
-    (node.has_room && !node.is_in_wave).then(|| RepairStep::MakeEligible(node.clone()))
+    let message = node.drain_message.as_deref().unwrap_or_default().to_lowercase();
+    let is_leaving = SIGNS_OF_REMOVAL.iter().any(|sign| message.contains(sign));
+    (node.has_room && !node.is_in_wave && !is_leaving).then(|| RepairStep::MakeEligible(node.clone()))
 }
 
 fn would_revert_help(candidate: &RevertCandidate) -> bool {

@@ -6,7 +6,7 @@ use super::symptoms::JobSymptoms;
 use crate::acts::{message, short};
 use crate::doctor::ProblemCause;
 use crate::doctor::cause::{ActChange, CauseAct, ChangedObject};
-use crate::doctor::causes::nodes::{KnownNode, ineligibility};
+use crate::doctor::causes::nodes::ineligibility;
 use crate::doctor::checked_job::CheckedJob;
 use crate::doctor::checks::CheckId;
 use crate::doctor::view::CheckedNode;
@@ -47,7 +47,7 @@ impl IneligibleNode {
             name: node.tracked.name.clone(),
             was_drained,
             has_room: has_room(job, node),
-            is_in_wave: is_in_wave(node, &act, drain_message.as_deref()),
+            is_in_wave: is_in_wave(node, &act),
             drain_message,
         })
     }
@@ -85,19 +85,18 @@ fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
         })
 }
 
-/// Another node belongs to the same maintenance if it shares the pool, the drain's message or the operation of `act`.
-fn is_in_wave(node: CheckedNode<'_>, act: &ProblemCause, own_message: Option<&str>) -> bool {
+/// Another node belongs to the same maintenance if it shares the pool or the operation of `act`, or if the same
+/// token drained it with the same message.
+fn is_in_wave(node: CheckedNode<'_>, act: &ProblemCause) -> bool {
     let cluster = node.cluster;
-    let is_related = |other: KnownNode<'_>| {
-        other.tracked.pool == node.tracked.pool
-            || (own_message.is_some() && cluster.node(other.id).and_then(drain_message).as_deref() == own_message)
-    };
     let mut last_steps = Vec::from_iter(act.operation.as_ref().map(|operation| operation.last));
     for other in cluster.known_nodes().filter(|other| *other.id != node.row.id) {
         let Some(turn) = other.tracked.last(&[DrainStarted, DrainFinished, MadeIneligible]) else { continue };
         // A wave of drains returns its nodes one by one, but a node that was only ineligible for a time is no sign of one.
         let is_undone = turn.kind == MadeIneligible && other.takes_work();
-        if is_undone || !is_related(other) {
+        let is_related = other.tracked.pool == node.tracked.pool
+            || cluster.node(other.id).is_some_and(|other| was_drained_alike(node, other));
+        if is_undone || !is_related {
             continue;
         }
         if cluster.state.node(other.id).is_some_and(|row| row.drain.is_some()) {
@@ -106,4 +105,9 @@ fn is_in_wave(node: CheckedNode<'_>, act: &ProblemCause, own_message: Option<&st
         last_steps.push(turn.at);
     }
     last_steps.into_iter().any(|step| step.time.is_some() && !cluster.has_passed(ROLLOUT_PAUSE, step))
+}
+
+fn was_drained_alike(a: CheckedNode<'_>, b: CheckedNode<'_>) -> bool {
+    let (Some(first), Some(second)) = (&a.row.last_drain, &b.row.last_drain) else { return false };
+    first.accessor_id == second.accessor_id && drain_message(a).is_some_and(|message| Some(message) == drain_message(b))
 }

@@ -17,6 +17,7 @@ use crate::doctor::causes::errors::{OutsideFault, names_new_address};
 use crate::doctor::causes::versions::{Aspect, ChangedField, EXECUTION, NODE_CHOICE, changed_fields};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::failures::FailingTask;
 use crate::fsm::row::Job;
 use crate::health::counts::AllocPhase;
 use crate::health::resources::{Resource, ResourceAmounts};
@@ -275,24 +276,29 @@ impl Comparison<'_, '_> {
 
     /// Returns true if the allocation runs, and does not share the job's trouble.
     fn works(&self, alloc: CheckedAlloc<'_>) -> bool {
-        let has_failed_lately = alloc.failures().any(|failing| {
-            let is_recent = failing.run.latest.is_after(self.first_blamed.at())
-                && !self.job.cluster.has_passed(UNRELATED_FAILURES, failing.run.latest);
-            // A task that could not start has recovered when it runs.
-            is_recent && !failing.run.failure.is_at_start()
-        });
         // If no task fails, the trouble is that allocations run without becoming healthy.
         let is_healthy = alloc.is_healthy().unwrap_or(alloc.row.deployment_id.is_empty() || !self.failures.is_empty());
-        alloc.tracked.phase == Some(AllocPhase::Working) && is_healthy && !has_failed_lately
+        alloc.tracked.phase == Some(AllocPhase::Working)
+            && is_healthy
+            && !alloc.failures().any(|task| self.may_crash_again(task))
+    }
+
+    /// Returns true if the task has crashed since the update, and has not yet outlasted its earlier attempts.
+    fn may_crash_again(&self, FailingTask { task, run, .. }: FailingTask<'_>) -> bool {
+        if run.failure.is_at_start() || !run.latest.is_after(self.first_blamed.at()) {
+            return false;
+        }
+        let first = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        let probation = first.saturating_mul(2).min(UNRELATED_FAILURES).max(run.steady_after());
+        task.running_since.is_none_or(|since| !self.job.cluster.has_passed(probation, since))
     }
 
     /// Sorts the working allocations into those that a revert updates in place, and those that it replaces.
-    /// Canaries do not count, because the job has them in addition to what it wants.
     fn count_working_allocs(&self, candidate: &mut RevertCandidate) {
         let job = self.job;
         let first_failure = job.failing_tasks().first();
         let mut is_replaced = HashMap::default();
-        for alloc in job.allocs().filter(|alloc| !alloc.is_canary() && self.works(*alloc)) {
+        for alloc in job.allocs().filter(|alloc| self.works(*alloc)) {
             let group = &*alloc.row.task_group;
             let differs = || {
                 let spec = self.versions.spec(alloc.version()).or_else(|| job.spec_of(alloc));

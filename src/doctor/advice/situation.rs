@@ -85,12 +85,18 @@ impl DeploymentState {
                 DeploymentState::AwaitingPromotion { short_id: short(&last.id) }
             }
             Some(last) if last.is_active() => DeploymentState::Running,
-            None if symptoms.stages().any(|stage| stage.symptom.is_failed_deployment_of(job.row.version)) => {
-                DeploymentState::Collected
-            }
+            None if has_had_failed_deployment(job, symptoms) => DeploymentState::Collected,
             _ => DeploymentState::Done,
         }
     }
+}
+
+/// This is for a version whose deployment is gone. If that had succeeded, Nomad would call the version stable.
+fn has_had_failed_deployment(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
+    let mut placed = job.unsettled.iter().filter(|alloc| alloc.row.indexes.create > job.row.job_modify_index);
+    let was_deployed = placed.any(|alloc| alloc.version() == job.row.version && !alloc.row.deployment_id.is_empty());
+    (was_deployed && !job.row.stable)
+        || symptoms.stages().any(|stage| stage.symptom.is_failed_deployment_of(job.row.version))
 }
 
 /// A deployment goes on counting a canary that has ended, but Nomad then refuses the promotion.

@@ -183,8 +183,8 @@ fn given_up_words(reason: NoRetry, scope: CommandScope<'_>) -> String {
         |step: RepairStep| format!("Once the fault is fixed, `{}` makes it try again.", step.command(scope));
     match reason {
         NoRetry::DeploymentFailed => format!(
-            "Nomad does not continue the failed deployment of {job}, or replace its failed allocations. A new version \
-             of the job makes it try again."
+            "Nomad does not continue the failed deployment of {job}, or replace the allocations that failed in it. A new \
+             version of the job makes it try again."
         ),
         NoRetry::DeadlineComesFirst => format!(
             "The deployment of {job} reaches its progress deadline before another attempt is due, and Nomad then gives \

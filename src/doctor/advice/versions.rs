@@ -1,5 +1,6 @@
 //! How the versions of a job have fared. Versions that differ only in their counts are treated as one.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use crate::types::Index;
 pub enum VersionHealth {
     #[default]
     Untried,
-    /// At least one allocation is healthy, and none has had a failure.
+    /// Each group that has yet to be updated has a healthy allocation, and no allocation has had a failure.
     Working,
     Failing,
 }
@@ -119,16 +120,20 @@ impl<'e> KeptVersions<'e> {
         if deployments.flat_map(|deployment| &deployment.groups).any(|(_, group)| group.unhealthy > 0) {
             return VersionHealth::Failing;
         }
-        let mut health = VersionHealth::Untried;
+        let mut working_groups = BTreeSet::new();
         for alloc in job.allocs().filter(|alloc| alloc.version() >= self.deployed.version) {
             if self.shows_failure(alloc) || self.replaces_collected_failure(alloc) {
                 return VersionHealth::Failing;
             }
             if alloc.is_working() && (alloc.is_healthy() == Some(true) || alloc.row.deployment_id.is_empty()) {
-                health = VersionHealth::Working;
+                working_groups.insert(&alloc.row.task_group);
             }
         }
-        health
+        let mut outdated = job.tracked.allocs.outdated.iter().filter_map(|id| job.cluster.state.alloc(id));
+        if working_groups.is_empty() || outdated.any(|alloc| !working_groups.contains(&alloc.task_group)) {
+            return VersionHealth::Untried;
+        }
+        VersionHealth::Working
     }
 
     /// Returns true if the allocation replaces a failed one that is gone, and that may have had the current version.

@@ -27,11 +27,16 @@ impl Check for Unplaceable {
         let (cluster, last) = (job.cluster, unplaced.last.index);
         let eval = cluster.state.eval(&unplaced.latest).or_else(|| cluster.state.eval(&unplaced.blocked))?;
         let groups = move || placement::of_stored(eval.origin, cluster.stored);
+        // An evaluation reports no failure during a pause, because it does not try to place anything.
+        let is_paused_midway = || {
+            !job.tracked.allocs.outdated.is_empty()
+                && job.current_deployment().is_some_and(|last| last.status == "paused")
+        };
         let is_given_up = || {
             job.is_service()
                 && job.row.job_modify_index < last
                 && job.tracked.allocs.last_placed < last
-                && job.unplaced_group().is_some()
+                && (job.unplaced_group().is_some() || is_paused_midway())
         };
         // Constraints are how a system job chooses its nodes. They do not explain why it lacks a node that fits.
         let has_fitting_node = || {

@@ -200,3 +200,25 @@ fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
     assert_eq!(advised(&ledger, "280"), Value::from(stored()));
     assert!(stored().contains(&"nomad job revert -region=eu checkout 0".to_owned()));
 }
+
+#[test]
+fn a_version_that_fits_nowhere_is_reverted_although_it_was_paused_or_scaled() {
+    for (evidence, job) in [("repairs/paused.tar.xz", "notify-sync"), ("repairs/judged.tar.xz", "audit-api")] {
+        for problem in open_problems(evidence, job, &[]) {
+            assert_eq!(problem["repair"]["kind"], "revert", "{problem}");
+        }
+    }
+}
+
+#[test]
+fn each_job_on_real_docker_gets_its_repair_or_none() {
+    let all = problems("repairs/docker.tar.xz", &[]);
+    let kinds = all.iter().filter_map(|one| Some((one["object"].as_str()?, one["repair"]["kind"].as_str()?)));
+    let mut expected = BTreeSet::from([("mailer", "resume_deployment"), ("search", "promote_deployment")]);
+    expected.extend(
+        ["catalog", "ledger", "logship", "ranker", "report", "storefront", "thumbs"].map(|job| (job, "revert")),
+    );
+    assert_eq!(BTreeSet::from_iter(kinds), expected);
+    let catalog = all.iter().find(|problem| problem["object"] == "catalog").unwrap();
+    assert!(catalog["hints"][0].as_str().unwrap().contains("has removed the failed deployment"), "{catalog}");
+}

@@ -109,7 +109,8 @@ fn a_placement_is_advised_only_if_it_spreads_no_failure() {
     let node = IneligibleNode { has_room: true, ..Default::default() };
     let displaced = JobSituation { ineligible_node: Some(node), ..Default::default() };
     assert_only_without(&displaced, RepairKind::MakeEligible, &objections);
-    let of_node: [Variation<JobSituation>; 2] = [
+    let of_node: [Variation<JobSituation>; 3] = [
+        |job| job.ineligible_node.as_mut().unwrap().drain_message = Some("Spot interruption notice".into()),
         |job| job.ineligible_node.as_mut().unwrap().is_in_wave = true,
         |job| job.ineligible_node.as_mut().unwrap().has_room = false,
     ];

@@ -102,11 +102,12 @@ fn sum(amounts: impl Iterator<Item = i64>) -> i64 {
 
 impl<'e> CapacitySearch<'_, 'e> {
     fn cause(&self) -> Option<ProblemCause> {
-        let own = self.own_growth();
         let asked = demand(&self.job.spec(), &self.needs.name).of(self.resource);
         if self.nodes.iter().all(|node| (1..asked).contains(&self.capacity_of(*node))) {
-            return own?.cause;
+            // Not even one allocation fits, so the count does not matter.
+            return self.own_growth(Self::added_size)?.cause;
         }
+        let own = self.own_growth(Self::added_demand);
         let capacity = sum(self.nodes.iter().map(|node| self.capacity_of(*node)));
         let holders = self.holders();
         let others = self.losses().into_iter().chain(self.piled_up_runs(&holders)).chain(self.growth(&holders));
@@ -150,15 +151,21 @@ impl<'e> CapacitySearch<'_, 'e> {
     fn added_demand(&self, version: JobVersion<'_>, group: &str) -> i64 {
         let (before, after) = (version.previous().unwrap_or(&Row::Null), version.row());
         let in_all = self.total_demand(after, group).saturating_sub(self.total_demand(before, group));
-        in_all.max(demand(after, group).of(self.resource).saturating_sub(demand(before, group).of(self.resource)))
+        in_all.max(self.added_size(version, group))
+    }
+
+    /// Returns how much more one allocation asks for than in the version before.
+    fn added_size(&self, version: JobVersion<'_>, group: &str) -> i64 {
+        let before = demand(version.previous().unwrap_or(&Row::Null), group);
+        demand(version.row(), group).of(self.resource).saturating_sub(before.of(self.resource))
     }
 
     /// The version by which the group asked for more, if it was never placed in full.
-    fn own_growth(&self) -> Option<CapacityChange> {
+    fn own_growth(&self, added: fn(&Self, JobVersion<'_>, &str) -> i64) -> Option<CapacityChange> {
         let (job, group) = (self.job, &*self.needs.name);
         let history = VersionHistory::of(job.cluster, &job.row.parent().unwrap_or_else(|| job.row.key.clone()));
         let by = if job.is_child() { job.row.indexes.create } else { self.since.index };
-        let version = history.until(by).find(|version| self.added_demand(*version, group) > 0)?;
+        let version = history.until(by).find(|version| added(self, *version, group) > 0)?;
         is_unplaced(job, group, version, self.since).then(|| CapacityChange {
             cause: version.suspect().map(|cause| cause.proven().linked(CauseLink::NamedInError)),
             amount: self.added_demand(version, group),
