@@ -27,6 +27,8 @@ pub(super) enum Retry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum NoRetry {
     DeploymentFailed,
+    /// Garbage collection has removed the failed deployment, and no evaluation is due for the allocation.
+    DeploymentCollected,
     DeploymentPaused,
     /// The deployment will have failed by the time that the attempt is due.
     DeadlineComesFirst,
@@ -44,9 +46,18 @@ impl<'e> CheckedJob<'e> {
             return Retry::Soon;
         }
         if let Some(reason) = self.reason_not_to_replace(alloc) {
-            return Retry::Never(reason);
+            // The deployment of a newer version replaces the allocation in its turn.
+            let is_superseded = self.current_deployment().is_some_and(|last| {
+                last.status == "running"
+                    && alloc.row.indexes.create < last.indexes.create
+                    && alloc.row.deployment_id != last.id
+            });
+            return if is_superseded { Retry::Soon } else { Retry::Never(reason) };
         }
-        let Some(due @ Mark { time: Some(time), .. }) = self.due(failing) else { return Retry::Soon };
+        let Some(due @ Mark { time: Some(time), .. }) = self.due(failing) else {
+            let is_abandoned = alloc.row.is_terminal() && self.is_in_collected_deployment(alloc);
+            return if is_abandoned { Retry::Never(NoRetry::DeploymentCollected) } else { Retry::Soon };
+        };
         if due.is_within(LONG_RETRY_DELAY, failing.run.latest) || cluster.has_come(due) {
             Retry::Soon
         } else if self.is_given_up_by(due, alloc) {
@@ -96,6 +107,16 @@ impl<'e> CheckedJob<'e> {
         }
     }
 
+    /// Returns true if a deployment of the current version placed the allocation, failed, and is gone. If it had
+    /// succeeded, Nomad would call the version stable.
+    pub fn is_in_collected_deployment(&self, alloc: CheckedAlloc<'e>) -> bool {
+        !self.row.stable
+            && !alloc.row.deployment_id.is_empty()
+            && alloc.version() == self.row.version
+            && alloc.row.indexes.create > self.row.job_modify_index
+            && self.current_deployment().is_none()
+    }
+
     fn due(&self, FailingTask { alloc, task, .. }: FailingTask<'e>) -> Option<Mark> {
         match task.pending {
             Some(TaskWait::Restart { due, .. }) if !alloc.row.is_terminal() => {
@@ -139,6 +160,13 @@ impl<'e> CheckedJob<'e> {
         let earliest = alloc.tracked.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
         let used = self.reschedule_times(alloc).into_iter().filter_map(Mark::nanos).filter(|at| *at > earliest).count();
         Some(policy.int("Attempts")).filter(|attempts| used as i64 >= *attempts)
+    }
+
+    /// Returns true if the allocation replaces a failed one that garbage collection has removed.
+    pub fn replaces_collected_failure(&self, alloc: CheckedAlloc<'_>) -> bool {
+        !alloc.row.previous.is_empty()
+            && self.cluster.state.alloc(&alloc.row.previous).is_none()
+            && !self.reschedule_times(alloc).is_empty()
     }
 
     /// Returns when the scheduler replaced the failed allocations that came before this one.

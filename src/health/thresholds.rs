@@ -14,6 +14,8 @@ const fn minutes(count: i64) -> SignedDuration {
 
 /// A task must run at least this long to show that it works.
 pub const STEADY_RUN: SignedDuration = seconds(15);
+/// A version must run this long before a repair lets it replace others. Many crash soon after their health checks pass.
+pub const TRIAL_RUN: SignedDuration = minutes(1);
 /// Failures that are further apart than this have nothing to do with each other.
 pub const UNRELATED_FAILURES: SignedDuration = minutes(10);
 /// A task that exits with 0 after this long has done some work. One that exits sooner may never have started.

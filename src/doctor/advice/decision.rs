@@ -10,7 +10,7 @@ use super::versions::VersionHealth;
 use crate::doctor::retries::NoRetry;
 
 /// Only the message of its drain can show that a node is about to go away. These words only ever withhold a repair.
-const SIGNS_OF_REMOVAL: [&str; 6] = ["terminat", "interrupt", "preempt", "decommission", "retir", "shutting down"];
+const SIGNS_OF_REMOVAL: &[&str] = &["terminat", "interrupt", "preempt", "decommission", "retir", "shut", "reclaim"];
 
 #[derive(Debug, Default, PartialEq)]
 pub struct Advice {
@@ -28,6 +28,10 @@ pub fn decide(job: &JobSituation) -> Advice {
         return Advice { repair: Some(step), hints: Vec::new() };
     }
     let mut hints = Vec::from_iter(outlook(job));
+    if job.version == VersionHealth::JustHealthy {
+        let after_trial = JobSituation { version: VersionHealth::Working, ..job.clone() };
+        hints.extend(continue_deployment(&after_trial).map(Hint::AfterTrial));
+    }
     if let Some(candidate) = job.revert.as_ref().filter(|candidate| would_revert_help(candidate)) {
         let revert = candidate.revert.clone();
         let Some(cost) = cost_of(candidate) else { return Advice { repair: Some(RepairStep::Revert(revert)), hints } };
@@ -68,10 +72,10 @@ fn continue_deployment(job: &JobSituation) -> Option<RepairStep> {
     let replaced = job.outdated_allocs;
     let is_safe = match job.version {
         VersionHealth::Working => true,
-        VersionHealth::Untried => replaced == 0,
+        VersionHealth::Untried | VersionHealth::JustHealthy => replaced == 0,
         VersionHealth::Failing => false,
     };
-    if !is_safe || job.has_failure_since_last_start || job.is_unplaceable {
+    if !is_safe || job.may_replacements_fail || job.is_unplaceable {
         return None;
     }
     match job.deployment.clone() {
@@ -90,7 +94,7 @@ fn place_missing(job: &JobSituation) -> Option<RepairStep> {
         }
         DeploymentState::Paused { .. } | DeploymentState::Failed | DeploymentState::Collected => false,
     };
-    if !may_place || job.has_failing_tasks {
+    if !may_place || job.has_failing_tasks || job.may_replacements_fail {
         return None;
     }
     if job.lacks_evaluation {
@@ -103,7 +107,8 @@ fn place_missing(job: &JobSituation) -> Option<RepairStep> {
 }
 
 fn would_revert_help(candidate: &RevertCandidate) -> bool {
-    if candidate.has_old_failed || candidate.would_old_fail_too {
+    let is_update_proven = candidate.is_change_named && candidate.old_works_beside;
+    if candidate.would_old_fail_too || (candidate.has_old_failed && !is_update_proven) {
         return false;
     }
     candidate.old_works_beside
@@ -132,7 +137,7 @@ fn cost_of(candidate: &RevertCandidate) -> Option<RevertCost> {
 fn outlook(job: &JobSituation) -> Option<Hint> {
     match job.deployment {
         DeploymentState::Failed => Some(Hint::GivenUp(NoRetry::DeploymentFailed)),
-        DeploymentState::Collected => Some(Hint::DeploymentCollected),
+        DeploymentState::Collected => Some(Hint::GivenUp(NoRetry::DeploymentCollected)),
         _ => job.stalled.given_up.first().copied().map(Hint::GivenUp),
     }
 }

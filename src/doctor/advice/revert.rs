@@ -11,18 +11,19 @@ use super::versions::{KeptVersions, changes_without_counts};
 use crate::acts::job_changes::JobChange;
 use crate::acts::trouble::Trouble;
 use crate::acts::versions::is_same;
-use crate::doctor::ProblemCause;
 use crate::doctor::cause::{ActChange, CauseLink};
-use crate::doctor::causes::errors::{OutsideFault, names_new_address};
+use crate::doctor::causes::errors::{ExternalError, OutsideFault, names_new_address};
 use crate::doctor::causes::versions::{Aspect, ChangedField, EXECUTION, NODE_CHOICE, changed_fields};
 use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::failures::FailingTask;
+use crate::doctor::{ExternalSystem, ProblemCause};
 use crate::fsm::row::Job;
 use crate::health::counts::AllocPhase;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::runs::FailedTaskFacts;
 use crate::health::stored::named;
+use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
 use crate::rows::Row;
 use crate::types::Index;
@@ -33,6 +34,9 @@ const PLACEMENT: Aspect = Aspect {
     task: &["Driver", "Constraints", "Resources"],
     ..NODE_CHOICE
 };
+
+/// Nomad may replace an allocation if one of these fields changes, or one of [`EXECUTION`] or [`PLACEMENT`].
+const IDENTITY: Aspect = Aspect { job: &[], group: &["Consul"], task: &["Vault", "Consul", "Identity", "Identities"] };
 
 const fn task_fields(task: &'static [&'static str]) -> Aspect {
     Aspect { job: &[], group: &[], task }
@@ -48,7 +52,8 @@ pub struct Revert {
     pub check_index: Index,
     /// The changes since `version`, without those of counts.
     pub undone: Vec<JobChange>,
-    pub have_counts_changed: bool,
+    /// A count has changed since `version`, or an autoscaler can change one before the command is run.
+    pub must_keep_counts: bool,
     /// The old version has canaries that a person must promote.
     pub may_need_promotion: bool,
 }
@@ -64,7 +69,7 @@ pub struct RevertCandidate {
     pub has_new_run_steadily: bool,
     /// The image or the command has changed or a resource was lowered, and the first crash came soon afterwards.
     pub crashed_soon_after_risky_change: bool,
-    /// A failing task has started again since its first crash, and has then run steadily for a time.
+    /// A failing task has started again since its first crash, and has then run about as long as before.
     pub runs_between_crashes: bool,
     pub has_other_suspect: bool,
     /// The old version has failed too, just before the update or since.
@@ -128,7 +133,7 @@ impl RevertCandidate {
             has_new_run_steadily: first_crash.is_some_and(|after| after >= STEADY_RUN),
             crashed_soon_after_risky_change: first_crash.is_some_and(|after| after < SOON_AFTER_DEPLOY)
                 && comparison.has_risky_change(),
-            runs_between_crashes: job.failing_tasks().iter().any(|failing| failing.run.longest >= STEADY_RUN),
+            runs_between_crashes: job.failing_tasks().iter().any(|failing| runs_as_long_as_before(failing.run)),
             has_other_suspect: blamed.alternative.is_some(),
             has_old_failed: comparison.has_old_failed(symptoms),
             would_old_fail_too: comparison.has_outside_fault() || !comparison.would_old_be_placed(inputs),
@@ -139,6 +144,12 @@ impl RevertCandidate {
         comparison.count_working_allocs(&mut candidate);
         Some(candidate)
     }
+}
+
+/// A task that only waits for an outside system until its timeout runs for much less time than before the fault.
+fn runs_as_long_as_before(run: &FailureRun) -> bool {
+    let first = run.first_attempt.and_then(|attempt| attempt.lasted);
+    first.is_some_and(|first| run.longest >= STEADY_RUN.max(first - first / 4))
 }
 
 fn has_failed_placement(job: &CheckedJob<'_>, versions: &KeptVersions<'_>) -> bool {
@@ -166,13 +177,16 @@ impl Comparison<'_, '_> {
     fn revert(&self, blamed: &ProblemCause) -> Revert {
         let has_manual_canaries =
             |group: &Row| group["Update"].int("Canary") > 0 && group["Update"]["AutoPromote"] != Row::Bool(true);
-        let mut groups = self.good.groups.iter();
+        let is_scaled = self.job.row.groups.iter().any(|now| {
+            now.scaling.as_ref().is_some_and(|policy| policy.enabled)
+                || self.good.groups.iter().any(|old| old.name == now.name && old.count != now.count)
+        });
         Revert {
             version: self.good.version,
             blamed: blamed.index,
             check_index: self.job.row.job_modify_index,
             undone: changes_without_counts(self.old, &self.versions.current),
-            have_counts_changed: groups.any(|old| self.job.group(&old.name).is_some_and(|now| now.count != old.count)),
+            must_keep_counts: is_scaled,
             may_need_promotion: self.old.list("TaskGroups").iter().any(has_manual_canaries),
         }
     }
@@ -215,12 +229,19 @@ impl Comparison<'_, '_> {
             let mut times = job.reschedule_times(*alloc).into_iter();
             times.any(|at| update.is_after(at) && update.is_within(UNRELATED_FAILURES, at))
         };
-        let mut old_failures = job.unsettled.iter().flat_map(|alloc| alloc.failures()).filter(|failing| {
-            failing.run.version >= self.good.version
-                && self.first_blamed.version.is_some_and(|blamed| failing.run.version < blamed)
+        // A failed allocation is settled once its replacement runs, and that replacement inherits its failures.
+        let last_attempts = job.allocs().filter(|alloc| {
+            alloc.row.client_status != "failed" || job.tracked.allocs.unsettled.contains(&alloc.row.id)
         });
-        symptoms.stages().any(|stage| stage.symptom.failure().is_some() && update.is_after(stage.since))
-            || old_failures.any(|failing| failing.run.latest.is_after(update))
+        let old_versions = self.good.version..self.first_blamed.version.unwrap_or_default();
+        let has_not_recovered =
+            last_attempts.flat_map(CheckedAlloc::failures).any(|FailingTask { task, run, .. }| {
+                old_versions.contains(&run.version)
+                    && update.is_within(UNRELATED_FAILURES, run.latest)
+                    && task.running_since.is_none_or(|since| !job.cluster.has_passed(run.steady_after(), since))
+            });
+        has_not_recovered
+            || symptoms.stages().any(|stage| stage.symptom.failure().is_some() && update.is_after(stage.since))
             || job.failing_tasks().first().is_some_and(|failing| was_rescheduled_before(&failing.alloc))
     }
 
@@ -230,13 +251,18 @@ impl Comparison<'_, '_> {
         BTreeSet::from_iter(messages).into_iter().any(|message| match OutsideFault::of(message) {
             None => false,
             Some(OutsideFault::Node) => true,
-            Some(OutsideFault::LoginRefused) if self.has_changed_login() => false,
+            Some(OutsideFault::LoginRefused) if self.has_changed_login(message) => false,
             Some(fault) => !names_new_address(message, fault, &self.changed(EXECUTION)),
         })
     }
 
-    fn has_changed_login(&self) -> bool {
-        self.has_changed_config(&["auth"]) || !self.changed(task_fields(&["Vault", "Consul", "Identities"])).is_empty()
+    /// Returns true if the login has changed for the system that the error names.
+    fn has_changed_login(&self, message: &str) -> bool {
+        match ExternalError::of(message).map(|error| error.system) {
+            Some(ExternalSystem::Registry) => self.has_changed_config(&["auth"]),
+            Some(ExternalSystem::Vault | ExternalSystem::Consul) => !self.changed(IDENTITY).is_empty(),
+            None => false,
+        }
     }
 
     /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.
@@ -250,7 +276,10 @@ impl Comparison<'_, '_> {
         self.good.groups.iter().zip(needs.groups()).all(|(group, needs)| {
             let wanted = job.group(&group.name).unwrap_or(group).count;
             let count = if is_unplaced { wanted } else { job.counts(&group.name).placed().max(1).min(wanted) };
-            Footprint::new(job, self.old, needs).fits(count)
+            let footprint = Footprint::new(job, self.old, needs);
+            // A system job cannot move to another node, so it must fit wherever it works now.
+            let mut hosts = job.tracked.allocs.working_on.keys().filter_map(|id| job.cluster.node(id));
+            footprint.fits(count) && (!job.is_on_every_node() || hosts.all(|node| footprint.room_on(node) > 0))
         })
     }
 
@@ -302,7 +331,11 @@ impl Comparison<'_, '_> {
             let group = &*alloc.row.task_group;
             let differs = || {
                 let spec = self.versions.spec(alloc.version()).or_else(|| job.spec_of(alloc));
-                spec.is_none_or(|spec| !changed_fields(self.old, &spec, group, EXECUTION).is_empty())
+                spec.is_none_or(|spec| {
+                    [EXECUTION, PLACEMENT, IDENTITY]
+                        .into_iter()
+                        .any(|aspect| !changed_fields(self.old, &spec, group, aspect).is_empty())
+                })
             };
             let of_other_group = first_failure.filter(|failing| *failing.alloc.row.task_group != *group);
             if !*is_replaced.entry((alloc.version(), group)).or_insert_with(differs) {

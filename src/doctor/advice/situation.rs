@@ -1,5 +1,7 @@
 //! Everything that the advice for one job depends on, as plain data.
 
+use foldhash::HashSet;
+
 use super::AdviceInputs;
 use super::eligibility::IneligibleNode;
 use super::revert::RevertCandidate;
@@ -7,10 +9,13 @@ use super::stalled::StalledTasks;
 use super::symptoms::JobSymptoms;
 use super::versions::{KeptVersions, VersionHealth};
 use crate::acts::short;
-use crate::doctor::checked_job::CheckedJob;
+use crate::doctor::Mark;
+use crate::doctor::causes::errors::OutsideFault;
+use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::fsm::row::Deployment;
 use crate::health::counts::AllocPhase;
+use crate::health::thresholds::UNRELATED_FAILURES;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct JobSituation {
@@ -22,8 +27,8 @@ pub struct JobSituation {
     /// The number of running allocations that have an older version.
     pub outdated_allocs: usize,
     pub has_failing_tasks: bool,
-    /// A task began to fail after the current version last started, so new starts may no longer work.
-    pub has_failure_since_last_start: bool,
+    /// Older allocations still work, and there are signs that their replacements could fail.
+    pub may_replacements_fail: bool,
     pub is_unplaceable: bool,
     /// The scheduler could place the job now, but has no evaluation that would make it try.
     pub lacks_evaluation: bool,
@@ -70,7 +75,7 @@ impl JobSituation {
             matches!(situation.deployment, DeploymentState::AwaitingPromotion { .. } | DeploymentState::Paused { .. });
         if is_waiting || situation.lacks_evaluation || situation.ineligible_node.is_some() {
             situation.version = KeptVersions::of(job).map(|versions| versions.health()).unwrap_or_default();
-            situation.has_failure_since_last_start = has_failure_since_last_start(job);
+            situation.may_replacements_fail = may_replacements_fail(job);
         }
         situation
     }
@@ -91,11 +96,8 @@ impl DeploymentState {
     }
 }
 
-/// This is for a version whose deployment is gone. If that had succeeded, Nomad would call the version stable.
 fn has_had_failed_deployment(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {
-    let mut placed = job.unsettled.iter().filter(|alloc| alloc.row.indexes.create > job.row.job_modify_index);
-    let was_deployed = placed.any(|alloc| alloc.version() == job.row.version && !alloc.row.deployment_id.is_empty());
-    (was_deployed && !job.row.stable)
+    job.unsettled.iter().any(|alloc| job.is_in_collected_deployment(*alloc))
         || symptoms.stages().any(|stage| stage.symptom.is_failed_deployment_of(job.row.version))
 }
 
@@ -109,14 +111,22 @@ fn has_all_canaries(job: &CheckedJob<'_>, deployment: &Deployment) -> bool {
     })
 }
 
-fn has_failure_since_last_start(job: &CheckedJob<'_>) -> bool {
-    let blocked = job.unsettled.iter().filter(|alloc| !alloc.row.is_terminal()).flat_map(|alloc| &alloc.tracked.tasks);
-    let waits = blocked.filter_map(|task| Some(task.waiting.as_ref()?.since));
-    let mut onsets = job.failing_tasks().iter().map(|failing| failing.run.first).chain(waits);
-    let current = job.allocs().filter(|alloc| alloc.version() == job.row.version && !alloc.row.is_terminal());
-    let starts = current.flat_map(|alloc| &alloc.tracked.tasks).filter_map(|task| task.running_since);
-    let last_start = starts.max_by_key(|start| start.time);
-    onsets.any(|onset| last_start.is_none_or(|start| !start.is_after(onset)))
+/// A healthy canary shows only that one start worked, on one node. Trouble in an older version may hit the others.
+fn may_replacements_fail(job: &CheckedJob<'_>) -> bool {
+    let failing = HashSet::from_iter(job.failing_tasks().iter().map(|failing| &failing.alloc.row.id));
+    if job.tracked.allocs.outdated.iter().all(|id| failing.contains(id)) {
+        return false;
+    }
+    !failing.is_empty() || job.allocs().any(|alloc| shows_outside_trouble(job, alloc))
+}
+
+/// Returns true if a template waits, or if the allocation had a recent failure that may not have been the job's fault.
+fn shows_outside_trouble(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
+    let is_recent = |at: Mark| !job.cluster.has_passed(UNRELATED_FAILURES, at);
+    let mut faults = alloc.failures().filter(|failing| failing.run.message().and_then(OutsideFault::of).is_some());
+    (!alloc.row.is_terminal() && alloc.tracked.tasks.iter().any(|task| task.waiting.is_some()))
+        || faults.any(|failing| is_recent(failing.run.latest))
+        || (job.replaces_collected_failure(alloc) && is_recent(alloc.tracked.placed))
 }
 
 fn lacks_evaluation(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {

@@ -9,6 +9,9 @@ use crate::doctor::retries::NoRetry;
 use crate::types::JobKey;
 use crate::words::{counted, first_few, job_changes};
 
+const AFTER_FAILED_DEPLOYMENT: &str =
+    "A new version makes it try again, as does any evaluation once garbage collection has removed the deployment.";
+
 /// `replaced` is the number of running allocations that a deployment has yet to update.
 #[derive(Debug, PartialEq)]
 pub enum RepairStep {
@@ -27,9 +30,16 @@ pub enum RepairStep {
 #[derive(Debug, PartialEq)]
 pub enum Hint {
     GivenUp(NoRetry),
-    DeploymentCollected,
-    CostlyRevert { revert: Revert, cost: RevertCost },
-    SkipRestartDelay { short_id: String, working_tasks: Vec<String> },
+    /// The step would continue a deployment whose version has only just become healthy.
+    AfterTrial(RepairStep),
+    CostlyRevert {
+        revert: Revert,
+        cost: RevertCost,
+    },
+    SkipRestartDelay {
+        short_id: String,
+        working_tasks: Vec<String>,
+    },
 }
 
 #[derive(Debug, PartialEq)]
@@ -127,7 +137,7 @@ impl RepairStep {
 
 impl Revert {
     fn command(&self, scope: CommandScope<'_>) -> String {
-        if !self.have_counts_changed {
+        if !self.must_keep_counts {
             return scope.for_job("job revert").with(self.version).line();
         }
         // `nomad job revert` would restore the old counts too.
@@ -137,7 +147,7 @@ impl Revert {
     }
 
     fn note(&self) -> String {
-        let counts = if self.have_counts_changed { "keeps the current counts, and " } else { "" };
+        let counts = if self.must_keep_counts { "keeps the current counts, and " } else { "" };
         let changes = job_changes(&self.undone).join(", ");
         let promotion = if self.may_need_promotion { " If Nomad starts canaries, promote them." } else { "" };
         format!("It {counts}undoes what has changed since version {}: {changes}.{promotion}", self.version)
@@ -149,9 +159,10 @@ impl Hint {
         let job = job_name(scope.job);
         match self {
             Hint::GivenUp(reason) => given_up_words(*reason, scope),
-            Hint::DeploymentCollected => format!(
-                "Garbage collection has removed the failed deployment of {job}. Nomad does not try again until the job's \
-                 next evaluation, which rolls out the same version."
+            Hint::AfterTrial(step) => format!(
+                "The new version of {job} has only just started, and may yet crash. If it keeps working, `{}` lets it \
+                 replace the old allocations.",
+                step.command(scope)
             ),
             Hint::CostlyRevert { revert, cost } => {
                 let cost = match cost {
@@ -183,12 +194,16 @@ fn given_up_words(reason: NoRetry, scope: CommandScope<'_>) -> String {
         |step: RepairStep| format!("Once the fault is fixed, `{}` makes it try again.", step.command(scope));
     match reason {
         NoRetry::DeploymentFailed => format!(
-            "Nomad does not continue the failed deployment of {job}, or replace the allocations that failed in it. A new \
-             version of the job makes it try again."
+            "Nomad does not continue the failed deployment of {job}, or replace the allocations that failed in it. \
+             {AFTER_FAILED_DEPLOYMENT}"
         ),
         NoRetry::DeadlineComesFirst => format!(
-            "The deployment of {job} reaches its progress deadline before another attempt is due, and Nomad then gives \
-             up on this version. A new version of the job makes it try again."
+            "The deployment of {job} reaches its progress deadline before another attempt is due, and Nomad then stops \
+             trying. {AFTER_FAILED_DEPLOYMENT}"
+        ),
+        NoRetry::DeploymentCollected => format!(
+            "Garbage collection has removed the failed deployment of {job}. Nomad does not try again until the job's \
+             next evaluation, which rolls out the same version."
         ),
         NoRetry::DeploymentPaused => {
             format!("Nomad does not replace the failed allocations of {job} while its deployment is paused.")

@@ -1,6 +1,6 @@
 //! How the versions of a job have fared. Versions that differ only in their counts are treated as one.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -10,18 +10,20 @@ use crate::fsm::row::Job;
 use crate::fsm::state::fold;
 use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
-use crate::health::thresholds::STEADY_RUN;
+use crate::health::thresholds::{STEADY_RUN, TRIAL_RUN};
 use crate::rows::Row;
 use crate::types::Index;
 
-/// What the allocations of a job's current version have shown.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+/// What the allocations of a job's current version have shown. The best health sorts last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum VersionHealth {
+    Failing,
     #[default]
     Untried,
     /// Each group that has yet to be updated has a healthy allocation, and no allocation has had a failure.
+    JustHealthy,
+    /// In addition to being healthy, one allocation of each such group has run for [`TRIAL_RUN`].
     Working,
-    Failing,
 }
 
 pub struct KeptVersions<'e> {
@@ -120,28 +122,22 @@ impl<'e> KeptVersions<'e> {
         if deployments.flat_map(|deployment| &deployment.groups).any(|(_, group)| group.unhealthy > 0) {
             return VersionHealth::Failing;
         }
-        let mut working_groups = BTreeSet::new();
+        let mut of_groups = BTreeMap::new();
         for alloc in job.allocs().filter(|alloc| alloc.version() >= self.deployed.version) {
-            if self.shows_failure(alloc) || self.replaces_collected_failure(alloc) {
+            let is_new = alloc.row.indexes.create > self.deployed.job_modify_index;
+            if self.shows_failure(alloc) || (is_new && job.replaces_collected_failure(alloc)) {
                 return VersionHealth::Failing;
             }
             if alloc.is_working() && (alloc.is_healthy() == Some(true) || alloc.row.deployment_id.is_empty()) {
-                working_groups.insert(&alloc.row.task_group);
+                let mut starts = alloc.tracked.tasks.iter().filter_map(|task| task.running_since);
+                let health = of_groups.entry(&alloc.row.task_group).or_insert(VersionHealth::JustHealthy);
+                if starts.all(|start| job.cluster.has_passed(TRIAL_RUN, start)) {
+                    *health = VersionHealth::Working;
+                }
             }
         }
-        let mut outdated = job.tracked.allocs.outdated.iter().filter_map(|id| job.cluster.state.alloc(id));
-        if working_groups.is_empty() || outdated.any(|alloc| !working_groups.contains(&alloc.task_group)) {
-            return VersionHealth::Untried;
-        }
-        VersionHealth::Working
-    }
-
-    /// Returns true if the allocation replaces a failed one that is gone, and that may have had the current version.
-    fn replaces_collected_failure(&self, alloc: CheckedAlloc<'_>) -> bool {
-        alloc.row.indexes.create > self.deployed.job_modify_index
-            && !alloc.row.previous.is_empty()
-            && self.job.cluster.state.alloc(&alloc.row.previous).is_none()
-            && !self.job.reschedule_times(alloc).is_empty()
+        let outdated = job.tracked.allocs.outdated.iter().filter_map(|id| job.cluster.state.alloc(id));
+        outdated.map(|alloc| of_groups.get(&alloc.task_group).copied().unwrap_or_default()).min().unwrap_or_default()
     }
 }
 

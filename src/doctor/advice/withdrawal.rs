@@ -12,7 +12,7 @@ const UNCHECKED_KINDS: [RepairKind; 4] =
     [RepairKind::Revert, RepairKind::PromoteDeployment, RepairKind::ResumeDeployment, RepairKind::MakeEligible];
 
 const UNCONFIRMED: &str = "An earlier release stored a repair without checking that it does no harm. \
-                           To get advice, diagnose the server's log, or continue this ledger with it.";
+                           To get advice, diagnose the server's log, or add newer entries to this ledger.";
 
 /// `cleared` has the entries of the updates that the problems of other jobs have shown to be innocent.
 pub fn withdraw_repairs(problems: &mut [Problem], cleared: &HashSet<Index>) {

@@ -238,6 +238,10 @@ fn deploy_a_canary(job: &TestJob<'_>) {
     let mut spec = job.spec("exec sleep 901");
     spec["TaskGroups"][0]["Update"]["Canary"] = json!(1);
     job.submit(&spec);
+    // A canary must run for a minute before its repair appears, so the wait for that must not include its start.
+    wait_until("the canary is healthy", || {
+        job.get("/deployment")["TaskGroups"]["app"]["HealthyAllocs"] == 1 && job.allocs().len() == 2
+    });
 }
 
 fn pause_the_scheduler(job: &TestJob<'_>) {

@@ -114,6 +114,9 @@ fn a_version_that_crashes_is_reverted_and_not_rolled_out() {
     for (job, entry) in [("checkout", "274"), ("search", "274"), ("basket", "274"), ("basket", "399")] {
         assert_eq!(repairs(HARMFUL, job, &["--until", entry]), [format!("nomad job revert -region=eu {job} 0")]);
     }
+    for job in ["checkout", "search", "basket"] {
+        assert_eq!(repairs(HARMFUL, job, &["--until", "174"]), [""; 0], "{job} is healthy, and about to crash");
+    }
     let promotion = "nomad deployment promote -namespace=shop 80e059d1";
     assert_eq!(repairs(DOCKER, "storefront", &["--until", "1067"]), [promotion]);
 }

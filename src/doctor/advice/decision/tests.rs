@@ -82,10 +82,11 @@ fn a_deployment_goes_on_only_with_a_version_that_works() {
         assert_eq!(kind(&failing), Some(RepairKind::Revert));
         let job =
             JobSituation { deployment, version: VersionHealth::Working, outdated_allocs: 3, ..Default::default() };
-        let objections: [Variation<JobSituation>; 5] = [
+        let objections: [Variation<JobSituation>; 6] = [
+            |job| job.version = VersionHealth::JustHealthy,
             |job| job.version = VersionHealth::Failing,
             |job| job.version = VersionHealth::Untried,
-            |job| job.has_failure_since_last_start = true,
+            |job| job.may_replacements_fail = true,
             |job| job.is_unplaceable = true,
             |job| job.is_scheduler_paused = true,
         ];
