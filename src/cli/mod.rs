@@ -149,6 +149,9 @@ commands! {
 /// bytes, only what is used costs memory.
 const STACK: usize = 256 << 20;
 
+/// The part of the main thread's stack that a jq expression can count on, in bytes.
+const MAIN_STACK: usize = if cfg!(windows) { 1 << 20 } else { 6 << 20 };
+
 /// Runs the program with its arguments, of which the first is its own name.
 pub fn main(args: impl IntoIterator<Item = OsString>) -> Exit {
     let args: Vec<OsString> = args.into_iter().collect();
@@ -158,10 +161,14 @@ pub fn main(args: impl IntoIterator<Item = OsString>) -> Exit {
         return guarded(args);
     }
     let again = args.clone();
-    match thread::Builder::new().name("raftscope".into()).stack_size(STACK).spawn(|| guarded(args)) {
+    let run = |args, stack| {
+        raftscope::jq::limit_stack(stack);
+        guarded(args)
+    };
+    match thread::Builder::new().name("raftscope".into()).stack_size(STACK).spawn(move || run(args, STACK)) {
         Ok(running) => running.join().unwrap_or(Exit::Failure),
         // Where so much address space is not to be had, the stack that there is must do.
-        Err(_) => guarded(again),
+        Err(_) => run(again, MAIN_STACK),
     }
 }
 

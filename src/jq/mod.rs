@@ -6,7 +6,7 @@
 //!
 //! This module also adds what jaq lacks. It supplies some of jq's own definitions and prints numbers as jq does.
 //! `compile_error.rs` reports errors with a column and a suggestion, and `reach.rs` works out which parts of its input
-//! an expression reads.
+//! an expression reads. `stack.rs` limits the depth of recursion.
 
 use std::fmt;
 use std::sync::OnceLock;
@@ -22,12 +22,15 @@ use crate::types::text::cut;
 mod compile_error;
 mod patch;
 mod reach;
+mod stack;
 mod value;
 
 pub use compile_error::CompileError;
 use compile_error::{load_error, undefined};
 pub use patch::Expression;
 pub use reach::Reach;
+#[doc(hidden)]
+pub use stack::limit_stack;
 pub use value::Value;
 use value::{text_of, unsigned, write_value};
 
@@ -63,6 +66,7 @@ impl DataT for Jaq {
 
 impl<'a> HasLut<'a, Jaq> for &'a Data {
     fn lut(&self) -> &'a Lut<Jaq> {
+        stack::check();
         &self.lut
     }
 }
@@ -164,7 +168,7 @@ impl Program {
 
     /// Gives each output to `sink`. Fails with [`Error::Jq`] or [`Error::Halt`] only after the outputs before it.
     pub fn run(&self, input: Value, mut sink: impl FnMut(&Value) -> Result<(), Error>) -> Result<(), Error> {
-        self.run_into(input, &mut sink)
+        stack::guarded(|| self.run_into(input, &mut sink))
     }
 
     /// Not generic, so that jaq's interpreter is built only once.

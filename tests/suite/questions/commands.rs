@@ -292,6 +292,12 @@ fn an_expression_may_call_itself_thousands_of_times() {
 }
 
 #[test]
+fn endless_recursion_is_an_error_that_the_expression_cannot_catch() {
+    let output = run_to(2, &["state", "--jq", "def f($x): try (1 + f([$x])) catch f(0); f(0)", &fixture("healthy")]);
+    assert!(output.stderr.contains("the recursion is too deep"), "{}", output.stderr);
+}
+
+#[test]
 fn an_error_names_its_volume() {
     let mut log = RestartLog::new("web", 2, 2);
     let plugin = json!({"ceph0": {"PluginID": "ceph0", "Healthy": true, "NodeInfo": {"ID": "n"}}});

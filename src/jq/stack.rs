@@ -1,0 +1,49 @@
+//! Stops an expression before its recursion overflows the stack, which would abort the process.
+//!
+//! jaq has no limit on its depth, but it asks for its table of terms whenever it evaluates a term. That call checks the
+//! stack. It cannot return an error, so it unwinds. As a result, `try` in the expression cannot catch it and go on.
+
+use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use crate::error::Error;
+
+#[derive(Clone, Copy)]
+struct StackLimit {
+    start: usize,
+    bytes: usize,
+}
+
+thread_local! {
+    static LIMIT: Cell<Option<StackLimit>> = const { Cell::new(None) };
+}
+
+struct StackExhausted;
+
+/// Declares how many bytes of stack this thread has left. Without this call, the depth of an expression has no limit.
+pub fn limit_stack(bytes: usize) {
+    // The other half is for dropping the nested arguments that the recursion has built, which is recursive too.
+    LIMIT.set(Some(StackLimit { start: position(), bytes: bytes / 2 }));
+}
+
+fn position() -> usize {
+    let local = 0_u8;
+    std::ptr::from_ref(std::hint::black_box(&local)).addr()
+}
+
+/// Unwinds to [`guarded`] if the stack has reached its limit.
+pub(super) fn check() {
+    if LIMIT.get().is_some_and(|limit| limit.start.abs_diff(position()) > limit.bytes) {
+        resume_unwind(Box::new(StackExhausted));
+    }
+}
+
+pub(super) fn guarded(run: impl FnOnce() -> Result<(), Error>) -> Result<(), Error> {
+    match catch_unwind(AssertUnwindSafe(run)) {
+        Ok(result) => result,
+        Err(payload) if payload.is::<StackExhausted>() => {
+            Err(Error::Jq("the recursion is too deep; check that every function stops calling itself".into()))
+        }
+        Err(payload) => resume_unwind(payload),
+    }
+}
