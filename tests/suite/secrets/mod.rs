@@ -2,4 +2,5 @@
 
 mod classified;
 #[cfg(unix)]
+mod docker;
 mod hidden;

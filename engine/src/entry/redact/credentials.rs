@@ -75,6 +75,7 @@ fn in_prose<'t>(text: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     }
     if kinds & LABEL != 0 {
         labelled_values(text, found);
+        task_errors::find_docker_settings(text, found);
     }
     if kinds & QUOTATION != 0 {
         task_errors::find(text, found);

@@ -1,4 +1,4 @@
-//! Finds what a client's error quotes from a task's command or templates.
+//! Finds what a client's error quotes from a task's command, configuration or templates.
 //!
 //! The form of the error decides, because the entry that reports it does not carry the job.
 
@@ -16,9 +16,36 @@ const AROUND_COMMANDS: &[(&str, &str)] = &[
     (" script ", " with arguments"),
 ];
 
+/// The words before and after a setting in Docker's errors. Docker often quotes only a part of a setting, which the
+/// search for copies of the job's secrets cannot find. An empty closing stands for the end of the error.
+const AROUND_SETTINGS: &[(&str, &str)] = &[
+    ("error mounting \"", "\""),
+    (" to rootfs at \"", "\""),
+    ("invalid volume specification: '", "'"),
+    ("invalid mount path: '", "'"),
+    ("source path does not exist: ", ""),
+    ("working directory '", "'"),
+    ("/merged", ": "),
+    ("custom device \"", "\""),
+    ("add-host: \"", "\""),
+    ("invalid security_opt: \"", "\""),
+    ("invalid size: '", "'"),
+    (" soft ulimit ", ""),
+    (" hard ulimit ", ""),
+];
+
+pub(super) fn find_docker_settings<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
+    let Some(error) = after(text, " container") else { return };
+    for (opening, closing) in AROUND_SETTINGS {
+        for setting in quotation_and_copies(error, opening, closing) {
+            found.add("Config", setting);
+        }
+    }
+}
+
 pub(super) fn find<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
     for (opening, closing) in AROUND_COMMANDS {
-        if let Some((command, _)) = after(text, opening).and_then(|rest| rest.split_once(closing)) {
+        for command in quotation_and_copies(text, opening, closing) {
             found.add("Command", secret_part_of_command(command));
         }
     }
@@ -30,6 +57,34 @@ pub(super) fn find<'t>(text: &'t str, found: &mut SpanFinder<'t>) {
     if let Some(error) = after(text, "Template failed").or_else(|| after(text, "template: :")) {
         template_quotes(error, found);
     }
+}
+
+/// Returns the text between `opening` and `closing`, and each later copy of it. An error that wraps another one often
+/// repeats its subject, as in `exec: "/app/serve": stat /app/serve`.
+fn quotation_and_copies<'t>(text: &'t str, opening: &str, closing: &str) -> Vec<&'t str> {
+    let Some((quotation, rest)) = after(text, opening).and_then(|rest| split_at_closing(rest, closing)) else {
+        return Vec::new();
+    };
+    if quotation.is_empty() {
+        return Vec::new();
+    }
+    // Go escapes a quoted value much as JSON does, and a copy without quotes has no escapes.
+    let unescaped = serde_json::from_str::<String>(&format!("\"{quotation}\""));
+    let is_whole = |(at, copy): &(usize, &str)| {
+        !rest.split_at(*at).0.ends_with(char::is_alphanumeric)
+            && !rest.split_at(at + copy.len()).1.starts_with(char::is_alphanumeric)
+    };
+    let copies = rest.match_indices(unescaped.as_deref().unwrap_or(quotation)).filter(is_whole);
+    std::iter::once(quotation).chain(copies.map(|(_, copy)| copy)).collect()
+}
+
+/// Splits a text before the words that close its quotation. An escaped quote closes it only if nothing else does.
+fn split_at_closing<'t>(text: &'t str, closing: &str) -> Option<(&'t str, &'t str)> {
+    if closing.is_empty() {
+        return Some((text, ""));
+    }
+    let splits = || text.match_indices(closing).map(|(at, _)| text.split_at(at));
+    splits().find(|(quotation, _)| !quotation.ends_with('\\')).or_else(|| splits().next())
 }
 
 /// A quotation is from the template, or from a value that it read, unless it is the URL of a request that failed.
