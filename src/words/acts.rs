@@ -22,6 +22,10 @@ impl From<&Act> for Event {
             Action::Job(target, action @ JobAction::RunEnded { .. }) => {
                 job(action).after(&line("run", "run").with_child(target).text)
             }
+            Action::Job(
+                target @ JobTarget { parent: Some(_), .. },
+                action @ (JobAction::Changed(..) | JobAction::Registered(_) | JobAction::RegisteredOrUpdated(_)),
+            ) => job(action).after(&line("run", "run").with_child(target).text),
             Action::Job(target, action @ JobAction::LaunchForced) => {
                 line("launched", "by force").after(&job(action).with_child(target).text)
             }

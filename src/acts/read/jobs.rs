@@ -10,7 +10,7 @@ use crate::acts::job_changes::{self, JobChange};
 use crate::acts::job_key;
 use crate::acts::message::message;
 pub(super) use crate::acts::parent_by_name;
-use crate::acts::senders::Sender;
+use crate::acts::senders::{Sender, is_internal};
 use crate::acts::{
     Act, Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport,
 };
@@ -33,8 +33,9 @@ impl ActReader<'_> {
 
     fn act_on_job(&self, key: JobKey, action: JobAction, request: &Request<'_>) -> Act {
         let row = request.replayed.and_then(|entry| entry.net.jobs.iter().find(|row| *row.key == key));
-        let parent = match row.and_then(|row| row.after.or(row.before)) {
-            Some(job) => job.parent(),
+        let parent = match row {
+            // A child that is submitted through the HTTP API loses its ParentID with this entry.
+            Some(row) => row.after.into_iter().chain(row.before).find_map(|job| job.parent()),
             None => parent_by_name(&key),
         };
         // The leader launches children, also when somebody forces it.
@@ -82,10 +83,11 @@ impl ActReader<'_> {
             self.effect = Effect::Unknown;
         }
         let mut values = Vec::new();
+        let is_new_run = !is_scaling(register) && !self.resubmits_child(&key, body, stored.as_ref(), request);
         let action = match stored {
             // A periodic job that was dispatched hands `dispatched` down to its launches.
-            _ if is_launch(body) && !is_scaling(register) => self.launch(&key, body, request),
-            _ if body.dispatched && !is_scaling(register) => JobAction::Dispatched,
+            _ if is_launch(body) && is_new_run => self.launch(&key, body, request),
+            _ if body.dispatched && is_new_run => JobAction::Dispatched,
             Some(VersionPair { before: Some(before), after }) => {
                 let edit = match is_stale_scaling(register, &before) {
                     true => JobEdit::RevertedByScaling { to: body.version },
@@ -108,6 +110,25 @@ impl ActReader<'_> {
         }
         let repeated_values = self.recent_values.note(values, self.at.index);
         self.push(Act { repeated_values, ..self.act_on_job(key, action, request) });
+    }
+
+    /// True if somebody submitted a child again, for example with `nomad job revert`. Such a request carries the same
+    /// job as the launch did. The leader can repeat a launch too, but it uses neither an RPC nor a token.
+    fn resubmits_child(
+        &self,
+        key: &JobKey,
+        body: &JobBody<'_>,
+        stored: Option<&VersionPair>,
+        request: &Request<'_>,
+    ) -> bool {
+        if body.parent_id.is_empty() {
+            return false;
+        }
+        let existed = match stored {
+            Some(versions) => versions.after.indexes.create < self.at.index,
+            None => matches!(self.recall.job_before(key, self.at.index), Prior::Present(_)),
+        };
+        if existed { !is_internal(request.record.data) } else { is_launch(body) && self.sender(request).is_user() }
     }
 
     /// Where the request has the job as it was stored; `None` if the server kept parts of the earlier version.

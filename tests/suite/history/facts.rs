@@ -148,3 +148,9 @@ fn a_job_has_the_allocations_of_a_silent_node() {
     let lost = "29 | till | lost contact with allocation dddc1d39: node birch is disconnected | server";
     assert_has(&of_report(&["till"], "reconnect-kills-1.10"), &[lost]);
 }
+
+#[test]
+fn a_person_who_restarts_a_run_is_its_sender() {
+    let acts = of(&["--by", "ines", "digest"], "reports/run-restarted-by-hand/raft.tar.xz").join("\n");
+    assert!(acts.contains("run periodic-1798369516 reverted to version 0") && !acts.contains("launched"), "{acts}");
+}
