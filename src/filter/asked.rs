@@ -4,7 +4,7 @@ use super::{Condition, EntryType, Facts, Filter, JobFact, Key, Value, launcher};
 use crate::acts::senders::Sender;
 use crate::acts::{Act, Action, Subject, TargetKind};
 use crate::error::Error;
-use crate::types::Index;
+use crate::types::{Index, JobKey};
 
 impl Filter {
     #[doc(hidden)]
@@ -148,12 +148,7 @@ fn job_fact<'a>(namespace: &'a str, id: &'a str) -> JobFact<'a> {
 
 pub(super) fn is_about(facts: &Facts<'_>, subject: &Subject) -> bool {
     let (ids, id) = match subject {
-        Subject::Job(key) => {
-            return facts.jobs.iter().any(|job| {
-                let names = [job.job.as_deref(), job.parent.as_deref(), job.job.as_deref().and_then(launcher)];
-                Key::Namespace.of_job(job) == Some(&key.namespace) && names.contains(&Some(&key.id))
-            });
-        }
+        Subject::Job(key) => return facts.jobs.iter().any(|job| is_job_or_child(job, key)),
         Subject::Alloc(id) => (&facts.allocs, id),
         Subject::Eval(id) => (&facts.evals, id),
         Subject::Deployment(id) => (&facts.deployments, id),
@@ -161,4 +156,9 @@ pub(super) fn is_about(facts: &Facts<'_>, subject: &Subject) -> bool {
         Subject::Token(..) | Subject::Object(_) => return false,
     };
     ids.contains(&id.to_string().into())
+}
+
+pub(super) fn is_job_or_child(job: &JobFact<'_>, key: &JobKey) -> bool {
+    let names = [job.job.as_deref(), job.parent.as_deref(), job.job.as_deref().and_then(launcher)];
+    Key::Namespace.of_job(job) == Some(&key.namespace) && names.contains(&Some(&key.id))
 }

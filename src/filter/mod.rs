@@ -283,6 +283,17 @@ impl Filter {
         self.conditions.iter().filter(|condition| condition.selects_job())
     }
 
+    /// True if this job of a row fits the name and all conditions that select jobs.
+    #[doc(hidden)]
+    pub fn asks_for(&self, job: &JobFact<'_>) -> bool {
+        if let Some(Subject::Job(key)) = self.subject()
+            && !asked::is_job_or_child(job, key)
+        {
+            return false;
+        }
+        self.job_conditions().all(|condition| condition.holds_for(job))
+    }
+
     fn has_wanted_job(&self, facts: &Facts<'_>) -> bool {
         let fits = |job: &JobFact<'_>| self.job_conditions().all(|condition| condition.holds_for(job));
         let job_subject = self.subject().filter(|subject| matches!(subject, Subject::Job(_)));

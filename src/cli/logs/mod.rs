@@ -258,9 +258,11 @@ impl<'p> Pass<'p> {
             self.unattributed.add(record.index, is_match);
         }
         // A job that an entry changes without naming it is shown only if nothing else explains the match.
-        if named_jobs > 0 || !filter.needs_jobs() {
+        if !filter.needs_jobs() || facts.jobs.iter().take(named_jobs).any(|job| filter.asks_for(job)) {
             facts.jobs.truncate(named_jobs);
         }
+        // The table labels an entry with its first job.
+        facts.jobs.sort_by_key(|job| !filter.asks_for(job));
         is_match.then_some(facts)
     }
 

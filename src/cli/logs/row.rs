@@ -17,7 +17,7 @@ use serde::Serialize;
 const ALL: &[Field<LogRow>] = &[
     Field::text("Time", "").shown(|row| Cell::time(row.time)),
     Field::hidden("LogType"),
-    Field::number("Term", "Term").spare().shown(|row| row.term.into()),
+    Field::number("Term", "Term").shown(|row| row.term.into()),
     Field::number("Index", "Index").shown(|row| row.index.into()),
     Field::text("Command", "CommandType").shown(|row| match &row.command_type {
         Some(name) => type_label(short(name), row.is_enterprise).into(),
@@ -30,7 +30,7 @@ const ALL: &[Field<LogRow>] = &[
     Field::hidden("AppendedAt"),
     Field::hidden("Body"),
     Field::hidden("Error"),
-    Field::text("Carries", "").shown(|row| match &row.error {
+    Field::text("Carries", "").spare().shown(|row| match &row.error {
         Some(error) => Cell::toned(error, Tone::Bad),
         None => Cell::toned(&row.carries, Tone::Dim),
     }),
@@ -136,7 +136,7 @@ impl RowDecoder {
         };
         let facts = self.for_table.then(|| facts.unwrap_or_else(|| carried::facts(record).0));
         let jobs = facts.as_ref().map(|facts| facts.jobs.as_slice()).unwrap_or_default();
-        let status = jobs.iter().find_map(|job| job.status.as_deref());
+        let status = status_of_first(jobs);
         LogRow {
             log_type: record.kind,
             term: record.term,
@@ -184,6 +184,12 @@ impl JsonRow for LogRow {
         }
         row.close();
     }
+}
+
+/// The status that the entry carries for its first job. A plan can also name other jobs, which it preempts.
+fn status_of_first<'j>(jobs: &'j [JobFact<'_>]) -> Option<&'j str> {
+    let first = jobs.first()?;
+    jobs.iter().filter(|job| job.job == first.job).find_map(|job| job.status.as_deref())
 }
 
 /// The first job of an entry, with its namespace unless that is `default`, and how many others it names.

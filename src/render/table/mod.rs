@@ -45,7 +45,15 @@ impl Column {
         Column { heading, widest_cell: heading.text.width(), widest_word: heading.text.width() }
     }
 
+    /// True if the cell reports an error in a column that a narrow terminal would leave out.
+    fn could_hide_error(&self, cell: &Cell) -> bool {
+        self.heading.is_spare && cell.tone == Tone::Bad
+    }
+
     fn measure(&mut self, cell: &Cell) {
+        if self.could_hide_error(cell) {
+            self.heading.is_spare = false;
+        }
         self.widest_cell = self.widest_cell.max(cell.text.width());
         self.widest_word = terminal::words(&cell.text).map(|word| word.width()).fold(self.widest_word, usize::max);
     }
@@ -92,7 +100,7 @@ impl<'w> Table<'w> {
             return if self.held.len() > HELD_BACK { self.release() } else { Ok(()) };
         }
         if self.style.width.is_some() {
-            self.widen_numbers(&cells)?;
+            self.make_room(&cells)?;
         }
         self.write_row(&cells)
     }
@@ -115,11 +123,11 @@ impl<'w> Table<'w> {
         std::mem::take(&mut self.held).iter().try_for_each(|row| self.write_row(row))
     }
 
-    /// Indexes gain digits in a long log, and a wrapped number would read as two.
-    fn widen_numbers(&mut self, cells: &[Cell]) -> Result<(), Error> {
+    /// Changes the layout for a late row that has an error, or a longer number. A wrapped number would read as two.
+    fn make_room(&mut self, cells: &[Cell]) -> Result<(), Error> {
         let mut grew = false;
         for (column, cell) in self.columns.iter_mut().zip(cells) {
-            if column.heading.is_number && cell.text.width() > column.widest_cell {
+            if column.could_hide_error(cell) || (column.heading.is_number && cell.text.width() > column.widest_cell) {
                 column.measure(cell);
                 grew = true;
             }

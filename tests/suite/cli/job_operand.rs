@@ -91,3 +91,12 @@ fn a_mistyped_path_is_not_taken_for_the_beginning_of_a_job() {
         assert!(code == 2 && messages.contains("invoice: no such file or directory"), "{args:?}: {messages}");
     }
 }
+
+#[test]
+fn an_entry_of_several_jobs_is_labelled_with_the_job_that_was_asked_for() {
+    let log = fixture("reports/run-restarted-by-hand/raft.tar.xz");
+    for selection in ["convert", "--filter=parent=convert"] {
+        let table = run_to(0, &["logs", "--since", "86", selection, &log]).stdout;
+        assert_eq!(table.matches(" convert/dispatch-").count(), 3, "{table}");
+    }
+}

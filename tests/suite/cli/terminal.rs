@@ -256,3 +256,28 @@ fn each_error_keeps_its_headline_on_a_small_screen() {
         assert!(text.contains(&format!("✗ {start}")), "{start}: {text}");
     }
 }
+
+#[test]
+#[ignore = "needs script from util-linux"]
+fn logs_keep_the_term_the_index_and_the_status_at_80_columns() {
+    let text = plain(&shown(80, 24, &[], &["logs", "--filter", "parent=horizontal_hey", &fixture("horizontal_hey")]));
+    let row = text.lines().find(|line| line.contains(" 1609 ")).unwrap();
+    let cells: Vec<&str> = row.split_whitespace().skip(1).take(5).collect();
+    assert_eq!(cells, ["3", "1609", "JobRegister", "horizontal_hey/", "\"running\""]);
+}
+
+#[test]
+fn a_spare_column_comes_back_for_an_error() {
+    let style = Style { format: Format::Table, pretty: false, raw: false, color: false, width: Some(16), jq: None };
+    let heading = |text, is_spare| Heading { text, is_number: false, is_spare };
+    let mut out = Vec::new();
+    let mut table = Table::new(&style, vec![heading("Job", false), heading("Carries", true)], Box::new(&mut out));
+    for _ in 0..1500 {
+        table.row(vec!["thumbnailer".into(), "eval".into()]).unwrap();
+    }
+    table.row(vec!["web".into(), Cell::toned("bad", Tone::Bad)]).unwrap();
+    table.finish().unwrap();
+    drop(table);
+    let text = String::from_utf8(out).unwrap();
+    assert!(text.ends_with("bad\n") && !text.contains("eval"), "{text}");
+}
