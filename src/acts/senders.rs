@@ -16,6 +16,7 @@ use crate::entry::wire::Wire;
 use crate::evidence::Record;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::outcome::RowChange;
+use crate::fsm::row::{Job, Origin, Source};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
@@ -262,6 +263,17 @@ impl<'b> Senders<'b> {
     /// `None` if the entry carries no token, `Some(None)` if nobody is known to own it.
     pub fn of(&self, entry: &Replayed<'_>) -> Option<Option<&TokenOwner>> {
         token(entry.record.data).map(|token| self.by_secret(&token))
+    }
+
+    /// The sender of the entry that last submitted or stopped a job, if the log still has that entry.
+    pub(crate) fn of_last_change(&self, job: &Job) -> Option<&TokenOwner> {
+        let source = Source::Entry(job.job_modify_index);
+        let data = self.bodies?.body(Origin { source, offset: 0 }).ok()?.bytes;
+        // A restored job has the indexes of another log.
+        if job.origin.source != source && *text_field(&data, b"JobID")? != *job.key.id {
+            return None;
+        }
+        self.by_secret(&token(&data)?)
     }
 
     pub fn by_accessor(&self, accessor: &str) -> Option<&TokenOwner> {

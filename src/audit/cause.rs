@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
-use super::children::{Purge, is_child_of, slot};
+use super::children::{is_child_of, slot};
 use super::finding::{Cause, Rule};
 use super::mechanism::Mechanism;
 use super::remedy::REPAIRED;
+use super::removal::ParentRemoval;
 use super::restore;
 use crate::acts::senders::TokenOwner;
 use crate::entry::body::job::JobRegister;
@@ -17,7 +18,7 @@ use crate::fsm::row::{Alloc, Job, Summary};
 use crate::replay::Replayed;
 use crate::replay::clock::EntryRef;
 use crate::replay::net::NetRow;
-use crate::types::{JobKey, JobName, Version};
+use crate::types::{Index, JobKey, JobName, Version};
 
 /// A part of an entry.
 pub(super) struct Contribution {
@@ -87,11 +88,18 @@ pub(super) struct Suspect<'e> {
 impl Suspect<'_> {
     /// The parts of the entry that moved the offsets to `now`: first what it did to the parent's own row, then child by
     /// child. `before` counts the children before it.
-    pub(super) fn contributions(&self, purged: Option<&Purge>, before: [i64; 3], now: [i64; 3]) -> Vec<Contribution> {
+    pub(super) fn contributions(
+        &self,
+        removal: Option<&ParentRemoval>,
+        before: [i64; 3],
+        now: [i64; 3],
+    ) -> Vec<Contribution> {
         let mut found = Vec::new();
         let is_new = |row: &NetRow<'_, JobKey, Summary>| row.before.is_none_or(|s| s.children.is_none());
         if self.entry.net.summaries.iter().any(|row| row.key == self.parent && is_new(row)) {
-            found.push(Contribution { cause: self.new_summary(purged), delta: before.map(|n| -n) });
+            let cause =
+                removal.map_or_else(|| unexplained(self.at), |removal| removal.cause(self.parent, self.at.index));
+            found.push(Contribution { cause, delta: before.map(|n| -n) });
         }
         if matches!(self.entry.message, Some(Ok(Message::ReconcileJobSummaries(_)))) {
             found.push(Contribution { cause: self.reconcile(), delta: now });
@@ -124,33 +132,6 @@ impl Suspect<'_> {
             }
         }
         delta
-    }
-
-    /// The parent got a summary that starts at zero, but had children.
-    fn new_summary(&self, purged: Option<&Purge>) -> Cause {
-        let index = self.at.index;
-        match purged {
-            Some(purge) if purge.before_base => {
-                let detail = format!(
-                    "The job was purged before the snapshot at entry {}, which still has its children, and entry {index} \
-                     registered it again. The new counters started at zero, and each old child that ends subtracts one. All \
-                     Nomad versions do this.",
-                    purge.at.index
-                );
-                of(Rule::Base, &purge.at, None, detail)
-            }
-            Some(purge) => {
-                let detail = format!(
-                    "Entry {} purged the job while it had children, and entry {index} registered it again. The new counters \
-                     started at zero, and each old child that ends subtracts one. All Nomad versions do this.",
-                    purge.at.index
-                );
-                let mut cause = of(Rule::ParentRecreated, &purge.at, Some(self.parent), detail);
-                purge.by.iter().for_each(|owner| cause.sent_by(owner));
-                cause
-            }
-            None => unexplained(self.at),
-        }
     }
 
     fn reconcile(&self) -> Cause {
@@ -247,11 +228,14 @@ impl Suspect<'_> {
 
 impl Cause {
     pub(super) fn sent_by(&mut self, owner: &TokenOwner) {
-        let TokenOwner { accessor, name } = owner;
         self.by = Some(owner.shown().into());
-        if !name.is_empty() {
-            self.detail +=
-                &format!(" Entry {} was sent with the ACL token {name:?} (accessor {accessor}).", self.at.index);
+        if !owner.name.is_empty() {
+            self.detail += &sent_with(self.at.index, owner);
         }
     }
+}
+
+/// The sentence that names the sender of an entry, with a space before it.
+pub(super) fn sent_with(index: Index, TokenOwner { accessor, name }: &TokenOwner) -> String {
+    format!(" Entry {index} was sent with the ACL token {name:?} (accessor {accessor}).")
 }

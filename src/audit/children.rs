@@ -11,8 +11,8 @@ use foldhash::fast::RandomState;
 
 use super::cause::{self, Contribution, Suspect};
 use super::finding::{Cause, Counter, Finding, FindingKind};
-use super::{Detector, FindingList, Lasting};
-use crate::acts::senders::TokenOwner;
+use super::removal::ParentRemoval;
+use super::{Detector, FindingList, Lasting, clues};
 use crate::fsm::row::{Job, Summary};
 use crate::fsm::state::State;
 use crate::replay::Replayed;
@@ -34,18 +34,10 @@ struct Parent {
     /// `None` without a summary or without children in it.
     stored: Option<Counts>,
     recount: Counts,
-    purged: Option<Purge>,
+    removal: Option<ParentRemoval>,
     offsets: Counts,
     /// What took each offset below zero, while it is there.
     below_zero: [Option<Arc<Cause>>; 3],
-}
-
-/// A purge of a parent that had children.
-pub(super) struct Purge {
-    pub(super) at: EntryRef,
-    pub(super) by: Option<TokenOwner>,
-    /// It happened before the base, which has the children but not the parent.
-    pub(super) before_base: bool,
 }
 
 /// The position of a status in [`Counts`].
@@ -74,9 +66,15 @@ impl Detector for ChildrenDetector {
         for key in keys {
             let Some(parent) = self.parents.get_mut(&key) else { continue };
             if state.job(&key).is_none() && parent.recount != [0; 3] {
-                parent.purged = Some(Purge { at: at.clone(), by: None, before_base: true });
+                parent.removal = Some(ParentRemoval::BeforeSnapshot(at.clone()));
             }
-            let cause = Arc::new(cause::base(at, was_right));
+            let mut cause = cause::base(at, was_right);
+            if !was_right {
+                for clue in clues::of_parent(&key, parent.new_offsets(), state) {
+                    cause.detail += &format!(" {clue}");
+                }
+            }
+            let cause = Arc::new(cause);
             self.judge(&key, [0, 1, 2].map(|_| Some(cause.clone())), at, findings);
         }
     }
@@ -124,14 +122,10 @@ impl ChildrenDetector {
         parent.stored = entry.state.summary(key).and_then(|s| s.children).map(|c| c.as_array());
         if let Some(row) = entry.net.jobs.iter().find(|row| row.key == key) {
             match (row.before, row.after) {
-                (Some(_), None) if parent.recount != [0; 3] => {
-                    parent.purged = Some(Purge {
-                        at: at.clone(),
-                        by: findings.senders.of(entry).flatten().cloned(),
-                        before_base: false,
-                    });
+                (Some(job), None) if parent.recount != [0; 3] => {
+                    parent.removal = Some(ParentRemoval::of(job, entry, at, &findings.senders));
                 }
-                (Some(_), Some(_)) => parent.purged = None,
+                (Some(_), Some(_)) => parent.removal = None,
                 _ => {}
             }
         }
@@ -143,7 +137,7 @@ impl ChildrenDetector {
         self.judge(key, causes.map(|cause| cause.map(Arc::new)), at, findings);
         let Some(parent) = self.parents.get_mut(key) else { return };
         if parent.stored.is_some() || parent.recount == [0; 3] {
-            parent.purged = None;
+            parent.removal = None;
         }
         if parent.stored.unwrap_or_default() == [0; 3] && parent.recount == [0; 3] {
             self.parents.remove(key);
@@ -201,7 +195,7 @@ fn explain(key: &JobKey, parent: &Parent, before: Counts, entry: &Replayed<'_>, 
     if parent.stored.is_none() || (moved[0] == 0 && moved[1] == 0 && (moved[2] >= 0 || now[2] >= 0)) {
         return [None, None, None];
     }
-    let contributions = Suspect { parent: key, entry, at }.contributions(parent.purged.as_ref(), before, now);
+    let contributions = Suspect { parent: key, entry, at }.contributions(parent.removal.as_ref(), before, now);
     [0, 1, 2].map(|i| {
         let fits = |c: &&Contribution| c.delta[i].signum() == moved[i].signum();
         let cause = || contributions.iter().find(fits).map_or_else(|| cause::unexplained(at), |c| c.cause.clone());

@@ -112,7 +112,7 @@ named_enum! {
         RegisterWithStatus = "register_with_status",
         /// The status was computed twice at the create index (nomad#8435, rules up to 1.0.3).
         DoublePending = "double_pending",
-        /// The parent was purged and registered again while it had children.
+        /// The parent was purged or garbage-collected while it had children, and registered again.
         ParentRecreated = "parent_recreated",
         /// An existing child's status changed, and the parent's counters did not.
         StatusWithoutCount = "status_without_count",

@@ -17,14 +17,18 @@ pub mod remedy;
 pub mod report;
 pub mod restarts;
 pub mod restore;
+#[doc(hidden)]
+pub mod summary;
 pub mod words;
 
 mod cause;
 mod children;
+mod clues;
 mod entries;
 mod groups;
 mod jobs;
 mod lasting;
+mod removal;
 mod survivors;
 
 use std::collections::BTreeSet;

@@ -7,6 +7,7 @@ use super::finding::{Cause, Finding, FindingKind, Rule};
 use super::mechanism::Mechanism;
 use super::prose::Prose;
 use super::remedy::{self, Remedy, RemedyCheck};
+use super::removal::is_collection;
 use super::report::{AuditReport, NothingChecked};
 use super::restore;
 use crate::entry::message_type::short;
@@ -55,12 +56,7 @@ impl FaultWords {
 pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault, FaultWords)> {
     let (mut told, mut said) = (Vec::<&Fault>::new(), HashSet::new());
     let words = |fault: &'f Fault| {
-        let mechanisms = |fault: &Fault| fault.causes.iter().map(|cause| cause.first.mechanism()).collect::<Vec<_>>();
-        let is_like = |known: &&&Fault| {
-            mechanisms(known) == mechanisms(fault)
-                && known.remedy == fault.remedy
-                && is_restored(known) == is_restored(fault)
-        };
+        let is_like = |known: &&&Fault| has_same_causes(known, fault) && known.remedy == fault.remedy;
         let like = told.iter().find(is_like).filter(|_| can_share(fault)).map(|known| job_name(&known.key()));
         if like.is_none() && can_share(fault) {
             told.push(fault);
@@ -74,14 +70,16 @@ pub fn of_all<'f>(faults: impl IntoIterator<Item = &'f Fault>) -> Vec<(&'f Fault
     faults.into_iter().map(words).collect()
 }
 
-/// True if the fault's explanation can stand for those of other jobs. A snapshot's clue is about one job only.
+fn has_same_causes(one: &Fault, other: &Fault) -> bool {
+    let kind = |cause: &FaultCause| (cause.first.mechanism(), is_collection(&cause.first.at));
+    one.causes.iter().map(kind).eq(other.causes.iter().map(kind))
+}
+
+/// True if the fault's explanation can stand for those of other jobs. Two unknown causes need not be the same.
 fn can_share(fault: &Fault) -> bool {
-    let is_general = |cause: &FaultCause| match cause.first.mechanism() {
-        Mechanism::Rule(Rule::Unexplained) => false,
-        Mechanism::Rule(Rule::Base) => cause.first.job.is_none(),
-        _ => true,
-    };
-    !fault.causes.is_empty() && fault.causes.iter().all(is_general)
+    let is_unknown =
+        |cause: &FaultCause| matches!(cause.first.mechanism(), Mechanism::Rule(Rule::Base | Rule::Unexplained));
+    !fault.causes.is_empty() && !fault.causes.iter().any(is_unknown)
 }
 
 /// Whether a restore brought the fault back.
@@ -181,10 +179,11 @@ fn stretch(fault: &Fault) -> Prose {
 /// What the guilty entry did, and who sent it.
 fn in_short(fault: &Fault) -> String {
     let Some(cause) = fault.causes.first() else { return "No known bug explains it.".into() };
-    // Only the whole explanation has the sender's accessor, which tells apart tokens with the same name.
-    match entry_clause(&cause.first).filter(|_| cause.first.by.is_none()) {
-        Some(clause) => format!("{}.{}", capitalized(&clause), again(cause)),
-        None => format!("{}{}", cause.explanation, again(cause)),
+    // Only the whole explanation has the stop behind a collection, and the accessor that identifies a sender's token.
+    let needs_explanation = cause.first.by.is_some() || is_collection(&cause.first.at);
+    match entry_clause(&cause.first) {
+        Some(clause) if !needs_explanation => format!("{}.{}", capitalized(&clause), again(cause)),
+        _ => format!("{}{}", cause.explanation, again(cause)),
     }
 }
 
@@ -204,7 +203,8 @@ pub(crate) fn entry_clause(cause: &Cause) -> Option<String> {
         }
         Rule::DoublePending => format!("registered the child {child} together with its evaluation"),
         Rule::ParentRecreated => {
-            "purged the job while it had children, and the job was then registered again".to_owned()
+            let removed = if is_collection(&cause.at) { "garbage-collected" } else { "purged" };
+            format!("{removed} the job while it had children, and the job was then registered again")
         }
         Rule::StatusWithoutCount => format!("changed the status of the child {child}, but not the parent's counters"),
         Rule::ChildReregistered => {

@@ -68,7 +68,13 @@ impl FrontPage {
             let report = audit::of_nothing(&path)?;
             match self.output.style.format {
                 Format::Table => {
-                    self.output.ready_text(&text::report(&report, FailOn::default(), false, &self.output.style))?;
+                    self.output.ready_text(&text::report(
+                        &report,
+                        None,
+                        FailOn::default(),
+                        false,
+                        &self.output.style,
+                    ))?;
                 }
                 _ => self.output.document(&report)?,
             }

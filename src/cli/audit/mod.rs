@@ -8,7 +8,9 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use raftscope::audit::report::{AuditPlan, AuditReport, EvidenceSummary, FailOn};
+use raftscope::audit::summary::SummaryTracker;
 use raftscope::error::Error;
+use raftscope::history::subject::Subject;
 use raftscope::ledger::Retention;
 use raftscope::record::{self, AuditOptions, LedgerOptions};
 use raftscope::render::Format;
@@ -27,6 +29,7 @@ use super::terminal::Reporter;
 
 mod continuous;
 pub mod follow;
+mod summary;
 pub(super) mod text;
 
 /// The columns of a finding in CSV. The table is in words.
@@ -37,7 +40,8 @@ const COLUMNS: &str = "kind severity namespace parent job group counter value mi
 /// Find jobs whose counts of children are wrong, and the entry that broke them.
 ///
 /// Nomad counts the pending, running and dead children of each periodic or parameterized job. `audit` replays the log,
-/// and compares those counts with the children after every entry.
+/// and compares those counts with the children after every entry. With JOB, it also explains each count that
+/// `nomad job status` shows.
 #[derive(Args, Debug)]
 #[command(
     override_usage = "raftscope audit [OPTIONS] [JOB] [PATH]...",
@@ -194,7 +198,13 @@ impl AuditCommand {
                 if report.has_baseline {
                     output.exact_text(&baseline::known_jobs(&report.faults))?;
                 }
-                output.ready_text(&text::report(report, fail_on, self.all, &output.style))
+                output.ready_text(&text::report(
+                    report,
+                    document.job_summary.as_ref(),
+                    fail_on,
+                    self.all,
+                    &output.style,
+                ))
             }
             Format::Json => output.document(document),
             Format::Ndjson if !self.all => output.records(COLUMNS, &keys::finding_rows(report)),
@@ -230,16 +240,21 @@ impl AuditCommand {
     ) -> Result<AuditDocument, Error> {
         let Some(mut replay) = self.query.open_one(paths, Purpose::History, reporter)? else {
             let report = of_nothing(paths.first().map_or(Path::new("."), PathBuf::as_path))?;
-            return Ok(AuditDocument { report, preview: None });
+            return Ok(AuditDocument { report, job_summary: None, preview: None });
         };
-        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), ledger_reporter)?;
+        let mut tracker = match self.query.rows.filter.subject() {
+            Some(Subject::Job(job)) => Some(SummaryTracker::new(job.clone())),
+            _ => None,
+        };
+        let mut report = audit_replay(&self.plan(), &mut replay, self.options(), tracker.as_mut(), ledger_reporter)?;
+        let job_summary = tracker.and_then(|tracker| tracker.finish(&mut replay));
         self.apply_baseline(&mut report);
         let preview = self.old.preview_reconcile.then(|| ReconcilePreview::of(&mut replay));
         if !self.follow {
             // To free a large state takes longer than to find what is wrong in it, and the program ends now.
             std::mem::forget(replay);
         }
-        Ok(AuditDocument { report, preview })
+        Ok(AuditDocument { report, job_summary, preview })
     }
 }
 
@@ -254,8 +269,15 @@ pub(super) fn audit_replay(
     plan: &AuditPlan<'_>,
     replay: &mut Replay,
     options: AuditOptions<'_>,
+    tracker: Option<&mut SummaryTracker>,
     reporter: &Reporter,
 ) -> Result<AuditReport, Error> {
-    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run(replay, own);
+    let run = |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| {
+        let mut all: Vec<&mut dyn Subscriber> = own.iter_mut().map(|one| &mut **one as &mut dyn Subscriber).collect();
+        if let Some(tracker) = tracker {
+            all.push(tracker);
+        }
+        reporter.run(replay, &mut all)
+    };
     record::audit(plan, replay, options, run, reporter)
 }

@@ -5,6 +5,7 @@ use std::fmt::Write;
 use raftscope::audit::fault::Fault;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::{AuditReport, FailOn};
+use raftscope::audit::summary::ExplainedSummary;
 use raftscope::audit::words;
 use raftscope::render::text::{hanging, visible, wrapped};
 use raftscope::render::{Style, Tone, table};
@@ -18,7 +19,13 @@ const LONGEST: usize = 100;
 const SHOWN: usize = 5;
 
 /// The report in words. The totals stand at the end, and also at the top if that has scrolled away by then.
-pub fn report(report: &AuditReport, fail_on: FailOn, all: bool, style: &Style) -> String {
+pub fn report(
+    report: &AuditReport,
+    job: Option<&ExplainedSummary>,
+    fail_on: FailOn,
+    all: bool,
+    style: &Style,
+) -> String {
     let mut text = faults(report.faults.iter().filter(|fault| fault.wrong_now || all), style);
     for fault in report.faults.iter().filter(|fault| !fault.wrong_now && !all) {
         let summary = format!("healed: {}", words::summary(fault));
@@ -30,6 +37,9 @@ pub fn report(report: &AuditReport, fail_on: FailOn, all: bool, style: &Style) -
     }
     let listed = report.findings.iter().filter(|finding| all || fail_on.lists(finding));
     others(&mut text, listed, all, style);
+    if let Some(job) = job {
+        text += &super::summary::text(job, style);
+    }
     let totals = summary(report, style);
     match terminal::height().filter(|_| style.width.is_some()) {
         Some(height) if text.lines().count() >= height => format!("{totals}\n{text}{totals}"),
@@ -103,7 +113,7 @@ pub fn summary(report: &AuditReport, style: &Style) -> String {
 
 /// Writes sentences in lines that fit, and what stands at the margin in one line where that is no terminal. Writing to a
 /// String cannot fail, so the results below are of no interest.
-fn line(text: &mut String, indent: usize, words: &str, style: &Style) {
+pub(super) fn line(text: &mut String, indent: usize, words: &str, style: &Style) {
     let longest = if indent == 0 && style.width.is_none() { usize::MAX } else { LONGEST };
     let width = style.width.map_or(longest, |width| width.min(longest)).saturating_sub(indent).max(20);
     // Commands are copied, so they stay in one line.

@@ -35,7 +35,7 @@ impl LedgerFlag {
             return Err(Error::Usage("an altered history cannot be saved; leave --db out".into()));
         }
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &query.rows.filter, types: &query.rows.types };
-        audit::audit_replay(&plan, &mut replay, AuditOptions { db: Some(db), ..Default::default() }, reporter)?;
+        audit::audit_replay(&plan, &mut replay, AuditOptions { db: Some(db), ..Default::default() }, None, reporter)?;
         replay.rewind()?;
         Ok(Some(replay))
     }

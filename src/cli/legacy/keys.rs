@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use raftscope::audit::finding::Finding;
 use raftscope::audit::report::AuditReport;
+use raftscope::audit::summary::ExplainedSummary;
 use raftscope::error::Error;
 use raftscope::evidence::Log;
 use raftscope::history::why::Explanation;
@@ -18,6 +19,8 @@ use super::preview::ReconcilePreview;
 pub struct AuditDocument {
     #[serde(flatten)]
     pub report: AuditReport,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub job_summary: Option<ExplainedSummary>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<ReconcilePreview>,
 }

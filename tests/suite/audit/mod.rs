@@ -8,4 +8,6 @@ mod investigation;
 mod mutations;
 mod production;
 mod prove;
+mod removal;
+mod summary;
 mod survivors;
