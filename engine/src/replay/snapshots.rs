@@ -106,7 +106,7 @@ impl SnapshotCache {
     /// A copy of the state at `base`.
     pub fn state(&mut self, evidence: &Evidence, base: Base, rules: &Rules) -> Result<State, EvidenceError> {
         match base {
-            Base::Snapshot(index) if index < self.first_needed => Ok(self.take(evidence, index, rules)?.state),
+            Base::Snapshot(index) if self.is_superseded(base) => Ok(self.take(evidence, index, rules)?.state),
             Base::Snapshot(index) => Ok(self.get(evidence, index, rules)?.state.clone()),
             Base::Empty | Base::Nothing(_) => Ok(State::new(rules.node_pools)),
         }
@@ -125,13 +125,38 @@ impl SnapshotCache {
         // The newest one is usually the largest, and glibc extends the heap of the main thread in larger steps.
         let mut read_older = Vec::new();
         let read_newest = rayon::in_place_scope(|scope| {
-            scope.spawn(|_| read_older = older.par_iter().filter_map(read).collect());
+            if !older.is_empty() {
+                scope.spawn(|_| read_older = older.par_iter().filter_map(read).collect());
+            }
             read(newest)
         });
         for (index, decoded) in read_older.into_iter().chain(read_newest) {
             self.damage.extend(decoded.damage.clone().map(|damage| (index, damage)));
             self.kept.insert(index, decoded);
         }
+    }
+
+    /// Returns true if no replay will start from `base`, so that its state only serves to infer the version.
+    pub(super) fn is_superseded(&self, base: Base) -> bool {
+        base.index() < self.first_needed
+    }
+
+    /// Decodes these snapshots while another thread does `work`, which should not need them.
+    pub(super) fn preload_beside(
+        &mut self,
+        evidence: &Evidence,
+        indexes: &[Index],
+        rules: &Rules,
+        work: impl FnOnce(&mut Self) + Send,
+    ) {
+        let missing = Vec::from_iter(indexes.iter().copied().filter(|index| !self.kept.contains_key(index)));
+        let mut loaded = SnapshotCache::default();
+        rayon::in_place_scope(|scope| {
+            scope.spawn(|_| work(self));
+            loaded.preload(evidence, &missing, rules);
+        });
+        self.kept.append(&mut loaded.kept);
+        self.damage.append(&mut loaded.damage);
     }
 
     pub(super) fn get(

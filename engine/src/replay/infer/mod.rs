@@ -91,6 +91,22 @@ struct Fit {
     election: Option<Index>,
 }
 
+/// A probe that has been given the entries from its base to the next snapshot, or to its end if that comes first.
+struct StartedProbe {
+    probe: Probe,
+    /// False if a hole stopped it.
+    has_arrived: bool,
+}
+
+/// The entries that a probe replays.
+#[derive(Clone, Copy)]
+struct ProbeSpan {
+    base: Base,
+    /// Earlier entries only build the state.
+    first: Index,
+    last: Index,
+}
+
 impl Inference<'_> {
     /// Divides an era where only an upgrade explains it. Patch releases rarely change a key.
     fn stretches(&mut self, era: &Era, last: Index) -> Result<Vec<VersionStretch>, EvidenceError> {
@@ -114,15 +130,18 @@ impl Inference<'_> {
         let rules = self.rules(likeliest(&versions, &era.signs));
         let base = self.holdings.oldest_in(self.evidence).max(self.holdings.newest_for(first.prev()));
         let base = base.filter(|base| base.index() <= last && distinct(&versions).len() > 1);
-        let mut exclusions = match base {
-            Some(base) => self.keep_readers(&mut versions, base.index(), last, &rules)?,
-            None => Vec::new(),
+        let mut exclusions = Vec::new();
+        let mut probe = match base {
+            Some(base) => {
+                let is_long = last.0 - base.index().0 > LONG_LOG;
+                let span =
+                    ProbeSpan { base, first, last: if is_long { last.min(self.survey.last_witness) } else { last } };
+                let own = self.own_snapshots(base.index(), last);
+                let started = self.start_readers(&mut versions, &mut exclusions, &own, span, &rules)?;
+                self.finish(started, span, &rules)?
+            }
+            None => self.new_probe(&versions, first),
         };
-        let mut probe = Probe::new(versions.iter().map(|version| self.rules(*version)).collect(), first);
-        if let Some(base) = base {
-            let is_long = last.0 - base.index().0 > LONG_LOG;
-            self.run(&mut probe, base, if is_long { last.min(self.survey.last_witness) } else { last }, &rules)?;
-        }
         let fitting = probe.fitting();
         let version = likeliest(&fitting, &era.signs);
         let from = if probe.narrowed_by_snapshot || !era.has_entries() {
@@ -139,32 +158,73 @@ impl Inference<'_> {
         exclusions.append(&mut probe.exclusions);
         let own: Vec<&TermSigns> = era.terms.iter().filter(|term| (first..=last).contains(&term.first)).collect();
         let terms = terms::fit_each(&own, &fitting, &exclusions);
-        Ok(Fit {
+        let fit = Fit {
             stretch: VersionStretch { first_index: first, version, fitting, terms, from, dissents, too_old },
             conflict: probe.conflict,
             election: era.terms.iter().map(|term| term.first).rfind(is_between),
-        })
+        };
+        if base.is_some_and(|base| self.snapshots.is_superseded(base)) {
+            // The probe is the only owner of its rows, and freeing them takes nearly as long as replaying the log.
+            rayon::spawn(move || drop(probe));
+        }
+        Ok(fit)
     }
 
     fn rules(&self, version: Version) -> Rules {
         Rules { restart_type: self.restart_type, ..Rules::for_version(version) }
     }
 
-    /// Keeps the versions that can read the snapshots from `first` to `last`, and returns the others.
+    fn new_probe(&self, versions: &[Version], first: Index) -> Probe {
+        Probe::new(versions.iter().map(|version| self.rules(*version)).collect(), first)
+    }
+
+    /// Returns the snapshots from `first` to `last` that the leader's release wrote.
+    fn own_snapshots(&self, first: Index, last: Index) -> Vec<Index> {
+        let is_own = |index: &&Index| (first..=last).contains(index) && !self.survey.foreign_snapshots.contains(index);
+        self.holdings.snapshots.iter().filter(is_own).copied().collect()
+    }
+
+    /// Starts a probe for the versions that can read the `own` snapshots, and adds the others to `exclusions`.
+    ///
+    /// If the replay begins at a later snapshot, the probe starts while that snapshot is decoded. Otherwise it stays on
+    /// this thread, so that the replay can reuse its memory.
+    fn start_readers(
+        &mut self,
+        versions: &mut Vec<Version>,
+        exclusions: &mut Vec<Exclusion>,
+        own: &[Index],
+        span: ProbeSpan,
+        rules: &Rules,
+    ) -> Result<StartedProbe, EvidenceError> {
+        let (mut unread, mut early) = (own, None);
+        if self.snapshots.is_superseded(span.base) {
+            let (at_base, later) = own.split_at(own.partition_point(|index| *index <= span.base.index()));
+            let Inference { evidence, holdings, survey, restart_type, .. } = *self;
+            self.snapshots.preload_beside(evidence, later, rules, |snapshots| {
+                let mut beside = Inference { evidence, holdings, survey, restart_type, snapshots };
+                let narrowed = beside.keep_readers(versions, exclusions, at_base, rules);
+                early = Some(narrowed.and_then(|()| beside.start(versions, span, rules)));
+            });
+            unread = later;
+        }
+        let (early, probed) = (early.transpose()?, versions.len());
+        self.keep_readers(versions, exclusions, unread, rules)?;
+        // A version that has now been ruled out can have ruled out others in the early probe.
+        early.filter(|_| versions.len() == probed).map_or_else(|| self.start(versions, span, rules), Ok)
+    }
+
+    /// Keeps the versions that can read the `own` snapshots, and adds the others to `exclusions`.
     fn keep_readers(
         &mut self,
         versions: &mut Vec<Version>,
-        first: Index,
-        last: Index,
+        exclusions: &mut Vec<Exclusion>,
+        own: &[Index],
         rules: &Rules,
-    ) -> Result<Vec<Exclusion>, EvidenceError> {
-        let is_own = |index: &&Index| (first..=last).contains(index) && !self.survey.foreign_snapshots.contains(index);
-        let own: Vec<Index> = self.holdings.snapshots.iter().filter(is_own).copied().collect();
+    ) -> Result<(), EvidenceError> {
         if own.len() > 1 {
-            self.snapshots.preload(self.evidence, &own, rules);
+            self.snapshots.preload(self.evidence, own, rules);
         }
-        let mut exclusions = Vec::new();
-        for index in &own {
+        for index in own {
             let snapshot = self.snapshots.get(self.evidence, *index, rules)?;
             let can_read = |version: &Version| snapshot.is_known_to(&Rules::for_version(*version));
             if versions.iter().any(can_read) {
@@ -172,31 +232,45 @@ impl Inference<'_> {
                 exclusions.push(Exclusion { at: *index, versions: unable });
             }
         }
-        Ok(exclusions)
+        Ok(())
     }
 
-    /// Takes the probe from snapshot to snapshot, and on to `last`. `rules` only serve to decode.
-    fn run(&mut self, probe: &mut Probe, base: Base, last: Index, rules: &Rules) -> Result<(), EvidenceError> {
-        let mut at = base.index();
-        if at >= last {
-            return Ok(());
+    /// Returns the first snapshot after `at`, unless it comes after `last`.
+    fn next_snapshot(&self, at: Index, last: Index) -> Option<Index> {
+        self.holdings.snapshots.iter().copied().find(|index| at < *index && *index <= last)
+    }
+
+    /// `rules` only serve to decode.
+    fn start(&mut self, versions: &[Version], span: ProbeSpan, rules: &Rules) -> Result<StartedProbe, EvidenceError> {
+        let ProbeSpan { base, first, last } = span;
+        let mut probe = self.new_probe(versions, first);
+        if base.index() < last {
+            probe.go_on_from(self.snapshots.state(self.evidence, base, rules)?);
         }
-        probe.go_on_from(self.snapshots.state(self.evidence, base, rules)?);
-        for &index in self.holdings.snapshots.iter().filter(|index| (base.index().next()..=last).contains(index)) {
-            let is_reached = self.feed(probe, at, index, rules)?;
+        let has_arrived = self.feed(&mut probe, base.index(), last, rules)?;
+        Ok(StartedProbe { probe, has_arrived })
+    }
+
+    /// Takes the probe from snapshot to snapshot, and on to the end of its span.
+    fn finish(&mut self, started: StartedProbe, span: ProbeSpan, rules: &Rules) -> Result<Probe, EvidenceError> {
+        let StartedProbe { mut probe, mut has_arrived } = started;
+        let mut at = span.base.index();
+        while let Some(index) = self.next_snapshot(at, span.last) {
             let snapshot = self.snapshots.get(self.evidence, index, rules)?;
-            if !is_reached || self.survey.foreign_snapshots.contains(&index) {
+            if !has_arrived || self.survey.foreign_snapshots.contains(&index) {
                 probe.go_on_from(snapshot.state.clone());
             } else if snapshot.damage.is_none() {
                 probe.snapshot(index, &snapshot.state);
             }
+            has_arrived = self.feed(&mut probe, index, span.last, rules)?;
             at = index;
         }
-        self.feed(probe, at, last, rules).map(drop)
+        Ok(probe)
     }
 
-    /// Applies the entries after `at`. False if a hole comes before `last`.
+    /// Applies the entries after `at`, up to the next snapshot or to `last`. False if a hole comes first.
     fn feed(&self, probe: &mut Probe, mut at: Index, last: Index, rules: &Rules) -> Result<bool, EvidenceError> {
+        let last = self.next_snapshot(at, last).unwrap_or(last);
         if at < last && self.holdings.bounds.is_some_and(|(first, _)| first <= at.next()) {
             ahead::scan(&*self.evidence.log, at.next()..=last, rules, &mut |scanned, message| {
                 match scanned {
