@@ -48,11 +48,11 @@ pub(crate) struct RecordedProblems {
 }
 
 impl Doctor<'_> {
-    /// Returns the doctor's memory as JSON, without the problems that have ended. `state` is that of the replay.
-    pub(crate) fn checkpoint(&mut self, state: &State) -> serde_json::Result<Vec<u8>> {
+    /// Returns the doctor's memory, without the problems that have ended. `state` is that of the replay.
+    pub(crate) fn checkpoint(&mut self, state: &State) -> impl Serialize {
         self.tracker.health.redact_messages(state, &self.stored);
         let Doctor { tracker, episodes, schedule, standings, .. } = &*self;
-        serde_json::to_vec(&MemoryToSave { tracker, episodes, schedule, standings })
+        MemoryToSave { tracker, episodes, schedule, standings }
     }
 
     /// Takes the memory in a checkpoint of the entry `at`, if that was the last entry. After an error, nothing has changed.

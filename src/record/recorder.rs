@@ -158,7 +158,7 @@ impl<'b> Recorder<'b> {
     fn write_checkpoint(&mut self, state: &State) {
         let (now, began) = (self.doctor.now().index, Instant::now());
         if !self.pacing.has_saved(now) && self.writer.accepts_checkpoint(now) {
-            self.writer.write_checkpoint(self.doctor.checkpoint(state), self.doctor.replayed_from());
+            self.writer.write_checkpoint(self.doctor.replayed_from(), &self.doctor.checkpoint(state));
             self.pacing.note_saved(now, began);
         }
     }

@@ -1,8 +1,9 @@
 //! Saves the doctor's checkpoints, and finds the one that a later run can resume from.
 
-use std::io;
+use std::io::{self, BufWriter};
 
 use rusqlite::{Result as Sqlite, params};
+use serde::Serialize;
 
 use super::LedgerWriter;
 use super::entries::EntryRow;
@@ -14,6 +15,13 @@ use crate::types::Index;
 /// A checkpoint has the doctor's own types, so only the release that wrote it can read it. The suffix rises
 /// when those types change and the version does not.
 const RELEASE: &str = concat!(env!("CARGO_PKG_VERSION"), "+1");
+
+/// The text is compressed while it is written, because it is more than ten times as large as the result.
+fn compressed_json(checkpoint: &impl Serialize) -> io::Result<Vec<u8>> {
+    let mut text = BufWriter::new(zstd::Encoder::new(Vec::new(), 1)?);
+    serde_json::to_writer(&mut text, checkpoint)?;
+    text.into_inner()?.finish()
+}
 
 impl LedgerWriter<'_> {
     /// Returns the entry of the newest checkpoint that is part of the replay's history. If the replay has a state
@@ -69,10 +77,9 @@ impl LedgerWriter<'_> {
 
     /// Saves a checkpoint of the current entry with the next commit. A new leader can overwrite that entry, so the newest
     /// checkpoint at a committed entry stays too, and so does the one that is to take its place.
-    pub(crate) fn write_checkpoint(&mut self, checkpoint: serde_json::Result<Vec<u8>>, base: Index) {
+    pub(crate) fn write_checkpoint(&mut self, base: Index, checkpoint: &impl Serialize) {
         self.attempt(|writer| {
-            let compress = || zstd::bulk::compress(&checkpoint?, 1);
-            let block = compress().map_err(|error: io::Error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
+            let block = compressed_json(checkpoint).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
             let remove = "WITH proven (idx) AS (SELECT coalesce(max(proven_idx), 0) FROM source)
                           DELETE FROM checkpoint WHERE raftscope != ? OR idx NOT IN (
                               SELECT coalesce(max(idx), -1) FROM checkpoint WHERE idx <= (SELECT idx FROM proven)
