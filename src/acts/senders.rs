@@ -352,7 +352,7 @@ pub fn token(data: &[u8]) -> Option<String> {
 
 /// True if the leader wrote the command without an RPC, which would have a region.
 pub(crate) fn is_internal(data: &[u8]) -> bool {
-    token(data).is_none() && text_field(data, b"Region").is_some_and(|region| region.is_empty())
+    text_field(data, b"Region").is_some_and(|region| region.is_empty()) && token(data).is_none()
 }
 
 fn text_field<'d>(data: &'d [u8], name: &[u8]) -> Option<Cow<'d, str>> {

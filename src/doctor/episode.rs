@@ -14,7 +14,7 @@ use super::facts::{OtherTargets, ProblemFacts, StageFacts};
 use super::results::Description;
 use super::targets::CheckTarget;
 use super::view::ClusterView;
-use super::{Mark, Problem, ProblemSeverity};
+use super::{Mark, Problem, ProblemSeverity, RunningCounts};
 use crate::health::capacity::LowestCapacity;
 use crate::health::outages::Outage;
 use crate::health::supply::Supply;
@@ -258,6 +258,18 @@ impl Episode {
             facts.job_collected = self.job_collected;
         }
         Some(problem)
+    }
+
+    /// Returns the counts that bring a description of the example up to date after other targets were examined. It
+    /// returns `None` if those targets may have changed more than their number.
+    pub fn counts_for(&self, description: &Problem) -> Option<RunningCounts> {
+        let (facts, others) = (description.links.facts.as_ref()?, self.targets.len().saturating_sub(1));
+        let is_still_shared = facts.others.is_some() && others > 0;
+        let counts_allocations = self.outages.is_some() || self.supply.is_some() || facts.supply.is_some();
+        let has_same_collection =
+            facts.is_collected == self.collected.is_some() && facts.job_collected == self.job_collected;
+        (is_still_shared && has_same_collection && !counts_allocations)
+            .then(|| RunningCounts { others: Some(others), ..RunningCounts::of(description) })
     }
 
     /// The problem with the words of its worst moments. The doctor learned `now` that it has ended.

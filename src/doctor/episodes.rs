@@ -146,7 +146,12 @@ impl Episodes {
             self.note(key, target, descriptions, cluster);
         }
         if let Some(revisions) = &mut self.revisions {
-            revisions.examined.extend(before.into_iter().chain(now.iter().cloned()));
+            for key in before.iter().filter(|key| !now.contains(key)).chain(&now) {
+                match self.open.get(key).and_then(|episode| episode.example.as_ref()) {
+                    Some(example) if example != target => revisions.to_recount.insert(key.clone()),
+                    _ => revisions.examined.insert(key.clone()),
+                };
+            }
         }
         if !now.is_empty() {
             now.shrink_to_fit();

@@ -37,6 +37,7 @@ mod report;
 mod results;
 mod retries;
 mod revisions;
+mod running_counts;
 mod schedule;
 mod screen;
 mod targets;
@@ -88,6 +89,7 @@ pub(crate) use incidents::page_id;
 pub use problem::{Problem, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage};
 pub use report::DoctorReport;
 pub(crate) use revisions::ProblemRevision;
+pub(crate) use running_counts::RunningCounts;
 use schedule::{Agenda, Schedule};
 #[doc(hidden)]
 pub use screen::{IncidentDetail, share_lines};

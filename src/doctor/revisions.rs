@@ -1,22 +1,50 @@
 //! Notes the facts of each problem whenever they change, so that a ledger can answer for any moment.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
 use super::advice::AdviceInputs;
+use super::episode::Episode;
 use super::episodes::EpisodeKey;
 use super::targets::CheckTarget;
 use super::view::ClusterView;
-use super::{Mark, Problem};
+use super::{Mark, Problem, RunningCounts};
 use crate::types::Index;
 
 /// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ProblemRevision {
     pub at: Index,
+    /// Consecutive revisions that differ only in their counts share this.
     #[serde(serialize_with = "Problem::serialize_stored")]
-    pub problem: Problem,
+    pub description: Arc<Problem>,
+    /// These replace the counts in the description.
+    pub counts: Option<RunningCounts>,
+}
+
+impl ProblemRevision {
+    pub fn new(at: Index, problem: Problem) -> Self {
+        ProblemRevision { at, description: Arc::new(problem), counts: None }
+    }
+
+    pub fn problem(&self) -> Problem {
+        let mut problem = Problem::clone(&self.description);
+        if let Some(counts) = self.counts {
+            counts.apply_to(&mut problem);
+        }
+        problem
+    }
+
+    /// Moves on to the counts after a later entry, and returns the new revision if they have changed.
+    fn recount(&mut self, at: Index, counts: RunningCounts) -> Option<Self> {
+        if counts == self.counts.unwrap_or_else(|| RunningCounts::of(&self.description)) {
+            return None;
+        }
+        (self.at, self.counts) = (at, Some(counts));
+        Some(self.clone())
+    }
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -28,6 +56,9 @@ pub(super) struct Revisions {
     latest: BTreeMap<EpisodeKey, ProblemRevision>,
     /// The episodes that were examined since the last revision.
     pub examined: BTreeSet<EpisodeKey>,
+    /// The episodes of which another target than the example was examined since then.
+    #[serde(skip)]
+    pub to_recount: BTreeSet<EpisodeKey>,
     /// The episodes that quote other objects which have changed since the episode's example was examined.
     pub outdated: BTreeSet<EpisodeKey>,
     is_scheduler_paused: bool,
@@ -89,17 +120,37 @@ impl Revisions {
         }
     }
 
-    pub fn note(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
-        if self.latest.get(key).is_none_or(|latest| latest.problem != problem) {
-            let revision = ProblemRevision { at, problem };
-            self.list.push(revision.clone());
-            self.latest.insert(key.clone(), revision);
+    pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: Problem) {
+        if let Some(latest) = self.latest.get_mut(key) {
+            let counts = RunningCounts::of(&problem);
+            RunningCounts::of(&latest.description).apply_to(&mut problem);
+            if *latest.description == problem {
+                self.list.extend(latest.recount(at, counts));
+                return;
+            }
+            counts.apply_to(&mut problem);
         }
+        let revision = ProblemRevision::new(at, problem);
+        self.list.push(revision.clone());
+        self.latest.insert(key.clone(), revision);
+    }
+
+    /// Notes how many targets an episode has, without describing it. Returns false if it needs a new description.
+    pub fn try_recount(&mut self, key: &EpisodeKey, at: Index, episode: &Episode) -> bool {
+        let Some(latest) = self.latest.get_mut(key).filter(|_| !self.outdated.contains(key)) else { return false };
+        let Some(counts) = episode.counts_for(&latest.description) else { return false };
+        self.list.extend(latest.recount(at, counts));
+        true
+    }
+
+    /// Returns true if any target of the episode has been examined since its last revision.
+    pub fn is_pending(&self, key: &EpisodeKey) -> bool {
+        self.examined.contains(key) || self.to_recount.contains(key)
     }
 
     /// Returns the last revision of an open episode, unless the episode has been examined since.
-    pub fn current(&self, key: &EpisodeKey) -> Option<&Problem> {
-        self.latest.get(key).filter(|_| !self.examined.contains(key)).map(|latest| &latest.problem)
+    pub fn current(&self, key: &EpisodeKey) -> Option<Problem> {
+        self.latest.get(key).filter(|_| !self.is_pending(key)).map(ProblemRevision::problem)
     }
 
     /// Forgets the last revision of an episode that has turned out to be a stage of another.
@@ -114,7 +165,7 @@ impl Revisions {
             keys.remove(key);
             !keys.is_empty()
         });
-        self.list.push(ProblemRevision { at, problem });
+        self.list.push(ProblemRevision::new(at, problem));
     }
 
     pub fn take(&mut self) -> Vec<ProblemRevision> {

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 use rusqlite::{Connection, Result, Row, params};
+use serde::{Deserialize, Serialize};
 
 use super::sql::{CachedQueries, int};
-use crate::doctor::{Problem, ProblemRevision};
+use crate::doctor::{Problem, ProblemRevision, RunningCounts};
 use crate::types::Index;
 
 /// A recorder rewrites the last block of a problem at each commit.
@@ -14,24 +16,38 @@ const PER_BLOCK: usize = 256;
 
 /// One problem, as one run knew it.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct BlockKey {
-    object: String,
+struct BlockKey<'p> {
+    object: &'p str,
     /// `outage`, or the name of the check.
-    check: String,
-    namespace: Option<String>,
+    check: &'p str,
+    namespace: Option<&'p str>,
     since: i64,
 }
 
-impl BlockKey {
-    fn of(problem @ Problem { object, namespace, since, .. }: &Problem) -> Self {
+impl<'p> BlockKey<'p> {
+    fn of(problem @ Problem { object, namespace, since, .. }: &'p Problem) -> Self {
         BlockKey {
-            object: object.clone(),
-            check: if problem.links.facts.is_some() { problem.topic() } else { &problem.check }.to_owned(),
-            namespace: namespace.clone(),
+            object,
+            check: if problem.links.facts.is_some() { problem.topic() } else { &problem.check },
+            namespace: namespace.as_deref(),
             since: int(since.index.0),
         }
     }
 }
+
+/// A revision as a block has it.
+#[derive(Serialize, Deserialize)]
+struct StoredRevision {
+    at: Index,
+    /// `None` if the revision before it in the block has the same description.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<StoredDescription>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    counts: Option<RunningCounts>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredDescription(#[serde(serialize_with = "Problem::serialize_stored")] Arc<Problem>);
 
 /// Adds revisions, which are in order, at entries that have none. With `fills_blocks`, they first fill up each
 /// problem's last block, which must be decoded and written again.
@@ -40,8 +56,9 @@ pub(super) fn add(
     revisions: impl IntoIterator<Item = ProblemRevision>,
     fills_blocks: bool,
 ) -> Result<()> {
-    let mut by_problem: BTreeMap<BlockKey, Vec<ProblemRevision>> = BTreeMap::new();
-    revisions.into_iter().for_each(|one| by_problem.entry(BlockKey::of(&one.problem)).or_default().push(one));
+    let revisions = Vec::from_iter(revisions);
+    let mut by_problem: BTreeMap<BlockKey<'_>, Vec<ProblemRevision>> = BTreeMap::new();
+    revisions.iter().for_each(|one| by_problem.entry(BlockKey::of(&one.description)).or_default().push(one.clone()));
     for (key, mut list) in by_problem {
         let take_last = "DELETE FROM problem_revision WHERE revisions < ?5 AND since_idx = ?4 AND id = (
                              SELECT id FROM problem_revision
@@ -86,7 +103,7 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
     let (at_idx, since_idx) = (int(at.0), int(since.index.0));
     let values = params![object, check, namespace, at_idx, since_idx, problem.topic(), checks, links.facts.is_some()];
     let blocks = conn.rows(sql, values, block)?;
-    let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem);
+    let then = blocks.into_iter().flatten().rfind(|revision| revision.at <= at).map(|revision| revision.problem());
     Ok(then.map(|then| match then.since == *since {
         true if then.links.facts.is_none() => then,
         true => Problem { id: problem.id.clone(), ..then },
@@ -96,18 +113,43 @@ pub(super) fn of(conn: &Connection, problem: &Problem, at: Index) -> Result<Opti
 
 fn insert(conn: &Connection, revisions: &[ProblemRevision]) -> Result<()> {
     let Some((first, last)) = revisions.first().zip(revisions.last()) else { return Ok(()) };
-    let encode = || zstd::bulk::compress(&serde_json::to_vec(revisions)?, 1);
-    let block = encode().map_err(|error: io::Error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
-    let (BlockKey { object, check, namespace, since }, count) = (BlockKey::of(&first.problem), revisions.len() as u64);
+    let block = encode(revisions).map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
+    let (BlockKey { object, check, namespace, since }, count) =
+        (BlockKey::of(&first.description), revisions.len() as u64);
     let values = params![check, namespace, object, since, int(first.at.0), int(last.at.0), int(count), block];
     conn.run("INSERT INTO problem_revision VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)", values).map(drop)
 }
 
 fn block(row: &Row<'_>) -> Result<Vec<ProblemRevision>> {
     let bytes: Vec<u8> = row.get(0)?;
+    decode(&bytes)
+        .map_err(|error| rusqlite::Error::FromSqlConversionFailure(0, rusqlite::types::Type::Blob, error.into()))
+}
+
+fn encode(revisions: &[ProblemRevision]) -> io::Result<Vec<u8>> {
+    let mut stored = Vec::with_capacity(revisions.len());
+    let mut previous = None;
+    for ProblemRevision { at, description, counts } in revisions {
+        let is_repeated =
+            previous.is_some_and(|previous| Arc::ptr_eq(previous, description) || previous == description);
+        let problem = (!is_repeated).then(|| StoredDescription(description.clone()));
+        stored.push(StoredRevision { at: *at, problem, counts: *counts });
+        previous = Some(description);
+    }
+    zstd::bulk::compress(&serde_json::to_vec(&stored)?, 1)
+}
+
+fn decode(block: &[u8]) -> io::Result<Vec<ProblemRevision>> {
     // From text, as in the table `problem`, so that one parser of problems is compiled.
-    let decode = || Ok(serde_json::from_str(&io::read_to_string(zstd::Decoder::new(&*bytes)?)?)?);
-    decode().map_err(|error: io::Error| {
-        rusqlite::Error::FromSqlConversionFailure(0, rusqlite::types::Type::Blob, error.into())
-    })
+    let stored: Vec<StoredRevision> = serde_json::from_str(&io::read_to_string(zstd::Decoder::new(block)?)?)?;
+    let mut revisions: Vec<ProblemRevision> = Vec::with_capacity(stored.len());
+    for StoredRevision { at, problem, counts } in stored {
+        let description = match (problem, revisions.last()) {
+            (Some(StoredDescription(own)), _) => own,
+            (None, Some(previous)) => previous.description.clone(),
+            (None, None) => return Err(io::Error::other("a block of revisions begins without a problem")),
+        };
+        revisions.push(ProblemRevision { at, description, counts });
+    }
+    Ok(revisions)
 }

@@ -294,6 +294,8 @@ CREATE TABLE event_revision AS SELECT * FROM event WHERE 0;
 CREATE INDEX event_revision_by_end ON event_revision (until_idx);
 
 -- What `raftscope doctor` said of a problem after each entry that changed it, in blocks. `doctor --until` reads them.
+-- A revision without "problem" has that of the revision before it. Its "counts", if it has any, replace the number of
+-- other runs ("others") and of pending evaluations ("backlog") in that problem.
 CREATE TABLE problem_revision (
     id INTEGER PRIMARY KEY,
     check_name TEXT NOT NULL,

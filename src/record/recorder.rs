@@ -121,7 +121,7 @@ impl<'b> Recorder<'b> {
             let is_news = |fault: &&Fault| fault.until.as_ref().is_none_or(|until| until.index() >= at);
             let now: Vec<Problem> = faults.iter().filter(is_news).map(wrong_count::problem).collect();
             let changed = now.iter().filter(|problem| !latest.contains(*problem));
-            revisions.borrow_mut().extend(changed.map(|problem| ProblemRevision { at, problem: problem.clone() }));
+            revisions.borrow_mut().extend(changed.map(|problem| ProblemRevision::new(at, problem.clone())));
             latest = now;
         })
     }

@@ -13,6 +13,7 @@ use crate::doctor::targets::CheckTarget;
 use crate::doctor::view::ClusterView;
 use crate::fsm::row::Alloc;
 use crate::replay::Replayed;
+use crate::types::Index;
 
 /// Where the description of an open problem comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,7 +64,7 @@ impl Episodes {
         let copy = (!outstanding.is_empty()).then(|| self.after_examining(outstanding, cluster));
         let current = copy.as_ref().unwrap_or(self);
         let revisions = self.revisions.as_ref().filter(|_| source == DescriptionSource::Revisions);
-        let is_unchanged = |key| current.revisions.as_ref().is_none_or(|own| !own.examined.contains(key));
+        let is_unchanged = |key| current.revisions.as_ref().is_none_or(|own| !own.is_pending(key));
         let mut open = BTreeMap::new();
         for target in BTreeSet::from_iter(current.open.values().filter_map(Episode::described_target)) {
             let (mut episodes, mut problems) = (Vec::new(), Vec::new());
@@ -71,7 +72,7 @@ impl Episodes {
             for (key, episode) in current.describing(target) {
                 let revised = revisions.filter(|_| is_unchanged(key)).and_then(|revisions| revisions.current(key));
                 needs_advice |= revised.is_none();
-                if let Some(problem) = revised.cloned().or_else(|| current.describe(key, episode, cluster)) {
+                if let Some(problem) = revised.or_else(|| current.describe(key, episode, cluster)) {
                     episodes.push((key, episode));
                     problems.push(problem);
                 }
@@ -142,10 +143,25 @@ impl Episodes {
             }
             to_revise.extend(episode.described_target());
         }
+        self.recount(&mut to_revise, &mut revisions, cluster.now.index);
         for target in to_revise {
             self.revise_target(target, &mut revisions, cluster);
         }
         self.revisions = Some(revisions);
+    }
+
+    /// Notes the new counts of the episodes that have only gained or lost other targets than their examples. If that is
+    /// not enough for an episode, its example joins `to_revise`.
+    fn recount<'s>(&'s self, to_revise: &mut BTreeSet<&'s CheckTarget>, revisions: &mut Revisions, now: Index) {
+        while let Some(key) = revisions.to_recount.pop_first() {
+            if let Some(episode) = self.open.get(&key)
+                && let Some(target) = episode.described_target()
+                && !to_revise.contains(target)
+                && !revisions.try_recount(&key, now, episode)
+            {
+                to_revise.insert(target);
+            }
+        }
     }
 
     fn revise_target(&self, target: &CheckTarget, revisions: &mut Revisions, cluster: &ClusterView<'_>) {

@@ -31,8 +31,12 @@ pub(super) const WITH_FACTS: i64 = 10;
 /// The first schema with the health of jobs and nodes.
 pub(super) const WITH_HEALTH: i64 = 11;
 
+/// The first schema in which a revision of a problem can consist of counts alone.
+const WITH_RUNNING_COUNTS: i64 = 12;
+
 /// The schemas that can be read and migrated.
-pub(super) const READABLE: [i64; 6] = [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES, WITH_FACTS, WITH_HEALTH];
+pub(super) const READABLE: [i64; 7] =
+    [4, WITH_EVENTS, WITH_ACCESSORS, WITH_SOURCES, WITH_FACTS, WITH_HEALTH, WITH_RUNNING_COUNTS];
 
 /// The tables that only schema 4 has: caches of the replay, and what views now derive.
 const SCHEMA_4_TABLES: [&str; 5] = ["image", "answer", "job_end", "term_span", "count_change"];

@@ -11,6 +11,7 @@ mod rebuilds;
 mod restarts;
 mod retention;
 mod reused_secret;
+mod running_counts;
 mod same_answers;
 
 use rusqlite::Connection;
