@@ -208,6 +208,12 @@ impl Following {
         Ok(None)
     }
 
+    /// How long [`Following::advance_or_wait`] waits at most.
+    pub fn longest_turn(&self) -> Duration {
+        let reads = QUIET_INTERVAL.as_millis().div_ceil(self.interval.as_millis().max(1));
+        self.interval.saturating_mul(reads as u32).max(QUIET_INTERVAL)
+    }
+
     pub fn failed_reads(&self) -> u64 {
         self.follower.failed_reads()
     }

@@ -27,14 +27,14 @@ pub(super) struct NewLedger {
 }
 
 impl NewLedger {
-    pub(super) fn create(path: &Path) -> Result<(Connection, Self), LedgerProblem> {
+    pub(super) fn create(path: &Path, page_bytes: i64) -> Result<(Connection, Self), LedgerProblem> {
         let output = OutputFile::create(path, |_| false)?;
         let content = NamedTempFile::new_in(&output.folder)?;
         let conn = Connection::open(content.path())?;
         // Windows keeps the name for as long as the file is open.
         #[cfg(unix)]
         std::fs::remove_file(content.path())?;
-        create(&conn)?;
+        create(&conn, page_bytes)?;
         Ok((conn, NewLedger { content, output }))
     }
 

@@ -55,8 +55,22 @@ pub const SCHEMA_VERSION: i64 = 12;
 /// Marks a SQLite file as a ledger of raftscope (`PRAGMA application_id`): "rfsc".
 const APPLICATION_ID: i64 = 0x7266_7363;
 
+/// Large pages are faster for a run that writes everything at once.
+const PAGE_BYTES: i64 = 16384;
+
+/// A recorder's flush adds a few rows to each of many tables and indexes, and writes a whole page for each of them.
+const RECORDER_PAGE_BYTES: i64 = 4096;
+
 /// More than a writer uses.
 const CACHED_STATEMENTS: usize = 192;
+
+/// When a commit reaches the file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Durability {
+    Flushed,
+    /// Readers see the commit after the next flush, and a process that is killed before then loses it.
+    Deferred,
+}
 
 /// An open ledger, in one transaction until [`LedgerWriter::finish`] ends it.
 #[derive(Debug)]
@@ -68,6 +82,8 @@ pub struct Ledger {
     is_migrating: bool,
     /// Another transaction follows each commit.
     is_recording: bool,
+    /// The open transaction has finished work before its savepoint, which the file lacks so far.
+    has_unflushed: bool,
     lock: Option<RecorderLock>,
 }
 
@@ -85,28 +101,37 @@ impl Ledger {
     fn open_as(path: &Path, is_recording: bool) -> Result<Self, LedgerProblem> {
         let lock = if is_recording { Some(RecorderLock::take(path)?) } else { RecorderLock::take_existing(path)? };
         let is_new = !path.exists() || path.metadata().is_ok_and(|found| found.is_file() && found.len() == 0);
+        let page_bytes = if is_recording { RECORDER_PAGE_BYTES } else { PAGE_BYTES };
         let (conn, new) = match is_new {
-            true => NewLedger::create(path).map(|(conn, new)| (conn, Some(new)))?,
+            true => NewLedger::create(path, page_bytes).map(|(conn, new)| (conn, Some(new)))?,
             false => (file::open(path)?, None),
         };
         // A recorder can have started while this run waited for the file.
         let lock = if lock.is_none() { RecorderLock::take_existing(path)? } else { lock };
         let is_migrating = older::migrate(&conn)?;
         conn.execute_batch("SAVEPOINT uncommitted")?;
-        Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, lock })
+        Ok(Ledger { conn, path: path.to_owned(), new, is_migrating, is_recording, has_unflushed: false, lock })
     }
 
     /// An empty ledger in a temporary file, which SQLite deletes when it is closed.
     pub fn temporary() -> Result<Self, LedgerError> {
         let name = "temporary ledger";
-        match Connection::open("").and_then(|conn| create(&conn).map(|()| conn)) {
+        match Connection::open("").and_then(|conn| create(&conn, PAGE_BYTES).map(|()| conn)) {
             Ok(conn) => Ok(Ledger::around(conn, name)),
             Err(error) => Err(LedgerError { file: name.to_owned(), problem: error.into() }),
         }
     }
 
     fn around(conn: Connection, name: &str) -> Self {
-        Ledger { conn, path: name.into(), new: None, is_migrating: false, is_recording: false, lock: None }
+        Ledger {
+            conn,
+            path: name.into(),
+            new: None,
+            is_migrating: false,
+            is_recording: false,
+            has_unflushed: false,
+            lock: None,
+        }
     }
 
     /// False for a temporary one.
@@ -114,9 +139,14 @@ impl Ledger {
         self.conn.path().is_none_or(|path| !path.is_empty())
     }
 
-    fn commit(&mut self) -> Result<(), LedgerProblem> {
+    fn commit(&mut self, durability: Durability) -> Result<(), LedgerProblem> {
+        if durability == Durability::Deferred && self.is_recording {
+            self.conn.execute_batch("RELEASE uncommitted; SAVEPOINT uncommitted")?;
+            self.has_unflushed = true;
+            return Ok(());
+        }
         self.conn.execute_batch("COMMIT")?;
-        self.is_migrating = false;
+        (self.is_migrating, self.has_unflushed) = (false, false);
         let was_new = self.new.take().map(NewLedger::finish).transpose()?.is_some();
         if !self.is_recording {
             return Ok(());
@@ -130,12 +160,19 @@ impl Ledger {
             self.conn.pragma_update(None, "journal_mode", "wal")?;
         }
         self.conn.pragma_update(None, "journal_size_limit", 32 << 20)?;
+        // For the savepoint, SQLite would otherwise copy each page that changes to a temporary file.
+        self.conn.pragma_update(None, "temp_store", "memory")?;
         Ok(self.conn.execute_batch("BEGIN IMMEDIATE; SAVEPOINT uncommitted")?)
     }
 
     /// Drops what was written since the last commit.
     fn discard(&self) -> rusqlite::Result<()> {
         if self.conn.is_autocommit() { Ok(()) } else { self.conn.execute_batch("ROLLBACK TO uncommitted") }
+    }
+
+    /// Writes the deferred commits to the file. Nothing may have been written since the last of them.
+    fn flush(&mut self) -> Result<(), LedgerProblem> {
+        if self.has_unflushed { self.commit(Durability::Flushed) } else { Ok(()) }
     }
 
     pub fn connection(&self) -> &Connection {
@@ -168,6 +205,9 @@ impl Drop for Ledger {
     /// Makes a recorder's ledger a single file again. If a reader prevents that, it stays valid as it is.
     fn drop(&mut self) {
         if self.lock.is_some() && self.new.is_none() {
+            if self.has_unflushed {
+                let _ = self.conn.execute_batch("ROLLBACK TO uncommitted; COMMIT");
+            }
             let _ = self.conn.execute_batch("ROLLBACK");
             let _ = self.conn.busy_timeout(Duration::from_secs(1));
             let _ = self.conn.pragma_update(None, "journal_mode", "delete");
@@ -176,11 +216,9 @@ impl Drop for Ledger {
 }
 
 /// Begins the transaction of a new ledger, which nobody else can see yet.
-fn create(conn: &Connection) -> rusqlite::Result<()> {
-    conn.execute_batch(
-        "PRAGMA page_size = 16384; PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -16000;
-         BEGIN",
-    )?;
+fn create(conn: &Connection, page_bytes: i64) -> rusqlite::Result<()> {
+    conn.pragma_update(None, "page_size", page_bytes)?;
+    conn.execute_batch("PRAGMA journal_mode = MEMORY; PRAGMA synchronous = OFF; PRAGMA cache_size = -16000; BEGIN")?;
     conn.execute_batch(schema::SQL)?;
     conn.set_prepared_statement_cache_capacity(CACHED_STATEMENTS);
     conn.pragma_update(None, "application_id", APPLICATION_ID)?;

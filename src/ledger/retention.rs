@@ -25,7 +25,7 @@ impl FromStr for Retention {
     }
 }
 
-/// Applies a retention period in steps, because each one reads a row for every live job.
+/// Applies a retention period in steps, because each one rewrites a row for every live job.
 pub(super) struct Pruner {
     period: SignedDuration,
     due: Timestamp,
@@ -45,7 +45,8 @@ impl Pruner {
         let Some(now) = newest.map(|time| time.min(Timestamp::now())).filter(|now| *now >= self.due) else {
             return Ok(());
         };
-        self.due = now.checked_add((self.period / 100).min(SignedDuration::from_hours(1))).unwrap_or(now);
+        let step = (self.period / 100).clamp(SignedDuration::from_mins(1), SignedDuration::from_hours(1));
+        self.due = now.checked_add(step.min(self.period)).unwrap_or(now);
         let Ok(cutoff) = now.checked_sub(self.period) else { return Ok(()) };
         let time = "coalesce(appended_at, (SELECT max(time) FROM event WHERE event.idx = entry.idx))";
         let expired = format!(

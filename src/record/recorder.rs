@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::pacing::CheckpointPacing;
+use super::pacing::{CheckpointPacing, FlushPacing};
 use crate::audit::fault::Fault;
 use crate::audit::{Audited, FaultObserver};
 use crate::doctor::{DescriptionSource, Doctor, DoctorReport, IncidentWatch, Problem, ProblemRevision, wrong_count};
@@ -20,7 +20,7 @@ use crate::error::Error;
 use crate::evidence::{Damage, Evidence, Record};
 use crate::fsm::state::State;
 use crate::history::{ActHistory, SummedUp};
-use crate::ledger::{Ledger, LedgerSummary, LedgerWriter, Retention};
+use crate::ledger::{Durability, Ledger, LedgerSummary, LedgerWriter, Retention};
 use crate::replay::base::Base;
 use crate::replay::notes::Notes;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -55,6 +55,8 @@ pub struct Recorder<'b> {
     /// The entries of the snapshots that the log had when the replay began.
     snapshots: Vec<Index>,
     pacing: CheckpointPacing,
+    /// `None` if every commit is flushed at once.
+    flushes: Option<FlushPacing>,
     /// The doctor has adopted the ledger's open problems.
     has_adopted: bool,
     /// A watch has inherited the ledger's ended problems since then.
@@ -100,6 +102,7 @@ impl<'b> Recorder<'b> {
             checkpoint,
             snapshots: replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().index).collect(),
             pacing: CheckpointPacing::default(),
+            flushes: None,
             has_adopted: false,
             has_diagnosed: false,
             entries_per_handover: ENTRIES_PER_HANDOVER,
@@ -112,6 +115,23 @@ impl<'b> Recorder<'b> {
     #[doc(hidden)]
     pub fn hand_over_every(&mut self, entries: usize) {
         self.entries_per_handover = entries;
+    }
+
+    /// Lets the commits of a few seconds reach the disk together. The caller must then call
+    /// [`Recorder::flush_if_due`] at least once in every `longest_turn`.
+    #[doc(hidden)]
+    pub fn deferring_flushes(mut self, longest_turn: Duration) -> Self {
+        self.flushes = Some(FlushPacing::new(longest_turn, Instant::now()));
+        self
+    }
+
+    /// The replay must not be ahead of the last commit.
+    #[doc(hidden)]
+    pub fn flush_if_due(&mut self, replay: &Replay) -> Result<(), Error> {
+        if self.flushes.as_mut().is_some_and(|flushes| flushes.take_due(replay.range.1, Instant::now())) {
+            self.writer.flush()?;
+        }
+        Ok(())
     }
 
     /// Notes each change in the description of a wrong count.
@@ -243,7 +263,8 @@ impl<'b> Recorder<'b> {
         if self.pacing.is_due() {
             self.write_checkpoint(state);
         }
-        Ok(self.writer.commit(state, notes)?)
+        let durability = if self.flushes.is_some() { Durability::Deferred } else { Durability::Flushed };
+        Ok(self.writer.commit(state, durability, notes)?)
     }
 
     /// What is wrong now, under the IDs that the ledger has. The replay must not be ahead of the last commit.
@@ -277,7 +298,7 @@ impl<'b> Recorder<'b> {
     pub fn stop(mut self, state: &State) -> Result<Ledger, Error> {
         if self.writer.is_committed() {
             self.write_checkpoint(state);
-            self.writer.commit(state, ())?;
+            self.writer.commit(state, Durability::Flushed, ())?;
         }
         self.into_ledger()
     }

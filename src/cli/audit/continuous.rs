@@ -38,7 +38,8 @@ impl AuditCommand {
             watch.start_over(following.cause(), &replay);
             let mut audit = Audit::of_log(&replay, &bodies, types.clone(), options.min_running);
             let recorder = ledger.take().map(|ledger| Recorder::new(ledger, &replay, &bodies, types, options.ledger));
-            let (mut recorder, mut revision, mut reported) = (recorder.transpose()?, None, HashSet::new());
+            let mut recorder = recorder.transpose()?.map(|one| one.deferring_flushes(following.longest_turn()));
+            let (mut revision, mut reported) = (None, HashSet::new());
             while let Some(turn) =
                 following.advance_or_wait(&mut replay, &mut record::subscribers(&mut audit, recorder.as_mut()))?
             {
@@ -55,6 +56,9 @@ impl AuditCommand {
                     let is_due = turn != Turn::Unknown && server.wants_observation();
                     let observation = is_due.then(|| observe(recorder, &mut watch, &replay));
                     server.publish(observation.transpose()?, following.failed_reads());
+                }
+                if let Some(recorder) = &mut recorder {
+                    recorder.flush_if_due(&replay)?;
                 }
                 let Some(audited) = audited else { continue };
                 // A report tries the remedy on a copy of the state, so only a new finding is worth one.

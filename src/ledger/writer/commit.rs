@@ -9,7 +9,7 @@ use crate::audit::Audited;
 use crate::fsm::state::State;
 use crate::ledger::findings::{self, AuditedSpan};
 use crate::ledger::sql::{CachedQueries, index, int};
-use crate::ledger::{Ledger, LedgerError, LedgerGap, LedgerSummary, coverage};
+use crate::ledger::{Durability, Ledger, LedgerError, LedgerGap, LedgerSummary, coverage};
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
@@ -42,16 +42,20 @@ impl LedgerWriter<'_> {
         self.attempt(|writer| writer.write_waiting(None));
         self.write_findings(audited, Index(0));
         let replaced = self.replaced;
-        self.commit(state, ())?;
+        self.commit(state, Durability::Flushed, ())?;
         Ok((self.ledger, replaced))
     }
 
     /// For the writer of the next replay. What was not committed is dropped.
-    pub(crate) fn into_ledger(self) -> Result<Ledger, LedgerError> {
-        match self.ledger.discard() {
-            Ok(()) => Ok(self.ledger),
-            Err(error) => Err(self.ledger.failed(error.into())),
-        }
+    pub(crate) fn into_ledger(mut self) -> Result<Ledger, LedgerError> {
+        self.ledger.discard().map_err(|error| self.ledger.failed(error.into()))?;
+        self.flush()?;
+        Ok(self.ledger)
+    }
+
+    /// Writes the deferred commits to the file. The replay must not be ahead of the last of them.
+    pub(crate) fn flush(&mut self) -> Result<(), LedgerError> {
+        self.ledger.flush().map_err(|problem| self.ledger.failed(problem))
     }
 
     pub(super) fn has_changes(&self) -> bool {
@@ -103,13 +107,18 @@ impl LedgerWriter<'_> {
         self.ledger.conn.value(sql, [self.end])
     }
 
-    /// Returns the first error since the last commit, or makes everything since then permanent.
-    pub(crate) fn commit(&mut self, state: &State, notes: impl Notes) -> Result<(), LedgerError> {
-        self.attempt(|writer| writer.try_commit(state, notes));
+    /// Returns the first error since the last commit, or keeps everything since then.
+    pub(crate) fn commit(
+        &mut self,
+        state: &State,
+        durability: Durability,
+        notes: impl Notes,
+    ) -> Result<(), LedgerError> {
+        self.attempt(|writer| writer.try_commit(state, durability, notes));
         self.error.take().map_or(Ok(()), |problem| Err(self.ledger.failed(problem)))
     }
 
-    fn try_commit(&mut self, state: &State, mut notes: impl Notes) -> Written {
+    fn try_commit(&mut self, state: &State, durability: Durability, mut notes: impl Notes) -> Written {
         self.check_cluster(state)?;
         self.indexes.build(&self.ledger.conn)?;
         self.finish_specs()?;
@@ -123,7 +132,8 @@ impl LedgerWriter<'_> {
             Some(reason) => notes.note(format!("nothing was saved to the ledger: {reason}")),
             None => self.save_meta()?,
         }
-        self.ledger.commit()?;
+        // The first commit creates or migrates the file.
+        self.ledger.commit(if self.has_committed { durability } else { Durability::Flushed })?;
         (self.changes, self.has_committed) = (self.ledger.conn.total_changes(), true);
         if let Some((first, last)) = self.replaced.take() {
             notes.note(format!("removed entries {first} to {last} from the ledger: the log has others there now"));
