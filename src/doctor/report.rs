@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use super::advice::withdraw_repairs;
 use super::causes::review::review;
 use super::checks::wrong_count;
-use super::commands::{EvidenceUse, operation_history};
+use super::commands::{EvidenceUse, NextCommand, operation_history};
 use super::identity::assign_ids;
 use super::incidents::{self, Incident, IncidentSummary};
 use super::{JobCondition, Mark, Problem, ProblemCause, ProblemObject};
@@ -121,6 +121,21 @@ impl DoctorReport {
         }
         self.local_arguments[1] += &options;
         self
+    }
+
+    /// Puts a ledger in place of the log and its backups, in the suggested commands that a ledger can answer.
+    pub(crate) fn suggest_ledger(&mut self, ledger: &Path) {
+        let (log, ledger) = (self.local_arguments.concat(), ledger.to_string_lossy());
+        let problems = self
+            .problems
+            .iter_mut()
+            .filter(|problem| matches!(problem.links.next, Some(NextCommand::History(_) | NextCommand::Why(_))));
+        let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
+        for command in problems.map(|problem| &mut problem.next).chain(histories) {
+            if let Some(start) = command.strip_suffix(&log) {
+                *command = format!("{start} {}", shell::quote(&ledger));
+            }
+        }
     }
 
     /// Puts `PATH` in place of the evidence and its backups in the suggested commands, for readers on other machines.

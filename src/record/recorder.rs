@@ -273,7 +273,11 @@ impl<'b> Recorder<'b> {
         if !std::mem::replace(&mut self.has_diagnosed, true) {
             watch.inherit(self.writer.ended_problems()?);
         }
-        Ok(watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay))
+        let mut report =
+            watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay);
+        // The server may have compacted its log by the time that somebody runs a suggested command.
+        report.suggest_ledger(&self.writer.absolute_path());
+        Ok(report)
     }
 
     #[doc(hidden)]

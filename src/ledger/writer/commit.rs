@@ -1,5 +1,7 @@
 //! Ends a transaction: saves the findings, tidies up, and says what changed.
 
+use std::path::PathBuf;
+
 use rusqlite::Result as Sqlite;
 
 use super::rules::RulesFit;
@@ -16,6 +18,10 @@ use crate::types::{Index, IndexSpan};
 impl LedgerWriter<'_> {
     pub(crate) fn summary(&self) -> Result<LedgerSummary, LedgerError> {
         LedgerSummary::read(&self.ledger.conn, &self.gaps).map_err(|error| self.ledger.failed(error.into()))
+    }
+
+    pub(crate) fn absolute_path(&self) -> PathBuf {
+        std::path::absolute(&self.ledger.path).unwrap_or_else(|_| self.ledger.path.clone())
     }
 
     /// Marks what an audit of the same replay found and the ledger knew before.
