@@ -32,6 +32,7 @@ mod attach;
 mod checks;
 mod connect;
 mod consul;
+mod delay;
 mod drain;
 mod health;
 mod http;

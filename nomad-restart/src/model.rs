@@ -72,6 +72,8 @@ answers! {
         pub display_message: String,
         /// Nanoseconds since 1970.
         pub time: i64,
+        /// How long the task waits after an event of the kind `Restarting`, in nanoseconds.
+        pub start_delay: i64,
     }
     pub struct Check {
         pub check: String,

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 
+use crate::delay::RestartDelay;
 use crate::drain::NEXT_STOP;
 use crate::health::{Observation, up_word};
 use crate::http::Error;
@@ -20,7 +21,7 @@ use crate::observe::{JobNow, Observer};
 use crate::overlap::{self, Bystanders};
 use crate::plan::{GroupNow, Step};
 use crate::record::{Intent, Record, Status};
-use crate::risk::Risk;
+use crate::risk::{Risk, RiskKind};
 use crate::say::{Say, is_yes, prompt, quoted};
 use crate::settings::{BatchWait, OnError, Period};
 use crate::stall::{Milestone, Stall};
@@ -73,7 +74,7 @@ pub struct Driver<'a> {
     /// How many members ended without coming back.
     gone: usize,
     bystanders: Option<Bystanders>,
-    /// The risks of the groups that no batch has touched yet.
+    /// The risks that no batch has taken yet.
     risks: Vec<Risk>,
     /// What the last lines repeat.
     warnings: Vec<String>,
@@ -288,7 +289,12 @@ impl<'a> Driver<'a> {
                 self.record.note.clear();
                 self.stall = None;
                 self.bystanders = None;
-                let risks = self.risks.extract_if(.., |risk| risk.group == group.name);
+                // Without checks, a group keeps serving for as long as some of its allocations are untouched.
+                let is_in_batch = |alloc: &Alloc| self.record.restarting.iter().any(|intent| intent.alloc == alloc.id);
+                let is_last = now.live(&group.name).all(|alloc| is_in_batch(alloc) || !self.record.is_due(alloc));
+                let risks = self.risks.extract_if(.., |risk| {
+                    risk.group == group.name && (is_last || matches!(risk.kind, RiskKind::NoFloor))
+                });
                 self.warnings.extend(risks.map(|risk| risk.at_end()));
                 // The intents are in the cluster before the first call.
                 self.sync()?;
@@ -513,7 +519,9 @@ impl<'a> Driver<'a> {
             return Ok(());
         }
         let halt = self.stop(&format!("{} {why}", short(id)));
-        if culprit.is_some_and(|alloc| alloc.is_live() && !alloc.has_failed()) {
+        if let Some(delay) = culprit.and_then(|alloc| RestartDelay::of(alloc, Timestamp::now())) {
+            self.say.hint(&format!("The {delay}. After the repair, a new restart with --replace starts it at once."));
+        } else if culprit.is_some_and(|alloc| alloc.is_live() && !alloc.has_failed()) {
             let command = format!("nomad alloc restart {}{}", self.say.namespace_option(), short(id));
             self.say.hint(&format!("If it needs another start after the repair: {command}"));
         }

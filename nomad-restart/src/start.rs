@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use crate::api::Api;
 use crate::checks::CheckKeys;
 use crate::consul::Consul;
+use crate::delay::RestartDelay;
 use crate::drain::DrainWait;
 use crate::health::{Observation, up_word};
 use crate::http::Error;
@@ -32,6 +33,7 @@ pub fn start(api: &Api, say: &Say, options: &Options) -> Result<End, Error> {
     }
     let last_index = now.allocs.iter().map(|alloc| alloc.create_index).max().unwrap_or(0);
     let mut record = Record::new(id, settings, last_index.max(now.job.create_index));
+    check_delays(say, &now, &record)?;
     let Plan { total, risks } = plan(&mut observer, say, &now, &mut record)?;
     if total == 0 {
         say.fact("complete", &[], "nothing to restart: no allocation is running");
@@ -70,6 +72,7 @@ pub fn resume(api: &Api, say: &Say, options: &Options, stored: StoredRecord) -> 
     let mut risks = Vec::new();
     // If the job is gone, the driver ends the record.
     if let Some(now) = observer.job(&record.job)?.filter(|now| record.is_of(&now.job) && !now.job.stop) {
+        check_delays(say, &now, &record).map_err(|e| Error::Other(format!("{e}, after a --cancel of this restart")))?;
         risks = plan(&mut observer, say, &now, &mut record)?.risks;
         check_evaluation(api, &now.job, &record)?;
     }
@@ -129,6 +132,21 @@ fn check_scope(now: &JobNow, scope: &Scope) -> Result<(), String> {
             return Err(format!("task {name:?} of {} has finished; use --all-tasks to run it again", alloc.short()));
         }
     }
+    Ok(())
+}
+
+/// Refuses a restart in place that would stop at a task whose restart delay outlasts the deadline.
+fn check_delays(say: &Say, now: &JobNow, record: &Record) -> Result<(), Error> {
+    let Settings { scope, healthy_deadline, on_error, .. } = &record.settings;
+    let due = now.allocs.iter().filter(|alloc| !scope.replace && record.is_due(alloc));
+    let delays = due.filter_map(|alloc| RestartDelay::of(alloc, Timestamp::now()));
+    let Some(delay) = delays.max_by_key(|delay| delay.remaining) else { return Ok(()) };
+    let advice = if scope.tasks.is_empty() { "use --replace" } else { "use --replace in place of --task" };
+    let text = format!("{delay}; to start it now, {advice}");
+    if delay.remaining > healthy_deadline.0 && *on_error == OnError::Fail {
+        return Err(Error::Other(text));
+    }
+    say.fact("warning", &[], &text);
     Ok(())
 }
 

@@ -373,3 +373,17 @@ fn a_reader_that_leaves_does_not_stop_it() {
     assert_eq!(end(child).0, 0);
     assert!(cluster.is_each_restarted_once());
 }
+
+#[test]
+fn a_long_restart_delay_is_noticed_before_anything_is_touched() {
+    let cluster = Cluster::new("service", 2);
+    cluster.state().allocs[1].restart_delay = Some(Duration::from_secs(86_400));
+    let (code, text) = end(start(&cluster, &[]));
+    assert_eq!(code, 2, "{text}");
+    has(&text, "waits out a restart delay for another 23h5");
+    has(&text, "use --replace");
+    assert!(cluster.state().calls.is_empty());
+    assert!(cluster.state().variables.is_empty());
+    let (code, text) = end(start(&cluster, &["--replace"]));
+    assert_eq!(code, 0, "{text}");
+}

@@ -45,6 +45,8 @@ pub struct Alloc {
     pub ends_first: bool,
     /// The catalog lacks its service until the next restart.
     pub is_unregistered: bool,
+    /// Its task has crashed, and waits this long for its next start.
+    pub restart_delay: Option<Duration>,
     is_complete: bool,
     next: Option<String>,
     is_stopped: bool,
@@ -144,6 +146,7 @@ impl Alloc {
             is_unreachable: false,
             ends_first: false,
             is_unregistered: false,
+            restart_delay: None,
             is_complete: false,
             next: None,
             is_stopped: false,
@@ -177,7 +180,13 @@ impl Alloc {
             events.push(event("Started", "Task started by client", self.shown()));
         }
         let is_over = self.is_stopped || self.is_complete;
-        let state = if is_over { "dead" } else { "running" };
+        let mut state = if is_over { "dead" } else { "running" };
+        if let Some(delay) = self.restart_delay.filter(|_| !is_over) {
+            let mut waiting = event("Restarting", "Exceeded allowed attempts, applying a delay", Timestamp::now());
+            waiting["StartDelay"] = json!(delay.as_nanos() as i64);
+            events.push(waiting);
+            state = "pending";
+        }
         let is_new = self.starts.len() == 1 && self.create_index > 100;
         let healthy = (kind == "service" && (!is_new || self.serves())).then_some(true);
         json!({
