@@ -29,6 +29,8 @@ pub struct ViewPeriod {
     pub since: Mark,
     /// `None` while it is open.
     pub until: Option<Mark>,
+    /// Set if it ended in a gap, between this moment and `until`.
+    earliest_end: Option<Mark>,
     /// `None` if the log has no times.
     pub seconds: Option<i64>,
 }
@@ -157,12 +159,29 @@ impl Mark {
 impl ViewPeriod {
     fn new(since: Mark, until: Option<Mark>, clock: ViewClock) -> Self {
         let seconds = until.unwrap_or(clock.now).since(since).map(|nanos| nanos.max(0) / SECOND);
-        ViewPeriod { since, until, seconds }
+        ViewPeriod { since, until, earliest_end: None, seconds }
     }
 
-    /// `7 min` or `at least 7 min`; `None` if the evidence does not show the length or any bound of it.
+    fn of(problem: &Problem, clock: ViewClock) -> Self {
+        ViewPeriod { earliest_end: problem.earliest_end, ..ViewPeriod::new(problem.since, problem.until, clock) }
+    }
+
+    /// Returns the two moments between which the period ended, if a gap hides its end.
+    pub fn ended_between(self) -> Option<[Mark; 2]> {
+        Some([self.earliest_end?, Mark { or_earlier: false, ..self.until? }])
+    }
+
+    /// `7 min`, `at least 7 min` or `2 min to 7 min`; `None` if the evidence does not show the length or any bound of it.
     pub fn length(self) -> Option<String> {
         let seconds = self.seconds?;
+        let least = self.earliest_end.and_then(|end| end.since(self.since)).filter(|nanos| *nanos >= SECOND);
+        if let Some(least) = least.map(|nanos| seconds_in_words(nanos / SECOND)) {
+            return Some(match seconds_in_words(seconds) {
+                _ if self.since.or_earlier => format!("at least {least}"),
+                most if most == least => most,
+                most => format!("{least} to {most}"),
+            });
+        }
         let bound = match (self.since.or_earlier, self.until.is_some_and(|until| until.or_earlier)) {
             (false, false) => "",
             (true, false) if seconds > 0 => "at least ",
@@ -228,14 +247,17 @@ impl<'p> Incident<'p> {
         }
         let since = self.problems.iter().map(|problem| problem.since).min_by_key(|since| since.index);
         let until = self.problems.iter().filter_map(|problem| problem.until).max_by_key(|until| until.index);
-        ViewPeriod::new(since.unwrap_or(self.since), until, clock)
+        let earliest_ends = self.problems.iter().filter_map(|problem| problem.earliest_end.or(problem.until));
+        let earliest_end =
+            earliest_ends.max_by_key(|end| end.index).filter(|end| !end.or_earlier && Some(*end) != until);
+        ViewPeriod { earliest_end, ..ViewPeriod::new(since.unwrap_or(self.since), until, clock) }
     }
 
     fn view_of_problem(&self, first: &'p Problem, whole: IncidentView<'p>) -> IncidentView<'p> {
         let is_all_of_it = self.is_whole && self.objects == 1;
         let is_part = !self.is_whole && self.objects > 1 && first.open;
         let mut view = IncidentView {
-            period: ViewPeriod::new(first.since, first.until, whole.clock),
+            period: ViewPeriod::of(first, whole.clock),
             earlier_start: Some(self.since).filter(|since| is_all_of_it && since.index < first.since.index),
             attributions: first.attributions(),
             part_of: is_part.then(|| whole.headline.to_string()),
@@ -285,7 +307,7 @@ impl<'p> IncidentView<'p> {
             headline.lasted = None;
             let mut attributions = problem.attributions();
             attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
-            let period = ViewPeriod::new(problem.since, problem.until, self.clock);
+            let period = ViewPeriod::of(problem, self.clock);
             ProblemView { problem, headline, reason, period, attributions }
         })
     }

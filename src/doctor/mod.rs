@@ -20,6 +20,7 @@ mod episodes;
 mod excerpt;
 mod facts;
 mod failures;
+mod gaps;
 mod headline;
 mod identity;
 mod incident_view;
@@ -77,6 +78,7 @@ pub(crate) use checks::wrong_count;
 pub(crate) use continuation::RecordedProblems;
 pub(crate) use episodes::DescriptionSource;
 use episodes::Episodes;
+pub(crate) use gaps::StateGap;
 #[doc(hidden)]
 pub use headline::ViewHeadline;
 pub(crate) use identity::ProblemKey;
@@ -125,7 +127,6 @@ pub struct Doctor<'b> {
 impl<'b> Doctor<'b> {
     /// For a replay that has not run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
-        let snapshots = Vec::from_iter(replay.evidence.snapshots.iter().map(|snapshot| snapshot.info().clone()));
         // The entries before the base can use tokens that are older than the log.
         let (stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
         tracker.load_tokens(replay.state(), &stored);
@@ -136,7 +137,7 @@ impl<'b> Doctor<'b> {
             episodes: Episodes::default(),
             now: Mark::default(),
             standings: None,
-            snapshots,
+            snapshots: snapshots_of(&replay.evidence),
             schedule: Schedule::default(),
             has_base: false,
             has_resumed: false,
@@ -278,6 +279,10 @@ impl<'b> Doctor<'b> {
     }
 }
 
+fn snapshots_of(evidence: &Evidence) -> Vec<SnapshotInfo> {
+    evidence.snapshots.iter().map(|snapshot| snapshot.info().clone()).collect()
+}
+
 /// The doctor needs what people did, the failures of deployments, and periodic launches. Other acts of a job's scope are
 /// slow to read.
 fn scope_for(message: Option<&Message<'_>>) -> Scope {
@@ -291,6 +296,7 @@ fn scope_for(message: Option<&Message<'_>>) -> Scope {
 impl Subscriber for Doctor<'_> {
     fn refreshed(&mut self, evidence: &Arc<Evidence>) {
         self.reader.refreshed(evidence);
+        self.snapshots = snapshots_of(evidence);
     }
 
     fn wants_unreplayed(&self) -> bool {

@@ -55,6 +55,9 @@ pub struct Problem {
     pub object_kind: ProblemObject,
     pub since: Mark,
     pub until: Option<Mark>,
+    /// Set if the problem ended in a gap of a ledger. It then ended between this moment and `until`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) earliest_end: Option<Mark>,
     /// How long it lasted, or has lasted by the end of the log.
     pub seconds: Option<i64>,
     /// A group of a service, or a whole system job, has no allocation that runs steadily.

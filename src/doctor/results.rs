@@ -207,6 +207,7 @@ impl CheckResult<'_> {
             object_kind,
             since,
             until: None,
+            earliest_end: None,
             seconds: None,
             outage: job.is_some_and(CheckedJob::is_down),
             text: String::new(),

@@ -69,6 +69,11 @@ impl LowestCapacity {
         LowestCapacity { nanos: self.nanos_by(at), since: None, ..self }
     }
 
+    /// Leaves out the time after a gap that began `at`.
+    pub fn interrupted(self, at: Mark) -> Self {
+        LowestCapacity { is_partial: true, ..self.ended(at) }
+    }
+
     /// True if the job is at this capacity now, and has not been above it since it fell this low.
     pub fn is_unbroken(self) -> bool {
         self.since.is_some() && self.nanos == 0

@@ -75,6 +75,9 @@ impl ReportClock {
 
     /// `since 18:18:32`, or `18:18:32 to 18:20:47`.
     pub fn span(self, period: ViewPeriod) -> String {
+        if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.time(end))) {
+            return format!("{} to between {earliest} and {latest}", self.time(period.since));
+        }
         match period.until {
             Some(until) => format!("{} to {}", self.time(period.since), self.time(until)),
             None => format!("since {}", self.time(period.since)),

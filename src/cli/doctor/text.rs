@@ -225,6 +225,9 @@ impl<'t> ProblemText<'t> {
     /// `for 2 min, since 00:41:07, entry 232`.
     fn period(&self, period: ViewPeriod) -> String {
         let lasted = period.length().map(|length| format!("for {length}, ")).unwrap_or_default();
+        if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.mark(end))) {
+            return format!("{lasted}from {}; it ended between {earliest}, and {latest}", self.mark(period.since));
+        }
         match period.until {
             Some(until) => format!("{lasted}from {}, until {}", self.mark(period.since), self.mark(until)),
             None => format!("{lasted}since {}", self.mark(period.since)),

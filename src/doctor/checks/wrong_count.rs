@@ -27,6 +27,7 @@ pub fn problem(fault: &Fault) -> Problem {
             FaultEnd::Entry(entry) => mark(entry),
             FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
         }),
+        earliest_end: None,
         seconds: None,
         outage: false,
         text: FaultWords::of(fault, None).headline,

@@ -3,6 +3,7 @@
 mod entries;
 mod errors;
 mod events;
+pub(super) mod gaps;
 pub(super) mod health;
 mod names;
 mod older_health;

@@ -4,6 +4,7 @@ use rusqlite::types::Type;
 use rusqlite::{Connection, Result as Sqlite, Row};
 
 use super::LedgerFile;
+use super::gaps::StateGaps;
 use crate::doctor::{Mark, Problem};
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
@@ -17,7 +18,7 @@ impl LedgerFile {
         let (sql, now) = ("SELECT json FROM problem WHERE idx <= ? ORDER BY idx, id", self.mark(until)?);
         self.read(|conn| {
             let has_revisions = Unrecorded::Revisions.through(conn)? < Some(until) && until < self.last;
-            let mut problems = Vec::new();
+            let (gaps, mut problems) = (StateGaps::read(conn)?, Vec::new());
             for mut problem in conn.rows(sql, [int(until.0)], |row| problem_at(row, 0))? {
                 if problem.closed().is_none_or(|closed| closed > until) {
                     (problem.open, problem.until, problem.links.closed) = (true, None, None);
@@ -26,6 +27,7 @@ impl LedgerFile {
                         problem = then.worded();
                     }
                 }
+                gaps.bound(conn, &mut problem)?;
                 problem.measure(now);
                 problems.push(problem);
             }

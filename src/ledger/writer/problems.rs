@@ -6,6 +6,7 @@ use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
 use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, withdraw_refuted_repairs};
+use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
@@ -267,9 +268,7 @@ impl LedgerWriter<'_> {
             let conn = &writer.ledger.conn;
             let sql = "SELECT json FROM problem WHERE (closed_idx IS NULL OR closed_idx > ?1) AND found_idx <= ?1";
             let problems = conn.rows(sql, [from], |row| problem_at(row, 0).map(Problem::identified))?;
-            let sql = "SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= ?1 AND outcome != 'unknown'), 0),
-                                  coalesce((SELECT max(idx) FROM snapshot WHERE idx < ?1), 0))";
-            let known_through = index(conn.value(sql, [from])?.unwrap_or(from));
+            let known_through = state_before(conn, from)?;
             recorded = Some(RecordedProblems { problems, known_through, handed_over: index(from) });
             Ok(())
         });

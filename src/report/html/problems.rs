@@ -160,9 +160,12 @@ fn account(look: &ProblemLook, headline: &ViewHeadline, reason: Option<&str>, pr
 
 fn period(period: ViewPeriod, moments: &Moments<'_>) -> Markup {
     html! {
-        @match period.until {
-            Some(until) => { "from " (moments.at(period.since)) " to " (moments.at(until)) }
-            None => { "since " (moments.at(period.since)) }
+        @match (period.ended_between(), period.until) {
+            (Some([earliest, latest]), _) => {
+                "from " (moments.at(period.since)) " to between " (moments.at(earliest)) ", and " (moments.at(latest))
+            }
+            (None, Some(until)) => { "from " (moments.at(period.since)) " to " (moments.at(until)) }
+            (None, None) => { "since " (moments.at(period.since)) }
         }
         @if let Some(length) = period.length() { " (" (length) ")" }
     }

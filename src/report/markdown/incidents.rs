@@ -154,6 +154,9 @@ fn problems(view: &IncidentView<'_>, clock: ReportClock) -> String {
 
 fn period(period: ViewPeriod, clock: ReportClock) -> String {
     let length = period.length().map(|length| format!(" ({length})")).unwrap_or_default();
+    if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| clock.at(end))) {
+        return format!("from {} to between {earliest}, and {latest}{length}", clock.at(period.since));
+    }
     match period.until {
         Some(until) => format!("from {} to {}{length}", clock.at(period.since), clock.at(until)),
         None => format!("since {}{length}", clock.at(period.since)),

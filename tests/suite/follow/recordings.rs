@@ -19,6 +19,7 @@ use crate::support::synth::history::{Entry, LogType as Kind};
 use crate::support::synth::server::{Backend, StandInServer};
 
 struct RecordedSnapshot {
+    id: String,
     term: u64,
     state: Vec<u8>,
 }
@@ -44,9 +45,10 @@ impl Playback {
                     ControlFlow::Continue(())
                 });
                 assert_eq!(read.unwrap(), None);
-                playback
-                    .snapshots
-                    .insert(snapshot.info().index.0, RecordedSnapshot { term: snapshot.info().term.0, state });
+                playback.snapshots.insert(
+                    snapshot.info().index.0,
+                    RecordedSnapshot { id: snapshot.info().id.clone().unwrap(), term: snapshot.info().term.0, state },
+                );
             }
         }
         playback
@@ -64,12 +66,17 @@ impl Playback {
     /// has come to the entry `last`. A `base` of 0 gives the whole log.
     pub fn compacted(&self, base: u64, trailing: u64, last: u64) -> TempDir {
         let (dir, mut server) = server(Backend::Bolt);
-        if let Some(RecordedSnapshot { term, state }) = self.snapshots.get(&base) {
-            server.snapshot(base, *term, state);
+        self.install(&mut server, base, trailing, last);
+        dir
+    }
+
+    /// Adds the same snapshot and entries to a server. If that server is behind, its log gets a gap.
+    pub fn install(&self, server: &mut StandInServer, base: u64, trailing: u64, last: u64) {
+        if let Some(RecordedSnapshot { id, term, state }) = self.snapshots.get(&base) {
+            server.snapshot_with_id(id.clone(), base, *term, state);
         }
         let kept = self.entries.range((base + 1).saturating_sub(trailing)..=last);
         server.append(&Vec::from_iter(kept.map(|(_, entry)| entry.clone())));
-        dir
     }
 
     /// Plays up to `count` entries, with a compaction after each snapshot. Returns false if no entries were left.
@@ -77,7 +84,7 @@ impl Playback {
         let has_more = !self.entries.is_empty();
         for (index, entry) in std::iter::from_fn(|| self.entries.pop_first()).take(count) {
             while let Some(due) = self.snapshots.first_entry().filter(|due| *due.key() < index) {
-                let (index, RecordedSnapshot { term, state }) = due.remove_entry();
+                let (index, RecordedSnapshot { term, state, .. }) = due.remove_entry();
                 server.snapshot(index, term, &state);
                 server.compact(trailing);
             }

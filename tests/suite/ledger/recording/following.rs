@@ -151,6 +151,21 @@ fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
 }
 
 #[test]
+fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
+    let (playback, ledger) = (Playback::of(&["collections/raft.tar.xz"]), TestLedger::new());
+    let (dir, mut server) = server(Backend::Bolt);
+    playback.install(&mut server, 0, 0, 683);
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    command.args(["record", "--rules", "1.11.3", &ledger.path]).arg(dir.path());
+    let recorder = Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap());
+    wait_for(&ledger, 683);
+    playback.install(&mut server, 883, 0, 890);
+    wait_for(&ledger, 890);
+    recorder.terminate();
+    assert_eq!(ledger.ask("SELECT DISTINCT time(until_time) FROM problem WHERE until_idx = 883"), "00:34:10\n");
+}
+
+#[test]
 fn a_reader_does_not_stop_it_and_a_second_writer_is_refused() {
     let mut scene = Scene::new();
     let recorder = scene.record();

@@ -2,6 +2,7 @@
 //! while the log grows.
 
 mod any_order;
+mod cuts;
 mod following;
 mod gaps;
 mod handovers;

@@ -82,7 +82,11 @@ impl StandInServer {
 
     /// Writes a snapshot, and deletes all but the last two.
     pub fn snapshot(&mut self, index: u64, term: u64, state: &[u8]) {
-        let id = format!("{term}-{index}-1770090000000");
+        self.snapshot_with_id(format!("{term}-{index}-1770090000000"), index, term, state);
+    }
+
+    /// The ID of a snapshot ends with the time at which it was taken.
+    pub fn snapshot_with_id(&mut self, id: String, index: u64, term: u64, state: &[u8]) {
         let done = self.dir.join("snapshots").join(&id);
         let unfinished = done.with_extension("tmp");
         let mut meta = json!({"ID": id, "Index": index, "Term": term});

@@ -1,0 +1,57 @@
+//! Bounds the times of the problems that touch a gap.
+//!
+//! The reader does this, so it holds for the ledgers of every release, and follows a gap that a later run fills in part.
+
+use rusqlite::{Connection, Result as Sqlite, params};
+
+use super::problems::mark;
+use crate::doctor::{Mark, Problem, StateGap};
+use crate::ledger::revisions;
+use crate::ledger::sql::{CachedQueries, index, int};
+use crate::types::Index;
+
+pub(super) struct StateGaps(Vec<StateGap>);
+
+impl StateGaps {
+    pub fn read(conn: &Connection) -> Sqlite<Self> {
+        let snapshots = conn.rows("SELECT idx FROM snapshot WHERE role = 'gap' ORDER BY idx", [], |row| row.get(0))?;
+        let mut gaps = Vec::new();
+        for idx in snapshots {
+            let (last_known, mut snapshot) = (mark(conn, state_before(conn, idx)?)?, mark(conn, index(idx))?);
+            if snapshot.time <= last_known.time {
+                let sql = "SELECT coalesce((SELECT appended_at FROM entry WHERE idx >= ?1 ORDER BY idx LIMIT 1),
+                                           (SELECT time FROM entry_time WHERE idx >= ?1 ORDER BY idx LIMIT 1))";
+                snapshot.time = conn.value::<String>(sql, [idx])?.and_then(|time| time.parse().ok());
+            }
+            gaps.extend((last_known.index < snapshot.index).then_some(StateGap { last_known, snapshot }));
+        }
+        Ok(StateGaps(gaps))
+    }
+
+    pub fn bound(&self, conn: &Connection, problem: &mut Problem) -> Sqlite<()> {
+        self.0.iter().for_each(|gap| gap.correct_times(problem));
+        let Some(gap) = self.0.iter().find(|gap| gap.hides_end_of(problem)) else { return Ok(()) };
+        let before = revisions::of(conn, problem, gap.last_known.index)?;
+        problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest);
+        let recovered = recovery(conn, problem, gap.last_known.index)?;
+        gap.bound_end(problem, recovered);
+        Ok(())
+    }
+}
+
+/// Returns the last entry up to `idx` that was replayed, or else the last snapshot before `idx`, whichever is later.
+pub(in crate::ledger) fn state_before(conn: &Connection, idx: i64) -> Sqlite<Index> {
+    let sql = "SELECT max(coalesce((SELECT max(idx) FROM entry WHERE idx <= ?1 AND outcome != 'unknown'), 0),
+                          coalesce((SELECT max(idx) FROM snapshot WHERE idx < ?1), 0))";
+    Ok(index(conn.value(sql, [idx])?.unwrap_or(idx)))
+}
+
+/// Returns the moment since which the problem's job had lacked nothing by the entry `at`.
+fn recovery(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<Mark>> {
+    let sql = "WITH own AS (SELECT idx, working, wanted FROM health
+                             WHERE idx BETWEEN ? AND ? AND object_kind = 'job' AND namespace = ? AND object = ?)
+               SELECT min(idx) FROM own
+                WHERE working >= wanted AND idx > (SELECT coalesce(max(idx), 0) FROM own WHERE working < wanted)";
+    let idx = conn.value(sql, params![int(problem.since.index.0), int(at.0), problem.namespace, problem.object])?;
+    idx.map(|idx| mark(conn, index(idx))).transpose()
+}

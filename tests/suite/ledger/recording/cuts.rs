@@ -1,0 +1,115 @@
+//! A stretch that ends at a snapshot or a backup is cut out of a recording, and the ledger still says nothing false.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use super::TestLedger;
+use crate::follow::recordings::Playback;
+use crate::follow::server;
+use crate::ledger::file::released;
+use crate::support::commands::{check_schema, fixture, run};
+use crate::support::dice::{Dice, seed};
+use crate::support::full;
+use crate::support::synth::server::Backend;
+
+/// A snapshot dates an event by its client's clock. The entry that reports the event comes a little later.
+const REPORT_DELAY: SignedDuration = SignedDuration::from_secs(2);
+
+/// How the two sides of the gap reach the ledger.
+#[derive(Clone, Copy, Debug)]
+enum Arrival {
+    InOrder,
+    LaterFirst,
+    OneLog,
+}
+
+#[derive(Debug)]
+struct Cut {
+    last_before: u64,
+    snapshot: u64,
+    trailing: u64,
+    arrival: Arrival,
+}
+
+impl Cut {
+    fn record(&self, playback: &Playback) -> TestLedger {
+        let (ledger, (earlier, mut server)) = (TestLedger::new(), server(Backend::Bolt));
+        playback.install(&mut server, 0, 0, self.last_before);
+        let later = || playback.compacted(self.snapshot, self.trailing, self.snapshot + 1);
+        let logs = match self.arrival {
+            Arrival::InOrder => vec![earlier, later()],
+            Arrival::LaterFirst => vec![later(), earlier],
+            Arrival::OneLog => {
+                playback.install(&mut server, self.snapshot, self.trailing, self.snapshot + 1);
+                vec![earlier]
+            }
+        };
+        logs.iter().for_each(|log| _ = ledger.add(&["--allow-incomplete", log.path().to_str().unwrap()]));
+        ledger
+    }
+}
+
+fn problems(path: &str, until: u64) -> Vec<Value> {
+    run(&["doctor", "--all", "--until", &until.to_string(), "--jq", ".problems[]", path]).ndjson()
+}
+
+fn time(mark: &Value) -> Timestamp {
+    mark["time"].as_str().unwrap().parse().unwrap()
+}
+
+/// Says what is false about a problem that began before the gap. `truth` has the problems of the whole log.
+fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
+    let real = truth.iter().find(|real| real["id"] == problem["id"])?;
+    let (until, earliest, end) = (&problem["until"], &problem["earliest_end"], &real["until"]);
+    let is_true = match (until.is_null(), end.is_null()) {
+        (true, true) => true,
+        (true, false) => truth.iter().any(|other| other["object"] == problem["object"] && other["open"] == true),
+        (false, true) => false,
+        (false, false) if earliest.is_null() => until == end,
+        (false, false) => time(earliest) <= time(end) && time(end) <= time(until) + REPORT_DELAY,
+    };
+    (!is_true).then(|| {
+        format!("{}: ended between {earliest} and {until}, but in truth at {end} {}", problem["text"], real["text"])
+    })
+}
+
+#[test]
+fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
+    let recordings = [
+        &["collections/raft.tar.xz"][..],
+        &["night-1/server.tar.gz", "night-1/backup.snap"],
+        &["night-2/server.tar.gz", "night-2/backup.snap"],
+        &["blame/raft.tar.zst", "blame/backup.snap"],
+    ];
+    let (mut dice, mut mistakes, mut bounded) = (Dice(seed(58)), Vec::new(), 0);
+    for names in recordings.into_iter().take(if full() { 4 } else { 2 }) {
+        let playback = Playback::of(names);
+        let mut snapshots = playback.snapshot_indexes();
+        snapshots.retain(|index| (200..=playback.last_index()).contains(index));
+        for arrival in [Arrival::InOrder, Arrival::LaterFirst, Arrival::OneLog] {
+            let snapshot = snapshots[dice.below(snapshots.len())];
+            let last_before = snapshot - 30 - dice.below(snapshot as usize * 2 / 3) as u64;
+            let trailing = if snapshot == playback.last_index() { 1 } else { [0, 20][dice.below(2)] };
+            let (cut, last) =
+                (Cut { last_before, snapshot, trailing, arrival }, playback.last_index().min(snapshot + 1));
+            let (recorded, truth) = (problems(&cut.record(&playback).path, last), problems(&fixture(names[0]), last));
+            for problem in recorded.iter().filter(|problem| problem["since"]["index"].as_u64() <= Some(last_before)) {
+                bounded += usize::from(problem["earliest_end"].is_object());
+                mistakes.extend(mistake(problem, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
+            }
+        }
+    }
+    assert!(mistakes.is_empty(), "{}", mistakes.join("\n"));
+    assert!(bounded > 0);
+}
+
+/// Another server's ledger shows that `mail` recovered at 11:09:51.
+#[test]
+fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
+    let (dir, path) = released(11, "gap");
+    let ledger = TestLedger { dir, path };
+    let text = ledger.run(3, &["doctor", "--all", "mail"]).stdout;
+    assert!(text.contains("for 94 s to 5 min"), "{text}");
+    assert!(text.contains("ended between 11:07:45, entry 530, and 11:11:20, entry 831"), "{text}");
+    check_schema("doctor", &ledger.run(3, &["doctor", "--all", "--json"]).json());
+}
