@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::checks::CheckId;
+use super::checks::{CheckId, Symptom};
 use super::{Mark, Problem};
 
 /// The stretch between a known state and the snapshot that has the next one.
@@ -53,5 +53,18 @@ impl StateGap {
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
         problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.interrupted(self.last_known));
+        if !problem.links.is_in_past_tense {
+            end_stages(problem);
+        }
     }
+}
+
+/// A ledger closes a problem at a gap with the description that it last had while it was open.
+fn end_stages(problem: &mut Problem) {
+    let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return };
+    for stage in &mut facts.stages {
+        stage.until = stage.until.or(problem.until);
+    }
+    problem.links.is_in_past_tense = facts.stages.iter().all(|stage| !matches!(stage.symptom, Symptom::Older(_)));
+    *problem = problem.clone().worded();
 }

@@ -95,7 +95,7 @@ impl Problem {
 
     /// In a gap, a problem can have ended and come back for another reason. A restore brings back only what was before.
     pub(crate) fn has_cause_after(&self, entry: Index) -> bool {
-        self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore())
+        self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore() && !cause.may_be_older())
     }
 
     /// Whether garbage collection has removed the problem's job, so that no state at `later` can show the problem,
@@ -134,6 +134,11 @@ impl ProblemCause {
     /// Older releases blamed a job's first registration, which is no cause.
     pub(super) fn is_first_registration(&self) -> bool {
         self.act.is_none() && self.version == Some(0)
+    }
+
+    /// A snapshot shows that a setting is on, but not when somebody switched it on.
+    fn may_be_older(&self) -> bool {
+        self.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::SwitchedOn { is_exact: false, .. }))
     }
 
     fn is_restore(&self) -> bool {

@@ -106,6 +106,11 @@ impl Tracker {
         for (_, row) in state.rows(TableName::AclTokens) {
             let value = stored.value(row.origin);
             let token: TokenDetails<'_> = value.read();
+            // The entry that replaced a token can lie in a gap.
+            let namesake = self.tokens.by_name.get(&*token.name).and_then(|used| self.tokens.tokens.get_mut(used));
+            if let Some(namesake) = namesake {
+                namesake.is_replaced |= namesake.uses.is_some_and(|uses| uses.last.index < row.indexes.create);
+            }
             // By default, the token of a login is named after the type of its auth method.
             if !["OIDC-", "JWT-"].iter().any(|prefix| token.name.starts_with(prefix)) {
                 self.tokens.learn(&token);

@@ -11,6 +11,7 @@ use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::ledger::{LedgerError, revisions};
+use crate::types::Index;
 
 /// What the last commit saved.
 pub(super) struct SavedProblems {
@@ -38,16 +39,16 @@ struct ProblemRow {
 #[derive(Clone, Copy)]
 struct Seam {
     idx: i64,
-    /// The states just before it are unknown.
-    is_after_gap: bool,
+    /// The last known state before it, if the states in between are unknown.
+    gap_after: Option<Index>,
     /// The end of a problem that does not cross it.
     end: Mark,
 }
 
 impl Seam {
     /// In a gap, a problem can have ended and come back for another reason.
-    fn joins(self, earlier: &Problem, later: &Problem) -> bool {
-        !(self.is_after_gap && later.has_cause_after(earlier.since.index))
+    fn joins(self, later: &Problem) -> bool {
+        self.gap_after.is_none_or(|last_known| !later.has_cause_after(last_known))
     }
 
     fn close(self, row: &mut ProblemRow) {
@@ -95,7 +96,7 @@ impl Accounts {
             if let Some(row) = new.iter_mut().filter(is_free).find(|row| row.problem.id == id) {
                 (row.id, row.found) = (earlier.id, earlier.found);
             } else if let Some(row) = new.iter_mut().filter(is_free).find(|row| row.holds_at(start.idx))
-                && start.joins(&earlier.problem, &row.problem)
+                && start.joins(&row.problem)
             {
                 *row = earlier.continued(&row.problem);
             } else {
@@ -110,7 +111,7 @@ impl Accounts {
         let others = Vec::from_iter(later_rows.filter(|row| new.iter().all(|own| own.id != row.id)).cloned());
         new.splice(..0, others);
         match (new.last_mut().filter(|row| row.holds_at(end.idx)), next) {
-            (Some(row), Some(later)) if end.joins(&row.problem, &later.problem) => *row = row.continued(&later.problem),
+            (Some(row), Some(later)) if end.joins(&later.problem) => *row = row.continued(&later.problem),
             (row, later) => {
                 row.into_iter().for_each(|row| end.close(row));
                 let Some(mut later) = later.cloned() else { return };
@@ -286,7 +287,8 @@ impl LedgerWriter<'_> {
         let conn = &self.ledger.conn;
         let is_after_gap = !conn.has("SELECT 1 FROM entry WHERE idx = ? AND outcome != 'unknown'", [idx])?;
         let end = if is_after_gap || !conn.knows_state(idx.saturating_add(1))? { idx } else { idx.saturating_add(1) };
-        Ok(Seam { idx, is_after_gap, end: Mark { or_earlier: true, ..mark(conn, index(end))? } })
+        let gap_after = is_after_gap.then(|| state_before(conn, idx)).transpose()?;
+        Ok(Seam { idx, gap_after, end: Mark { or_earlier: true, ..mark(conn, index(end))? } })
     }
 
     fn insert_problem(&self, ProblemRow { id, found, problem }: &ProblemRow) -> Sqlite<()> {

@@ -1,12 +1,13 @@
 //! A stretch that ends at a snapshot or a backup is cut out of a recording, and the ledger still says nothing false.
 
+use std::fs::File;
+
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::TestLedger;
 use crate::follow::recordings::Playback;
 use crate::follow::server;
-use crate::ledger::file::released;
 use crate::support::commands::{check_schema, fixture, run};
 use crate::support::dice::{Dice, seed};
 use crate::support::full;
@@ -57,14 +58,23 @@ fn time(mark: &Value) -> Timestamp {
     mark["time"].as_str().unwrap().parse().unwrap()
 }
 
-/// Says what is false about a problem that began before the gap. `truth` has the problems of the whole log.
-fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
+/// `docs/recorder.md` states this limit: a problem ends at a gap if the snapshot lacks its symptom or has a newer cause.
+fn is_continuation_hidden(ended: &Value, recorded: &[Value]) -> bool {
+    let is_same = |later: &&Value| ["namespace", "object", "check"].iter().all(|key| later[key] == ended[key]);
+    recorded.iter().filter(|later| later["open"] == true).filter(is_same).all(|later| {
+        let cause = &later["cause"];
+        cause["index"].as_u64() > ended["earliest_end"]["index"].as_u64() && cause["act"]["change"]["is_exact"] != false
+    })
+}
+
+/// Says what is false about a problem that was open when the gap began. `truth` has the problems of the whole log.
+fn mistake(problem: &Value, recorded: &[Value], truth: &[Value]) -> Option<String> {
     let real = truth.iter().find(|real| real["id"] == problem["id"])?;
     let (until, earliest, end) = (&problem["until"], &problem["earliest_end"], &real["until"]);
     let is_true = match (until.is_null(), end.is_null()) {
         (true, true) => true,
         (true, false) => truth.iter().any(|other| other["object"] == problem["object"] && other["open"] == true),
-        (false, true) => false,
+        (false, true) => is_continuation_hidden(problem, recorded),
         (false, false) if earliest.is_null() => until == end,
         (false, false) => time(earliest) <= time(end) && time(end) <= time(until) + REPORT_DELAY,
     };
@@ -93,9 +103,13 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
             let (cut, last) =
                 (Cut { last_before, snapshot, trailing, arrival }, playback.last_index().min(snapshot + 1));
             let (recorded, truth) = (problems(&cut.record(&playback).path, last), problems(&fixture(names[0]), last));
-            for problem in recorded.iter().filter(|problem| problem["since"]["index"].as_u64() <= Some(last_before)) {
+            let is_before = |mark: &Value| mark["index"].as_u64().is_some_and(|index| index <= last_before);
+            for problem in
+                recorded.iter().filter(|problem| is_before(&problem["since"]) && !is_before(&problem["until"]))
+            {
                 bounded += usize::from(problem["earliest_end"].is_object());
-                mistakes.extend(mistake(problem, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
+                mistakes
+                    .extend(mistake(problem, &recorded, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
             }
         }
     }
@@ -106,8 +120,8 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
 /// Another server's ledger shows that `mail` recovered at 11:09:51.
 #[test]
 fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
-    let (dir, path) = released(11, "gap");
-    let ledger = TestLedger { dir, path };
+    let (ledger, packed) = (TestLedger::new(), File::open(fixture("reports/gap-end-time/gap.db.xz")).unwrap());
+    std::io::copy(&mut lzma_rust2::XzReader::new(packed, true), &mut File::create(&ledger.path).unwrap()).unwrap();
     let text = ledger.run(3, &["doctor", "--all", "mail"]).stdout;
     assert!(text.contains("for 94 s to 5 min"), "{text}");
     assert!(text.contains("ended between 11:07:45, entry 530, and 11:11:20, entry 831"), "{text}");
