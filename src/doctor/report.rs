@@ -124,12 +124,14 @@ impl DoctorReport {
     }
 
     /// Puts a ledger in place of the log and its backups, in the suggested commands that a ledger can answer.
-    pub(crate) fn suggest_ledger(&mut self, ledger: &Path) {
+    /// `knows_id` says whether the ledger has an event of an allocation or another object.
+    pub(crate) fn suggest_ledger(&mut self, ledger: &Path, knows_id: impl Fn(&str) -> bool) {
         let (log, ledger) = (self.local_arguments.concat(), ledger.to_string_lossy());
-        let problems = self
-            .problems
-            .iter_mut()
-            .filter(|problem| matches!(problem.links.next, Some(NextCommand::History(_) | NextCommand::Why(_))));
+        let problems = self.problems.iter_mut().filter(|problem| match &problem.links.next {
+            Some(NextCommand::History(_)) => true,
+            Some(NextCommand::Why(id)) => knows_id(id),
+            _ => false,
+        });
         let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
         for command in problems.map(|problem| &mut problem.next).chain(histories) {
             if let Some(start) = command.strip_suffix(&log) {

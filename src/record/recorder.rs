@@ -276,7 +276,7 @@ impl<'b> Recorder<'b> {
         let mut report =
             watch.report(&self.doctor, std::mem::take(&mut self.ended), self.wrong_counts.iter().cloned(), replay);
         // The server may have compacted its log by the time that somebody runs a suggested command.
-        report.suggest_ledger(&self.writer.absolute_path());
+        report.suggest_ledger(&self.writer.absolute_path(), |id| self.writer.knows_object(id));
         Ok(report)
     }
 

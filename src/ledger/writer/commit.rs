@@ -24,6 +24,12 @@ impl LedgerWriter<'_> {
         std::path::absolute(&self.ledger.path).unwrap_or_else(|_| self.ledger.path.clone())
     }
 
+    /// Whether an event is about an object whose ID begins with this text.
+    pub(crate) fn knows_object(&self, id: &str) -> bool {
+        let sql = "SELECT 1 FROM event WHERE object >= ?1 AND object < ?1 || char(0x10ffff)";
+        self.ledger.conn.has(sql, [id]).unwrap_or(false)
+    }
+
     /// Marks what an audit of the same replay found and the ledger knew before.
     pub fn mark_known(&mut self, audited: &mut Audited) {
         self.attempt(|writer| Ok(findings::mark_known(&writer.ledger.conn, audited, writer.last)?));

@@ -76,7 +76,7 @@ fn both_followers_serve_what_a_single_run_prints_and_their_durations_advance() {
     assert!(recorded.value("ledger_size_bytes") > Some(0.0));
     let mut commands =
         Vec::from_iter(recorded.samples("incident_info").iter().filter_map(|one| one.labels.get("next").cloned()));
-    commands.retain(|next| next.starts_with("raftscope history") || next.starts_with("raftscope why"));
+    commands.retain(|next| next.starts_with("raftscope history"));
     assert!(!commands.is_empty() && commands.iter().all(|next| next.ends_with(&ledger)), "{commands:?}");
 }
 
