@@ -19,6 +19,7 @@ use crate::record::Record;
 pub const NEXT_STOP: Duration = Duration::from_secs(5);
 
 /// Why a drain holds up a group's next batch.
+#[derive(Clone)]
 pub enum DrainWait {
     /// The group still has allocations on a draining node.
     Node { name: String, allocs: usize },
@@ -66,6 +67,8 @@ pub struct DrainWatch {
     judged: HashSet<String>,
     /// When `judged` last grew.
     last_verdict: Option<Instant>,
+    /// The drain that the last look found.
+    last_drain: Option<DrainWait>,
 }
 
 impl DrainWatch {
@@ -87,7 +90,10 @@ impl DrainWatch {
         record: &Record,
     ) -> Result<Option<DrainWait>, Error> {
         let migration = self.unfinished_migration(now, group, record);
-        if let Some(drain) = self.draining_node(api, now, group)?.or(migration) {
+        // The allocations were read before the nodes, so they may not show the last stop of a drain that has just ended.
+        let current = self.draining_node(api, now, group)?;
+        let just_ended = std::mem::replace(&mut self.last_drain, current.clone());
+        if let Some(drain) = current.or(migration).or(just_ended) {
             return Ok(Some(drain));
         }
         let may_go_on = self.lacks_nodes && self.last_verdict.is_some_and(|time| time.elapsed() < NEXT_STOP);
