@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::Problem;
-use super::checks::{EvalFlood, Symptom};
+use super::checks::{EvalFlood, SchedulerPaused, Symptom};
 
 /// Each count is `None` if the problem has no such fact. Ledgers store this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,8 @@ impl RunningCounts {
     pub(super) fn of(problem: &Problem) -> Self {
         let others = problem.links.facts.as_ref().and_then(|facts| facts.others.as_ref());
         let backlog = problem.stage_facts().find_map(|stage| match stage.symptom {
-            Symptom::EvalFlood(EvalFlood::Backlog(pending)) => Some(pending),
+            Symptom::EvalFlood(EvalFlood::Backlog(pending))
+            | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending }) => Some(pending),
             _ => None,
         });
         RunningCounts { others: others.map(|others| others.count), backlog }
@@ -36,7 +37,12 @@ impl RunningCounts {
             others.count = count;
         }
         for stage in &mut facts.stages {
-            if let (Symptom::EvalFlood(EvalFlood::Backlog(pending)), Some(count)) = (&mut stage.symptom, self.backlog) {
+            if let (
+                Symptom::EvalFlood(EvalFlood::Backlog(pending))
+                | Symptom::SchedulerPaused(SchedulerPaused { pending_evals: pending }),
+                Some(count),
+            ) = (&mut stage.symptom, self.backlog)
+            {
                 *pending = count;
             }
         }

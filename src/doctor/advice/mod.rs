@@ -80,6 +80,9 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
         Symptom::RegistrationRejected(_) => Some(RepairStep::AcceptRegistrations),
         _ => None,
     });
+    if repair.is_none() {
+        return;
+    }
     let scope = CommandScope { region: &cluster.region(), job: &JobKey::new("", "") };
     problem.take_advice(&Advice { repair, hints: Vec::new() }, scope);
 }

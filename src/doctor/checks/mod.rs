@@ -70,6 +70,7 @@ use crate::types::JobKey;
 use crate::words::{Tense, counted, time_span};
 pub(super) use eval_flood::EvalFlood;
 pub(super) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
+pub(super) use scheduler_paused::SchedulerPaused;
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
 ///

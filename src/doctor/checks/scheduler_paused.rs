@@ -6,7 +6,7 @@ pub const SETTING: &str = "PauseEvalBroker";
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SchedulerPaused {
-    pending_evals: usize,
+    pub pending_evals: usize,
 }
 
 impl Check for SchedulerPaused {
