@@ -53,10 +53,17 @@ impl StateGap {
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
         problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.interrupted(self.last_known));
+        problem.may_have_continued = CheckId::named(&problem.check).is_some_and(needs_entries);
         if !problem.links.is_in_past_tense {
             end_stages(problem);
         }
     }
+}
+
+/// Returns true if the check counts events that a snapshot may no longer show.
+fn needs_entries(check: CheckId) -> bool {
+    use CheckId::{EvalFlood, FrequentElections, FrequentRestarts, FrequentRollbacks, StoppedInBulk, TokenExpired};
+    matches!(check, EvalFlood | FrequentElections | FrequentRestarts | FrequentRollbacks | StoppedInBulk | TokenExpired)
 }
 
 /// A ledger closes a problem at a gap with the description that it last had while it was open.

@@ -31,6 +31,7 @@ pub struct ViewPeriod {
     pub until: Option<Mark>,
     /// Set if it ended in a gap, between this moment and `until`.
     earliest_end: Option<Mark>,
+    may_have_continued: bool,
     /// `None` if the log has no times.
     pub seconds: Option<i64>,
 }
@@ -159,16 +160,25 @@ impl Mark {
 impl ViewPeriod {
     fn new(since: Mark, until: Option<Mark>, clock: ViewClock) -> Self {
         let seconds = until.unwrap_or(clock.now).since(since).map(|nanos| nanos.max(0) / SECOND);
-        ViewPeriod { since, until, earliest_end: None, seconds }
+        ViewPeriod { since, until, earliest_end: None, may_have_continued: false, seconds }
     }
 
     fn of(problem: &Problem, clock: ViewClock) -> Self {
-        ViewPeriod { earliest_end: problem.earliest_end, ..ViewPeriod::new(problem.since, problem.until, clock) }
+        ViewPeriod {
+            earliest_end: problem.earliest_end,
+            may_have_continued: problem.may_have_continued,
+            ..ViewPeriod::new(problem.since, problem.until, clock)
+        }
     }
 
     /// Returns the two moments between which the period ended, if a gap hides its end.
     pub fn ended_between(self) -> Option<[Mark; 2]> {
         Some([self.earliest_end?, Mark { or_earlier: false, ..self.until? }])
+    }
+
+    /// Returns the clause that must follow those two moments.
+    pub fn doubt(self) -> &'static str {
+        if self.may_have_continued { ", unless it outlasted that gap" } else { "" }
     }
 
     /// `7 min`, `at least 7 min` or `2 min to 7 min`; `None` if the evidence does not show the length or any bound of it.
@@ -177,7 +187,7 @@ impl ViewPeriod {
         let least = self.earliest_end.and_then(|end| end.since(self.since)).filter(|nanos| *nanos >= SECOND);
         if let Some(least) = least.map(|nanos| seconds_in_words(nanos / SECOND)) {
             return Some(match seconds_in_words(seconds) {
-                _ if self.since.or_earlier => format!("at least {least}"),
+                _ if self.since.or_earlier || self.may_have_continued => format!("at least {least}"),
                 most if most == least => most,
                 most => format!("{least} to {most}"),
             });
@@ -185,7 +195,7 @@ impl ViewPeriod {
         let bound = match (self.since.or_earlier, self.until.is_some_and(|until| until.or_earlier)) {
             (false, false) => "",
             (true, false) if seconds > 0 => "at least ",
-            (false, true) if seconds > 0 => "at most ",
+            (false, true) if seconds > 0 && !self.may_have_continued => "at most ",
             _ => return None,
         };
         Some(format!("{bound}{}", seconds_in_words(seconds)))
@@ -250,7 +260,8 @@ impl<'p> Incident<'p> {
         let earliest_ends = self.problems.iter().filter_map(|problem| problem.earliest_end.or(problem.until));
         let earliest_end =
             earliest_ends.max_by_key(|end| end.index).filter(|end| !end.or_earlier && Some(*end) != until);
-        ViewPeriod { earliest_end, ..ViewPeriod::new(since.unwrap_or(self.since), until, clock) }
+        let may_have_continued = self.problems.iter().any(|problem| problem.may_have_continued);
+        ViewPeriod { earliest_end, may_have_continued, ..ViewPeriod::new(since.unwrap_or(self.since), until, clock) }
     }
 
     fn view_of_problem(&self, first: &'p Problem, whole: IncidentView<'p>) -> IncidentView<'p> {

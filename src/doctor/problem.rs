@@ -58,6 +58,9 @@ pub struct Problem {
     /// Set if the problem ended in a gap of a ledger. It then ended between this moment and `until`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) earliest_end: Option<Mark>,
+    /// True if the state after that gap cannot show whether the problem ended. `until` is then not a bound.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_have_continued: bool,
     /// How long it lasted, or has lasted by the end of the log.
     pub seconds: Option<i64>,
     /// A group of a service, or a whole system job, has no allocation that runs steadily.

@@ -208,6 +208,7 @@ impl CheckResult<'_> {
             since,
             until: None,
             earliest_end: None,
+            may_have_continued: false,
             seconds: None,
             outage: job.is_some_and(CheckedJob::is_down),
             text: String::new(),

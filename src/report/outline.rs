@@ -76,7 +76,7 @@ impl ReportClock {
     /// `since 18:18:32`, or `18:18:32 to 18:20:47`.
     pub fn span(self, period: ViewPeriod) -> String {
         if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.time(end))) {
-            return format!("{} to between {earliest} and {latest}", self.time(period.since));
+            return format!("{} to between {earliest} and {latest}{}", self.time(period.since), period.doubt());
         }
         match period.until {
             Some(until) => format!("{} to {}", self.time(period.since), self.time(until)),

@@ -226,7 +226,11 @@ impl<'t> ProblemText<'t> {
     fn period(&self, period: ViewPeriod) -> String {
         let lasted = period.length().map(|length| format!("for {length}, ")).unwrap_or_default();
         if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| self.mark(end))) {
-            return format!("{lasted}from {}; it ended between {earliest}, and {latest}", self.mark(period.since));
+            return format!(
+                "{lasted}from {}; it ended between {earliest}, and {latest}{}",
+                self.mark(period.since),
+                period.doubt()
+            );
         }
         match period.until {
             Some(until) => format!("{lasted}from {}, until {}", self.mark(period.since), self.mark(until)),

@@ -28,6 +28,7 @@ pub fn problem(fault: &Fault) -> Problem {
             FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
         }),
         earliest_end: None,
+        may_have_continued: false,
         seconds: None,
         outage: false,
         text: FaultWords::of(fault, None).headline,

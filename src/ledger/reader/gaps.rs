@@ -4,7 +4,7 @@
 
 use rusqlite::{Connection, Result as Sqlite, params};
 
-use super::problems::mark;
+use super::problems::{mark, problem_at};
 use crate::doctor::{Mark, Problem, StateGap};
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
@@ -35,8 +35,24 @@ impl StateGaps {
         problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest);
         let recovered = recovery(conn, problem, gap.last_known.index)?;
         gap.bound_end(problem, recovered);
+        problem.may_have_continued |= is_end_unproven(conn, problem, *gap)?;
         Ok(())
     }
+}
+
+/// Returns true if the object has the same trouble after the gap, or if garbage collection may have removed its batch job.
+fn is_end_unproven(conn: &Connection, problem: &Problem, gap: StateGap) -> Sqlite<bool> {
+    let Problem { namespace, object, .. } = problem;
+    let snapshot = int(gap.snapshot.index.0);
+    let sql = "SELECT json FROM problem
+                WHERE namespace IS ?1 AND object = ?2 AND idx <= ?3 AND (closed_idx IS NULL OR closed_idx > ?3)";
+    let later = conn.rows(sql, params![namespace, object, snapshot], |row| problem_at(row, 0))?;
+    let is_collected =
+        "WITH own AS (SELECT id, idx, type, status FROM job_row WHERE namespace = ? AND job = ? AND idx <= ?)
+                        SELECT 1 FROM own WHERE type LIKE '%batch'
+                           AND (SELECT status FROM own ORDER BY idx DESC, id DESC LIMIT 1) IS NULL";
+    Ok(later.iter().any(|other| other.id != problem.id && other.key() == problem.key())
+        || conn.has(is_collected, params![namespace, object, snapshot])?)
 }
 
 /// Returns the last entry up to `idx` that was replayed, or else the last snapshot before `idx`, whichever is later.

@@ -163,6 +163,7 @@ fn period(period: ViewPeriod, moments: &Moments<'_>) -> Markup {
         @match (period.ended_between(), period.until) {
             (Some([earliest, latest]), _) => {
                 "from " (moments.at(period.since)) " to between " (moments.at(earliest)) ", and " (moments.at(latest))
+                (period.doubt())
             }
             (None, Some(until)) => { "from " (moments.at(period.since)) " to " (moments.at(until)) }
             (None, None) => { "since " (moments.at(period.since)) }

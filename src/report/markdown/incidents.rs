@@ -155,7 +155,11 @@ fn problems(view: &IncidentView<'_>, clock: ReportClock) -> String {
 fn period(period: ViewPeriod, clock: ReportClock) -> String {
     let length = period.length().map(|length| format!(" ({length})")).unwrap_or_default();
     if let Some([earliest, latest]) = period.ended_between().map(|ends| ends.map(|end| clock.at(end))) {
-        return format!("from {} to between {earliest}, and {latest}{length}", clock.at(period.since));
+        return format!(
+            "from {} to between {earliest}, and {latest}{}{length}",
+            clock.at(period.since),
+            period.doubt()
+        );
     }
     match period.until {
         Some(until) => format!("from {} to {}{length}", clock.at(period.since), clock.at(until)),

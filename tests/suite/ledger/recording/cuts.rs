@@ -58,23 +58,23 @@ fn time(mark: &Value) -> Timestamp {
     mark["time"].as_str().unwrap().parse().unwrap()
 }
 
-/// `docs/recorder.md` states this limit: a problem ends at a gap if the snapshot lacks its symptom or has a newer cause.
-fn is_continuation_hidden(ended: &Value, recorded: &[Value]) -> bool {
-    let is_same = |later: &&Value| ["namespace", "object", "check"].iter().all(|key| later[key] == ended[key]);
-    recorded.iter().filter(|later| later["open"] == true).filter(is_same).all(|later| {
-        let cause = &later["cause"];
-        cause["index"].as_u64() > ended["earliest_end"]["index"].as_u64() && cause["act"]["change"]["is_exact"] != false
-    })
+/// Says what is false about the latest start of a problem that the snapshot was the first to show.
+fn mistaken_start(problem: &Value, truth: &[Value]) -> Option<String> {
+    let is_same = |real: &&Value| ["namespace", "object", "check", "open"].iter().all(|key| real[key] == problem[key]);
+    let (bound, start) = (&problem["since"], &truth.iter().find(is_same)?["since"]);
+    let is_late = start["index"].as_u64() > bound["index"].as_u64()
+        || (bound["time"].is_string() && start["time"].is_string() && time(start) > time(bound) + REPORT_DELAY);
+    is_late.then(|| format!("{}: began by {bound}, but in truth at {start}", problem["text"]))
 }
 
 /// Says what is false about a problem that was open when the gap began. `truth` has the problems of the whole log.
-fn mistake(problem: &Value, recorded: &[Value], truth: &[Value]) -> Option<String> {
+fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
     let real = truth.iter().find(|real| real["id"] == problem["id"])?;
     let (until, earliest, end) = (&problem["until"], &problem["earliest_end"], &real["until"]);
     let is_true = match (until.is_null(), end.is_null()) {
         (true, true) => true,
         (true, false) => truth.iter().any(|other| other["object"] == problem["object"] && other["open"] == true),
-        (false, true) => is_continuation_hidden(problem, recorded),
+        (false, true) => problem["may_have_continued"] == true,
         (false, false) if earliest.is_null() => until == end,
         (false, false) => time(earliest) <= time(end) && time(end) <= time(until) + REPORT_DELAY,
     };
@@ -104,12 +104,14 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
                 (Cut { last_before, snapshot, trailing, arrival }, playback.last_index().min(snapshot + 1));
             let (recorded, truth) = (problems(&cut.record(&playback).path, last), problems(&fixture(names[0]), last));
             let is_before = |mark: &Value| mark["index"].as_u64().is_some_and(|index| index <= last_before);
+            for problem in recorded.iter().filter(|one| one["open"] == true && one["since"]["or_earlier"] == true) {
+                mistakes.extend(mistaken_start(problem, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
+            }
             for problem in
                 recorded.iter().filter(|problem| is_before(&problem["since"]) && !is_before(&problem["until"]))
             {
-                bounded += usize::from(problem["earliest_end"].is_object());
-                mistakes
-                    .extend(mistake(problem, &recorded, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
+                bounded += usize::from(problem["earliest_end"].is_object() && problem["may_have_continued"].is_null());
+                mistakes.extend(mistake(problem, &truth).map(|text| format!("{} {cut:?}: {text}", names[0])));
             }
         }
     }
