@@ -75,7 +75,7 @@ fn continue_deployment(job: &JobSituation) -> Option<RepairStep> {
         VersionHealth::Untried | VersionHealth::JustHealthy => replaced == 0,
         VersionHealth::Failing => false,
     };
-    if !is_safe || job.may_replacements_fail || job.is_unplaceable {
+    if !is_safe || job.may_replacements_fail || job.is_unplaceable || job.lacks_room {
         return None;
     }
     match job.deployment.clone() {
@@ -97,7 +97,7 @@ fn place_missing(job: &JobSituation) -> Option<RepairStep> {
     if !may_place || job.has_failing_tasks || job.may_replacements_fail {
         return None;
     }
-    if job.lacks_evaluation {
+    if job.lacks_evaluation && !job.lacks_room {
         return Some(RepairStep::Evaluate);
     }
     let node = job.ineligible_node.as_ref()?;

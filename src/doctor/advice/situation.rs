@@ -5,6 +5,7 @@ use foldhash::HashSet;
 use super::AdviceInputs;
 use super::eligibility::IneligibleNode;
 use super::revert::RevertCandidate;
+use super::room::Footprint;
 use super::stalled::StalledTasks;
 use super::symptoms::JobSymptoms;
 use super::versions::{KeptVersions, VersionHealth};
@@ -30,6 +31,8 @@ pub struct JobSituation {
     /// Older allocations still work, and there are signs that their replacements could fail.
     pub may_replacements_fail: bool,
     pub is_unplaceable: bool,
+    /// The nodes cannot hold all that a service wants, whether or not the scheduler has said so.
+    pub lacks_room: bool,
     /// The scheduler could place the job now, but has no evaluation that would make it try.
     pub lacks_evaluation: bool,
     pub stalled: StalledTasks,
@@ -75,6 +78,7 @@ impl JobSituation {
             matches!(situation.deployment, DeploymentState::AwaitingPromotion { .. } | DeploymentState::Paused { .. });
         if is_waiting || situation.lacks_evaluation || situation.ineligible_node.is_some() {
             situation.version = KeptVersions::of(job).map(|versions| versions.health()).unwrap_or_default();
+            situation.lacks_room = lacks_room(job, inputs);
             situation.may_replacements_fail = may_replacements_fail(job);
         }
         situation
@@ -127,6 +131,19 @@ fn shows_outside_trouble(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool 
     (!alloc.row.is_terminal() && alloc.tracked.tasks.iter().any(|task| task.waiting.is_some()))
         || faults.any(|failing| is_recent(failing.run.latest))
         || (job.replaces_collected_failure(alloc) && is_recent(alloc.tracked.placed))
+}
+
+fn lacks_room<'e>(job: &'e CheckedJob<'e>, inputs: &mut AdviceInputs) -> bool {
+    if !job.is_service() {
+        return false;
+    }
+    let Some(group) = job.unplaced_group().and_then(|name| job.group(name)) else { return false };
+    inputs.reads_nodes = true;
+    // The allocations on ineligible nodes stay where they are.
+    let live = job.rows().filter(|alloc| alloc.task_group == group.name && !alloc.is_terminal());
+    let staying = live.filter(|alloc| job.cluster.node(&alloc.node_id).is_some_and(|node| !node.takes_work())).count();
+    let needed = group.count.saturating_sub(staying as i64);
+    job.needs().group(&group.name).is_some_and(|needs| !Footprint::new(job, &job.spec(), needs).fits(needed))
 }
 
 fn lacks_evaluation(job: &CheckedJob<'_>, symptoms: &JobSymptoms<'_>) -> bool {

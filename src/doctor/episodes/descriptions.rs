@@ -131,7 +131,7 @@ impl Episodes {
             quoting.extend(self.open.iter().filter(is_affected).map(|(key, _)| key.clone()));
         }
         let unadvised = revisions.take_outdated_advice(targets, cluster.now);
-        let mut to_revise = BTreeSet::from_iter(&unadvised);
+        let mut to_revise = BTreeSet::new();
         for key in std::mem::take(&mut revisions.examined).union(&quoting) {
             let Some(episode) = self.open.get(key) else { continue };
             if quoting.contains(key) {
@@ -144,8 +144,11 @@ impl Episodes {
             to_revise.extend(episode.described_target());
         }
         self.recount(&mut to_revise, &mut revisions, cluster.now.index);
+        for target in unadvised.iter().filter(|target| !to_revise.contains(target)) {
+            self.revise_target(target, DescriptionSource::Revisions, &mut revisions, cluster);
+        }
         for target in to_revise {
-            self.revise_target(target, &mut revisions, cluster);
+            self.revise_target(target, DescriptionSource::Checks, &mut revisions, cluster);
         }
         self.revisions = Some(revisions);
     }
@@ -164,11 +167,21 @@ impl Episodes {
         }
     }
 
-    fn revise_target(&self, target: &CheckTarget, revisions: &mut Revisions, cluster: &ClusterView<'_>) {
+    fn revise_target(
+        &self,
+        target: &CheckTarget,
+        source: DescriptionSource,
+        revisions: &mut Revisions,
+        cluster: &ClusterView<'_>,
+    ) {
         let (mut keys, mut problems) = (Vec::new(), Vec::new());
         for (key, episode) in self.describing(target) {
             let is_current = episode.example.is_some() && !revisions.outdated.contains(key);
-            let problem = if is_current { episode.open_problem() } else { self.describe(key, episode, cluster) };
+            let problem = match source {
+                DescriptionSource::Revisions => revisions.current(key),
+                DescriptionSource::Checks if is_current => episode.open_problem(),
+                DescriptionSource::Checks => self.describe(key, episode, cluster),
+            };
             if let Some(problem) = problem {
                 revisions.note_dependencies(key, dependencies(episode, cluster));
                 keys.push(key);

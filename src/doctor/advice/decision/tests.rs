@@ -82,7 +82,8 @@ fn a_deployment_goes_on_only_with_a_version_that_works() {
         assert_eq!(kind(&failing), Some(RepairKind::Revert));
         let job =
             JobSituation { deployment, version: VersionHealth::Working, outdated_allocs: 3, ..Default::default() };
-        let objections: [Variation<JobSituation>; 6] = [
+        let objections: [Variation<JobSituation>; 7] = [
+            |job| job.lacks_room = true,
             |job| job.version = VersionHealth::JustHealthy,
             |job| job.version = VersionHealth::Failing,
             |job| job.version = VersionHealth::Untried,
@@ -107,6 +108,7 @@ fn a_placement_is_advised_only_if_it_spreads_no_failure() {
     ];
     let idle = JobSituation { lacks_evaluation: true, ..Default::default() };
     assert_only_without(&idle, RepairKind::Evaluate, &objections);
+    assert_only_without(&idle, RepairKind::Evaluate, &[|job| job.lacks_room = true]);
     let node = IneligibleNode { has_room: true, ..Default::default() };
     let displaced = JobSituation { ineligible_node: Some(node), ..Default::default() };
     assert_only_without(&displaced, RepairKind::MakeEligible, &objections);
