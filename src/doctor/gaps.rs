@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::checks::{CheckId, Symptom};
 use super::{Mark, Problem};
+use crate::health::thresholds::UNRELATED_FAILURES;
 
 /// The stretch between a known state and the snapshot that has the next one.
 #[derive(Clone, Copy)]
@@ -39,6 +40,15 @@ impl StateGap {
             && problem.until.is_some_and(|until| until.index <= self.snapshot.index)
     }
 
+    /// Returns true for a crash loop that was seen to be over soon after the gap. It ended when its tasks last started.
+    pub fn may_hide_last_start(self, problem: &Problem) -> bool {
+        let is_soon_after =
+            |until: Mark| until.index > self.snapshot.index && until.is_within(UNRELATED_FAILURES, self.snapshot);
+        problem.check == CheckId::CrashLoop.name()
+            && problem.since.index <= self.last_known.index
+            && problem.until.is_some_and(is_soon_after)
+    }
+
     /// Gives both bounds to an end that the gap hides. `recovered` is the moment since which everything of the job had
     /// worked before the gap. Its outage ended then, unless a task failed again.
     pub fn bound_end(self, problem: &mut Problem, recovered: Option<Mark>) {
@@ -53,17 +63,42 @@ impl StateGap {
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
         problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.interrupted(self.last_known));
-        problem.may_have_continued = CheckId::named(&problem.check).is_some_and(needs_entries);
         if !problem.links.is_in_past_tense {
             end_stages(problem);
         }
     }
 }
 
-/// Returns true if the check counts events that a snapshot may no longer show.
-fn needs_entries(check: CheckId) -> bool {
-    use CheckId::{EvalFlood, FrequentElections, FrequentRestarts, FrequentRollbacks, StoppedInBulk, TokenExpired};
-    matches!(check, EvalFlood | FrequentElections | FrequentRestarts | FrequentRollbacks | StoppedInBulk | TokenExpired)
+/// What a snapshot must show, beside the lack of the symptom, to prove that a problem has ended. Garbage collection
+/// removes symptoms without repairing anything.
+pub(crate) enum ProofOfEnd {
+    /// The object is not a batch job that has been removed.
+    NotCollected,
+    NodeIsUp,
+    /// The job has another version, or is gone.
+    JobHasChanged,
+    /// The check counts events, which a snapshot may no longer show.
+    Impossible,
+}
+
+impl ProofOfEnd {
+    pub fn of(problem: &Problem) -> Self {
+        match CheckId::named(&problem.check) {
+            Some(CheckId::NodeDown) => ProofOfEnd::NodeIsUp,
+            Some(CheckId::DeploymentFailed) => ProofOfEnd::JobHasChanged,
+            Some(
+                CheckId::EvalFlood
+                | CheckId::FrequentElections
+                | CheckId::FrequentRestarts
+                | CheckId::FrequentRollbacks
+                | CheckId::RunsFailing
+                | CheckId::StoppedInBulk
+                | CheckId::TokenExpired
+                | CheckId::VoterLost,
+            ) => ProofOfEnd::Impossible,
+            _ => ProofOfEnd::NotCollected,
+        }
+    }
 }
 
 /// A ledger closes a problem at a gap with the description that it last had while it was open.

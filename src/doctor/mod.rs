@@ -78,7 +78,7 @@ pub(crate) use checks::wrong_count;
 pub(crate) use continuation::RecordedProblems;
 pub(crate) use episodes::DescriptionSource;
 use episodes::Episodes;
-pub(crate) use gaps::StateGap;
+pub(crate) use gaps::{ProofOfEnd, StateGap};
 #[doc(hidden)]
 pub use headline::ViewHeadline;
 pub(crate) use identity::ProblemKey;

@@ -5,7 +5,7 @@
 use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::problems::{mark, problem_at};
-use crate::doctor::{Mark, Problem, StateGap};
+use crate::doctor::{Mark, Problem, ProofOfEnd, StateGap};
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::types::Index;
@@ -28,31 +28,62 @@ impl StateGaps {
         Ok(StateGaps(gaps))
     }
 
+    /// Returns the gap in which the problem ended, or may have.
+    fn gap_with_end(&self, conn: &Connection, problem: &Problem) -> Sqlite<Option<&StateGap>> {
+        let Some(until) = problem.until else { return Ok(None) };
+        for gap in &self.0 {
+            if gap.hides_end_of(problem)
+                || (gap.may_hide_last_start(problem)
+                    && recovery(conn, problem, until.index)?.is_some_and(|whole| whole.index <= gap.snapshot.index))
+            {
+                return Ok(Some(gap));
+            }
+        }
+        Ok(None)
+    }
+
     pub fn bound(&self, conn: &Connection, problem: &mut Problem) -> Sqlite<()> {
         self.0.iter().for_each(|gap| gap.correct_times(problem));
-        let Some(gap) = self.0.iter().find(|gap| gap.hides_end_of(problem)) else { return Ok(()) };
+        let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
         let before = revisions::of(conn, problem, gap.last_known.index)?;
         problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest);
         let recovered = recovery(conn, problem, gap.last_known.index)?;
         gap.bound_end(problem, recovered);
-        problem.may_have_continued |= is_end_unproven(conn, problem, *gap)?;
+        problem.may_have_continued = gap.hides_end_of(problem) && !is_end_proven(conn, problem, *gap)?;
         Ok(())
     }
 }
 
-/// Returns true if the object has the same trouble after the gap, or if garbage collection may have removed its batch job.
-fn is_end_unproven(conn: &Connection, problem: &Problem, gap: StateGap) -> Sqlite<bool> {
+/// Returns false if the object has the same trouble after the gap, or if garbage collection may only have hidden it.
+fn is_end_proven(conn: &Connection, problem: &Problem, gap: StateGap) -> Sqlite<bool> {
     let Problem { namespace, object, .. } = problem;
     let snapshot = int(gap.snapshot.index.0);
     let sql = "SELECT json FROM problem
                 WHERE namespace IS ?1 AND object = ?2 AND idx <= ?3 AND (closed_idx IS NULL OR closed_idx > ?3)";
     let later = conn.rows(sql, params![namespace, object, snapshot], |row| problem_at(row, 0))?;
-    let is_collected =
-        "WITH own AS (SELECT id, idx, type, status FROM job_row WHERE namespace = ? AND job = ? AND idx <= ?)
-                        SELECT 1 FROM own WHERE type LIKE '%batch'
-                           AND (SELECT status FROM own ORDER BY idx DESC, id DESC LIMIT 1) IS NULL";
-    Ok(later.iter().any(|other| other.id != problem.id && other.key() == problem.key())
-        || conn.has(is_collected, params![namespace, object, snapshot])?)
+    if later.iter().any(|other| other.id != problem.id && other.key() == problem.key()) {
+        return Ok(false);
+    }
+    const JOB: &str = "WITH own AS (SELECT * FROM job_row WHERE namespace = ?1 AND job = ?2 AND idx <= ?3),
+                            newest AS (SELECT * FROM own ORDER BY idx DESC, id DESC LIMIT 1)";
+    match ProofOfEnd::of(problem) {
+        ProofOfEnd::NotCollected => {
+            let sql = format!("{JOB} SELECT 1 FROM own, newest WHERE own.type LIKE '%batch' AND newest.status IS NULL");
+            Ok(!conn.has(&sql, params![namespace, object, snapshot])?)
+        }
+        ProofOfEnd::JobHasChanged => {
+            let sql = format!(
+                "{JOB} SELECT 1 FROM newest WHERE status IS NULL
+                           OR version != (SELECT version FROM own WHERE idx <= ?4 ORDER BY idx DESC, id DESC LIMIT 1)"
+            );
+            conn.has(&sql, params![namespace, object, snapshot, int(gap.last_known.index.0)])
+        }
+        ProofOfEnd::NodeIsUp => {
+            let sql = "SELECT 1 FROM health WHERE idx = ? AND object = ? AND condition IN ('ready', 'unready')";
+            conn.has(sql, params![snapshot, problem.evidence.nodes.first()])
+        }
+        ProofOfEnd::Impossible => Ok(false),
+    }
 }
 
 /// Returns the last entry up to `idx` that was replayed, or else the last snapshot before `idx`, whichever is later.

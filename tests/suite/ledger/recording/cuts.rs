@@ -67,12 +67,20 @@ fn mistaken_start(problem: &Value, truth: &[Value]) -> Option<String> {
     is_late.then(|| format!("{}: began by {bound}, but in truth at {start}", problem["text"]))
 }
 
+/// A task can run for ten minutes between two crashes, so a shorter run does not disprove a crash loop.
+fn is_on_probation(problem: &Value, recovered: &Value) -> bool {
+    let now = time(&problem["since"]) + SignedDuration::from_secs(problem["seconds"].as_i64().unwrap());
+    problem["text"].as_str().unwrap().contains("runs again, but not yet steadily")
+        && now < time(recovered) + SignedDuration::from_mins(10)
+}
+
 /// Says what is false about a problem that was open when the gap began. `truth` has the problems of the whole log.
 fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
     let real = truth.iter().find(|real| real["id"] == problem["id"])?;
     let (until, earliest, end) = (&problem["until"], &problem["earliest_end"], &real["until"]);
     let is_true = match (until.is_null(), end.is_null()) {
         (true, true) => true,
+        (true, false) if is_on_probation(problem, end) => true,
         (true, false) => truth.iter().any(|other| other["object"] == problem["object"] && other["open"] == true),
         (false, true) => problem["may_have_continued"] == true,
         (false, false) if earliest.is_null() => until == end,
