@@ -34,7 +34,7 @@ pub(super) enum ProblemTopic {
 
 impl Problem {
     /// Whether the problem is about a job's own allocations.
-    pub(super) fn is_outage(&self) -> bool {
+    pub(crate) fn is_outage(&self) -> bool {
         match &self.links.facts {
             Some(facts) => facts.is_outage,
             None => {

@@ -6,6 +6,7 @@ use rusqlite::{Connection, Result as Sqlite, params};
 
 use super::problems::{mark, problem_at};
 use crate::doctor::{Mark, Problem, ProofOfEnd, StateGap};
+use crate::health::thresholds::STEADY_RUN;
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::types::Index;
@@ -64,6 +65,9 @@ fn is_end_proven(conn: &Connection, problem: &Problem, gap: StateGap) -> Sqlite<
     if later.iter().any(|other| other.id != problem.id && other.key() == problem.key()) {
         return Ok(false);
     }
+    if problem.is_outage() && is_unsteady(conn, problem, gap.snapshot)? {
+        return Ok(false);
+    }
     const JOB: &str = "WITH own AS (SELECT * FROM job_row WHERE namespace = ?1 AND job = ?2 AND idx <= ?3),
                             newest AS (SELECT * FROM own ORDER BY idx DESC, id DESC LIMIT 1)";
     match ProofOfEnd::of(problem) {
@@ -84,6 +88,17 @@ fn is_end_proven(conn: &Connection, problem: &Problem, gap: StateGap) -> Sqlite<
         }
         ProofOfEnd::Impossible => Ok(false),
     }
+}
+
+/// Returns true if the snapshot may have caught the problem's job between two failures.
+fn is_unsteady(conn: &Connection, problem: &Problem, snapshot: Mark) -> Sqlite<bool> {
+    let sql = "SELECT 1 FROM (SELECT condition, facts FROM health
+                               WHERE idx <= ? AND object_kind = 'job' AND namespace = ? AND object = ?
+                               ORDER BY idx DESC, id DESC LIMIT 1)
+                WHERE condition IN ('deploying', 'starting', 'degraded', 'running')
+                   OR unixepoch(facts ->> '$.working.since.time') > ?";
+    let steady_since = snapshot.time.map(|time| time.as_second() - STEADY_RUN.as_secs());
+    conn.has(sql, params![int(snapshot.index.0), problem.namespace, problem.object, steady_since])
 }
 
 /// Returns the last entry up to `idx` that was replayed, or else the last snapshot before `idx`, whichever is later.
