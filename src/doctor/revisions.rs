@@ -56,7 +56,7 @@ pub(super) struct Revisions {
     latest: BTreeMap<EpisodeKey, ProblemRevision>,
     /// The episodes that were examined since the last revision.
     pub examined: BTreeSet<EpisodeKey>,
-    /// The episodes of which another target than the example was examined since then.
+    /// The episodes in which a target other than the example has been examined since the last revision.
     #[serde(skip)]
     pub to_recount: BTreeSet<EpisodeKey>,
     /// The episodes that quote other objects which have changed since the episode's example was examined.

@@ -140,7 +140,7 @@ impl<'e> ClusterView<'e> {
         logged.unwrap_or(RecentAct::anonymous(at))
     }
 
-    /// Returns the cluster's region, which only its jobs record. It is empty if there is no job.
+    /// Reads the cluster's region from one of its jobs. The result is empty if the cluster has no jobs.
     pub fn region(&self) -> String {
         let job = self.state.jobs().next().and_then(|job| self.stored.job(job.origin));
         job.map(|job| job.text("Region").to_owned()).unwrap_or_default()

@@ -33,7 +33,7 @@ pub struct TrackedJob {
     pub ended: Option<Box<RunEnd>>,
     /// Garbage collection has removed an allocation that may have worked.
     pub worked_before_collection: bool,
-    /// The newest version of which garbage collection has removed an allocation that ran steadily.
+    /// The newest version that ran steadily in an allocation that has since been collected.
     pub steady_version: Option<u64>,
     pub(super) runs: Option<Box<ParentRuns>>,
 }
