@@ -12,12 +12,12 @@ use std::mem::{replace, take};
 
 use serde::{Deserialize, Serialize};
 
-use super::episodes::Episodes;
-use super::schedule::{Agenda, Schedule};
-use super::tracker::Tracker;
-use super::verdict::StandingLog;
-use super::view::{ClusterView, Occasion};
-use super::{Doctor, Problem};
+use super::Doctor;
+use super::cluster::tracker::Tracker;
+use super::cluster::view::{ClusterView, Occasion};
+use super::episodes::schedule::{Agenda, Schedule};
+use super::episodes::{Episodes, RecordedProblems};
+use super::view::verdict::StandingLog;
 use crate::fsm::state::State;
 use crate::types::Index;
 
@@ -35,16 +35,6 @@ struct SavedMemory {
     episodes: Episodes,
     schedule: Schedule,
     standings: Option<StandingLog>,
-}
-
-/// The problems that an earlier replay knew to be open.
-#[derive(Clone, Debug)]
-pub(crate) struct RecordedProblems {
-    pub problems: Vec<Problem>,
-    /// The last entry at which they were known to be open.
-    pub known_through: Index,
-    /// The entry after which the new replay is responsible for them. Any entries between the two had no state.
-    pub handed_over: Index,
 }
 
 impl Doctor<'_> {

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::Problem;
 use super::checks::{CheckId, CheckInfo, SeverityRule};
+use super::problems::problem::Problem;
 
 #[test]
 fn the_table_of_checks_is_made_from_the_checks() {

@@ -1,54 +1,33 @@
 //! What is wrong with jobs, nodes and the cluster, since when, and what led to it.
 //!
-//! [`Doctor`] subscribes to a replay. It keeps the record of each job's health, and notes in `tracker/` what else the
-//! state forgets. After each entry it runs the `checks/` on what the entry touched, and `episodes.rs` opens and closes
-//! problems by their answers and by the outages in the record. `verdict/` says how a job stands apart from its
-//! problems. A [`DoctorReport`] groups the problems into `incidents/`, and `incident_view.rs` words them for people.
-//! `advice/` says what to do about them, and `continuation.rs` lets a doctor go on where an earlier one stopped.
+//! [`Doctor`] subscribes to a replay, and examines what each entry touched. The work has these stages, and a stage
+//! imports only from those above it.
+//!
+//! | folder | its question |
+//! | --- | --- |
+//! | `cluster/` | What does the cluster look like now, and what do its errors say? |
+//! | `checks/` | Which symptoms are there? |
+//! | `causes/` | Which act explains a symptom, and how surely? |
+//! | `problems/` | What do outputs and ledgers get to know about a problem? |
+//! | `advice/` | What should a person do? |
+//! | `episodes/` | When does a problem begin, change and end? |
+//! | `incidents/` | Which problems belong together? |
+//! | `view/` | How is it said? |
+//!
+//! `continuation.rs` lets a doctor go on where an earlier one stopped, and `watch.rs` follows a growing log.
 
 mod advice;
-mod attribution;
-mod cause;
 mod causes;
-mod checked_job;
 mod checks;
-mod commands;
+mod cluster;
 mod continuation;
-mod diagnosis;
-mod episode;
 mod episodes;
-mod excerpt;
-mod facts;
-mod failures;
-mod gaps;
-mod headline;
-mod identity;
-mod incident_view;
 mod incidents;
-mod links;
 #[cfg(test)]
 mod manual;
-mod name_list;
-mod obstacles;
-mod older;
-mod places;
-mod problem;
-mod quiet;
-mod report;
-mod results;
-mod retries;
-mod revisions;
-mod running_counts;
-mod schedule;
-mod screen;
-mod targets;
-mod tracker;
-mod unfit_node;
-mod verdict;
+mod problems;
 mod view;
-mod waits;
 mod watch;
-mod wording;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,41 +46,43 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
-pub use advice::ProblemRepair;
-#[doc(hidden)]
-pub use advice::RepairKind;
 pub(crate) use advice::withdraw_refuted_repairs;
-#[doc(hidden)]
-pub use attribution::{AttributionWords, CauseAttribution};
-pub use cause::{CauseBasis, ExternalSystem, ProblemCause};
-pub(crate) use checks::wrong_count;
-pub(crate) use continuation::RecordedProblems;
+pub use causes::cause::{CauseBasis, ProblemCause};
+pub use checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
+pub use cluster::errors::ExternalSystem;
+use cluster::targets::{self, CheckTarget};
+use cluster::tracker::Tracker;
+use cluster::view::{ClusterView, Occasion};
 pub(crate) use episodes::DescriptionSource;
 use episodes::Episodes;
-pub(crate) use gaps::{ProofOfEnd, StateGap};
-#[doc(hidden)]
-pub use headline::ViewHeadline;
-pub(crate) use identity::ProblemKey;
-#[doc(hidden)]
-pub use incident_view::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
-#[doc(hidden)]
-pub use incidents::IdPrefix;
+pub(crate) use episodes::RecordedProblems;
+pub(crate) use episodes::revisions::ProblemRevision;
+use episodes::schedule::{Agenda, Schedule};
 pub use incidents::Incident;
 pub(crate) use incidents::page_id;
-pub use problem::{Problem, ProblemEvidence, ProblemObject, ProblemSeverity, ProblemShortfall, ProblemStage};
-pub use report::DoctorReport;
-pub(crate) use revisions::ProblemRevision;
-pub(crate) use running_counts::RunningCounts;
-use schedule::{Agenda, Schedule};
+pub(crate) use problems::gaps::{ProofOfEnd, StateGap};
 #[doc(hidden)]
-pub use screen::{IncidentDetail, share_lines};
-use targets::CheckTarget;
-use tracker::Tracker;
+pub use problems::headline::ViewHeadline;
+pub(crate) use problems::identity::ProblemKey;
+pub use problems::problem::{Problem, ProblemShortfall, ProblemStage};
+pub use problems::repair::ProblemRepair;
 #[doc(hidden)]
-pub use verdict::JobCondition;
-use verdict::StandingLog;
-pub(crate) use verdict::{HealthStanding, IdleAct, IdleReason, StandingChange, Verdict};
-use view::{ClusterView, Occasion};
+pub use problems::repair::RepairKind;
+pub(crate) use problems::running_counts::RunningCounts;
+pub(crate) use problems::wrong_count;
+#[doc(hidden)]
+pub use view::attribution::{AttributionWords, CauseAttribution};
+#[doc(hidden)]
+pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
+#[doc(hidden)]
+pub use view::lookup::IdPrefix;
+pub use view::report::DoctorReport;
+#[doc(hidden)]
+pub use view::screen::{IncidentDetail, share_lines};
+#[doc(hidden)]
+pub use view::verdict::JobCondition;
+use view::verdict::StandingLog;
+pub(crate) use view::verdict::{HealthStanding, IdleAct, IdleReason, StandingChange, Verdict};
 #[doc(hidden)]
 pub use watch::IncidentWatch;
 

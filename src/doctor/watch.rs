@@ -6,19 +6,24 @@
 //! Between entries, it examines what has become due on a copy of the open problems. The doctor itself moves only with
 //! entries, so a ledger does not depend on when its log was read.
 
+mod quiet;
+
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::checks::wrong_count;
-use super::identity::assign_ids;
-use super::quiet::{QuietClock, QuietTime};
-use super::{DescriptionSource, Doctor, DoctorReport, Problem, ProblemKey, RecordedProblems, incidents};
+use super::episodes::{DescriptionSource, RecordedProblems};
+use super::problems::identity::{ProblemKey, assign_ids};
+use super::problems::problem::Problem;
+use super::problems::wrong_count;
+use super::view::report::DoctorReport;
+use super::{Doctor, incidents};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
 use crate::health::thresholds::DECISION_MEMORY;
 use crate::replay::Replay;
 use crate::types::Index;
+use quiet::{QuietClock, QuietTime};
 
 pub struct IncidentWatch {
     /// For suggested commands.

@@ -7,7 +7,7 @@ use super::revert::RevertCandidate;
 use super::situation::{DeploymentState, JobSituation};
 use super::steps::{Hint, RepairStep, RevertCost};
 use super::versions::VersionHealth;
-use crate::doctor::retries::NoRetry;
+use crate::doctor::cluster::retries::NoRetry;
 
 /// Only the message of its drain can show that a node is about to go away. These words only ever withhold a repair.
 const SIGNS_OF_REMOVAL: &[&str] = &["terminat", "interrupt", "preempt", "decommission", "retir", "shut", "reclaim"];

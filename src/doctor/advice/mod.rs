@@ -10,7 +10,6 @@
 
 mod decision;
 mod eligibility;
-mod repair;
 mod revert;
 mod room;
 mod situation;
@@ -23,15 +22,14 @@ mod withdrawal;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::checked_job::CheckedJob;
-use super::checks::Symptom;
-use super::targets::CheckTarget;
-use super::view::ClusterView;
-use super::{Mark, Problem};
+use crate::doctor::checks::Symptom;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
 use crate::types::JobKey;
 use decision::Advice;
-pub(super) use repair::RepairBasis;
-pub use repair::{ProblemRepair, RepairKind};
 use situation::JobSituation;
 use steps::{CommandScope, RepairStep};
 use symptoms::JobSymptoms;

@@ -1,7 +1,7 @@
 //! Estimates how many allocations of a group fit on a node.
 
-use crate::doctor::checked_job::CheckedJob;
-use crate::doctor::view::CheckedNode;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::CheckedNode;
 use crate::health::needs::GroupNeeds;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;

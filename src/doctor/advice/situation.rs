@@ -10,11 +10,11 @@ use super::stalled::StalledTasks;
 use super::symptoms::JobSymptoms;
 use super::versions::{KeptVersions, VersionHealth};
 use crate::acts::short;
-use crate::doctor::Mark;
-use crate::doctor::causes::errors::OutsideFault;
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
 use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::cluster::errors::OutsideFault;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::row::Deployment;
+use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::thresholds::UNRELATED_FAILURES;
 

@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use super::AdviceInputs;
 use super::symptoms::JobSymptoms;
 use crate::acts::{job_name, short};
-use crate::doctor::cause::{CauseLink, ChangedObject};
-use crate::doctor::checked_job::CheckedJob;
-use crate::doctor::retries::{NoRetry, Retry};
-use crate::doctor::targets::CheckTarget;
-use crate::doctor::view::ClusterView;
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::causes::cause::{CauseLink, ChangedObject, ProblemCause};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::retries::{NoRetry, Retry};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::Mark;
 use crate::health::services::Provider;
 
 #[derive(Clone, Debug, Default, PartialEq)]

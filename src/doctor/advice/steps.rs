@@ -2,10 +2,10 @@
 
 use super::eligibility::IneligibleNode;
 use super::revert::Revert;
-use super::{ProblemRepair, RepairBasis, RepairKind};
 use crate::acts::job_name;
-use crate::doctor::commands::NomadCommand;
-use crate::doctor::retries::NoRetry;
+use crate::doctor::checks::support::commands::NomadCommand;
+use crate::doctor::cluster::retries::NoRetry;
+use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::types::JobKey;
 use crate::words::{counted, first_few, job_changes};
 

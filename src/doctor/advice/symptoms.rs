@@ -1,8 +1,9 @@
 //! The symptoms of all open problems of one job, seen together.
 
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
-use crate::doctor::facts::StageFacts;
-use crate::doctor::{Problem, ProblemCause};
+use crate::doctor::problems::facts::StageFacts;
+use crate::doctor::problems::problem::Problem;
 use crate::health::runs::FailedTaskFacts;
 
 pub struct JobSymptoms<'p> {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use crate::acts::job_changes::{self, JobChange};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::row::Job;
 use crate::fsm::state::fold;
 use crate::health::counts::AllocPhase;

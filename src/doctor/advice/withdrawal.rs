@@ -2,9 +2,10 @@
 
 use foldhash::{HashMap, HashSet};
 
-use super::{RepairBasis, RepairKind};
-use crate::doctor::causes::review::review;
-use crate::doctor::{Problem, ProblemObject};
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::repair::{RepairBasis, RepairKind};
+use crate::doctor::problems::review::review;
 use crate::types::Index;
 
 /// 0.4.0 chose repairs of these kinds without asking whether they do harm.

@@ -1,10 +1,11 @@
 //! Why a deployment fails or makes no progress. The version that it rolls out is to blame only if its allocations are.
 
+use super::cause::ProblemCause;
 use super::{placement, tasks, versions};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::failures::FailingTask;
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::row::Deployment;
+use crate::health::Mark;
 
 /// `failing` is the first task that failed in the deployment, if one did.
 pub fn of_failure<'e>(

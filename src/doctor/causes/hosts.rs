@@ -3,12 +3,11 @@
 
 use foldhash::HashSet;
 
+use super::cause::{ActChange, CauseLink, ProblemCause};
 use super::nodes::{self, KnownNode};
 use super::tasks::{TaskSymptom, TroubleKind};
 use crate::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
-use crate::doctor::ProblemCause;
-use crate::doctor::cause::{ActChange, CauseLink};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::counts::AllocPhase;
 use crate::health::needs::property_name;
 use crate::health::nodes::NodeTurnKind;

@@ -6,17 +6,15 @@
 //! - `review.rs` withdraws a cause afterwards if the problems of other jobs show that it is innocent.
 
 mod capacity;
+pub mod cause;
 pub mod deployments;
-pub mod errors;
 mod hosts;
 pub mod nodes;
 pub mod placement;
 mod ports;
-pub mod review;
 pub mod services;
 pub mod storage;
 pub mod tasks;
-pub mod track_record;
 pub mod updates;
 pub mod variables;
 pub mod versions;
@@ -24,13 +22,13 @@ mod words;
 
 use std::sync::Arc;
 
-use super::cause::{ActChange, CauseAct, CauseBasis, ChangedObject};
-use super::tracker::scheduler::SwitchedOn;
-use super::view::ClusterView;
-use super::{Mark, ProblemCause};
 use crate::acts::senders::Sender;
+use crate::doctor::cluster::tracker::scheduler::SwitchedOn;
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::Mark;
 use crate::health::acts::ActTarget;
 use crate::types::JobKey;
+use cause::{ActChange, CauseAct, CauseBasis, ChangedObject, ProblemCause};
 
 impl ClusterView<'_> {
     /// Returns an act as a proven cause. `by` is `None` if nobody is known to have done it.

@@ -1,11 +1,11 @@
 //! Why a node takes no work, or no longer fits a job.
 
+use super::cause::{ActChange, ChangedObject, ProblemCause};
 use crate::acts::node_changes::{DriverState, NodeChange};
-use crate::doctor::cause::{ActChange, ChangedObject};
-use crate::doctor::view::{CheckedNode, ClusterView};
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
+use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::needs::GroupNeeds;
 use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};

@@ -3,17 +3,18 @@
 //! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
 //! obstacle on the nodes that came closest.
 
-use super::nodes::KnownNode;
+use super::cause::{CauseLink, ChangedObject, ProblemCause};
+use super::nodes::{self, KnownNode};
 use super::updates::has_no_success;
-use super::versions::{Aspect, JobVersion, NODE_CHOICE, VersionHistory};
-use super::{capacity, nodes, ports, storage};
+use super::versions::{JobVersion, VersionHistory};
+use super::{capacity, ports, storage};
 use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
-use crate::doctor::cause::{CauseLink, ChangedObject};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::view::{CheckedNode, ClusterView};
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::fsm::row::Eval;
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::Mark;
 use crate::health::acts::ActTarget;
 use crate::health::resources::Resource;
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};

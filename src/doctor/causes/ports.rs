@@ -1,9 +1,10 @@
 //! The act by which another job came to hold a port that a group needs.
 
-use super::versions::{Aspect, NODE_CHOICE, VersionHistory};
-use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::{Mark, ProblemCause};
+use super::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
+use super::versions::VersionHistory;
+use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::health::Mark;
 use crate::health::acts::ActTarget;
 use crate::health::thresholds::RECENT_CHANGE;
 

@@ -4,14 +4,14 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
+use super::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
 use super::versions::VersionHistory;
 use super::{placement, tasks};
 use crate::acts::job_name;
-use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
-use crate::doctor::checked_job::CheckedJob;
-use crate::doctor::view::ClusterView;
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::table::RowKey;
+use crate::health::Mark;
 use crate::health::services::Provider;
 use crate::health::stored::named;
 use crate::health::thresholds::REPORT_DELAY;

@@ -1,11 +1,10 @@
 //! Why a volume cannot be used.
 
+use super::cause::{ActChange, ChangedObject, ProblemCause};
 use super::{nodes, placement};
-use crate::doctor::ProblemCause;
-use crate::doctor::cause::{ActChange, ChangedObject};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::tracker::storage::TrackedClaim;
-use crate::doctor::view::ClusterView;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::tracker::storage::TrackedClaim;
+use crate::doctor::cluster::view::ClusterView;
 use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::acts::ActTarget;

@@ -6,19 +6,19 @@
 
 use std::sync::Arc;
 
-use super::errors::ExternalError;
-use super::hosts::HostSuspicion;
-use super::track_record::last_good_run;
+use super::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
+use super::hosts::{self, HostSuspicion};
 use super::versions::VersionHistory;
-use super::{hosts, nodes, services, updates, variables};
+use super::{nodes, services, updates, variables};
 use crate::acts::node_changes::NodeChange;
 use crate::acts::tasks::TaskFailure;
 use crate::acts::templates::variables_read;
 use crate::acts::trouble::Trouble;
-use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::failures::FailingTask;
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::errors::ExternalError;
+use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::track_record::last_good_run;
+use crate::health::Mark;
 use crate::health::needs::property_name;
 use crate::health::runs::{FailedRuns, FailedTaskFacts};
 use crate::health::stored::named;

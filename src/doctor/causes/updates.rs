@@ -3,14 +3,15 @@
 //! An update is a suspect if it changed something that bears on the symptom, and the task has not worked since, or only
 //! for a short time. It is proven if the error names what it changed, or if the old version works beside the new one.
 
-use super::errors::{ExternalError, each_text, names_change};
+use super::cause::{CauseLink, ProblemCause};
 use super::tasks::{TaskSymptom, TroubleKind};
-use super::track_record::{has_all_children, last_good_run};
-use super::versions::{Aspect, EXECUTION, HEALTH, JobVersion, START, VersionHistory};
-use crate::doctor::cause::CauseLink;
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::view::ClusterView;
-use crate::doctor::{ExternalSystem, Mark, ProblemCause};
+use super::versions::{JobVersion, VersionHistory};
+use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, START};
+use crate::doctor::cluster::errors::{ExternalError, ExternalSystem, each_text, names_change};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::track_record::{has_all_children, last_good_run};
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::Mark;
 use crate::health::counts::AllocPhase;
 use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};

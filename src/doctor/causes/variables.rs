@@ -1,12 +1,12 @@
 //! The writes of the variables that a task's templates read, and of the ACL policies that let the task read them.
 
+use super::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
 use crate::acts::job_name;
 use crate::acts::templates::variable_key;
-use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
-use crate::doctor::view::ClusterView;
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
+use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::types::JobKey;
 

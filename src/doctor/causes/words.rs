@@ -1,7 +1,7 @@
 //! The clause that says what a cause is.
 
+use super::cause::{ActChange, CauseAct, CauseLink, ChangedObject};
 use crate::acts::{job_name, short};
-use crate::doctor::cause::{ActChange, CauseAct, CauseLink, ChangedObject};
 use crate::fsm::id::Id;
 use crate::words::{counted, first_few, job_changes, node_changes, time_span};
 

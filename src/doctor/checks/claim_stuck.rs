@@ -1,7 +1,7 @@
 //! An allocation has ended, but its claim on a CSI volume is not released.
 
 use super::*;
-use crate::doctor::tracker::storage::{TrackedClaim, VolumeHolder};
+use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
 use crate::fsm::table::global;
 
 /// A release that succeeds takes up to four entries.

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::*;
-use crate::doctor::failures::FailingTask;
+use crate::doctor::cluster::failures::FailingTask;
 use crate::fsm::row::Deployment;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 
 use jiff::SignedDuration;
 
+use super::support::waits::AllocWait;
 use super::*;
-use crate::doctor::waits::AllocWait;
 use crate::entry::body::details::DeploymentGroupDetails;
 use crate::fsm::row::{Deployment, DeploymentGroup};
 use crate::health::counts::AllocPhase;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::acts::tasks::RestartReason;
 use crate::acts::templates::variables_that_restart;
-use crate::doctor::cause::CauseLink;
+use crate::doctor::causes::cause::CauseLink;
 use crate::health::restart_history::{RestartTally, RestartTrigger};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

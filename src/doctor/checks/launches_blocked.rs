@@ -4,7 +4,7 @@
 
 use super::*;
 use crate::doctor::causes::updates::untried_parent;
-use crate::doctor::causes::versions::SCHEDULE;
+use crate::doctor::cluster::aspects::SCHEDULE;
 use crate::fsm::row::Job;
 use crate::rows::Row;
 

@@ -1,8 +1,9 @@
 //! An allocation runs on a node that its job's pool, datacenters or constraints exclude.
 
+use super::support::unfit_node::UnfitNode;
 use super::*;
-use crate::doctor::causes::versions::{NODE_CHOICE, VersionHistory};
-use crate::doctor::unfit_node::UnfitNode;
+use crate::doctor::causes::versions::VersionHistory;
+use crate::doctor::cluster::aspects::NODE_CHOICE;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Misplaced {

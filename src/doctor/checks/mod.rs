@@ -38,6 +38,7 @@ mod scheduler_paused;
 mod stale_service;
 mod still_running;
 mod stopped_in_bulk;
+pub mod support;
 mod task_failed;
 mod template_waiting;
 mod token_expired;
@@ -46,31 +47,31 @@ mod unplaceable;
 mod volume_unreachable;
 mod voter_lost;
 mod waiting_for_scheduler;
-pub mod wrong_count;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::cause::{ActChange, ChangedObject};
-use super::checked_job::{CheckedAlloc, CheckedJob};
-use super::diagnosis::{Diagnosis, LazyDiagnosis, found};
-use super::failures::FailureScope;
-use super::links::SharedError;
-use super::name_list::NameList;
-use super::older::OlderSymptom;
-use super::tracker::tokens::TrackedToken;
-use super::view::{CheckedNode, CheckedObject, ClusterView};
-use super::wording::{SymptomPhrase, Wording};
-use super::{Mark, ProblemObject, causes};
 use crate::acts::short;
+use crate::doctor::causes;
+use crate::doctor::causes::cause::{ActChange, ChangedObject};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::tracker::tokens::TrackedToken;
+use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::fsm::table::{RowKey, TableRow};
+use crate::health::Mark;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::thresholds::*;
 use crate::types::JobKey;
 use crate::words::{Tense, counted, time_span};
-pub(super) use eval_flood::EvalFlood;
-pub(super) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
-pub(super) use scheduler_paused::SchedulerPaused;
+pub(crate) use eval_flood::EvalFlood;
+pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
+pub(crate) use scheduler_paused::SchedulerPaused;
+use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
+use support::failures::FailureScope;
+use support::name_list::NameList;
+use support::shared_error::SharedError;
+use support::terms::ProblemObject;
+use support::wording::{SymptomPhrase, Wording};
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
 ///
@@ -155,19 +156,26 @@ fn phrase<C: Check>(facts: &C, wording: Wording) -> SymptomPhrase {
     SymptomPhrase { state, separator: C::BEFORE_REASON, reason: facts.reason(wording) }
 }
 
+/// A symptom of which only the words are known. The doctor shows them if garbage collection has removed the evidence.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct OlderSymptom {
+    pub check: CheckId,
+    pub words: String,
+}
+
 /// Declares [`CheckId`] and [`Symptom`], each with one variant for each check.
 macro_rules! checks {
     ($($module:ident::$check:ident,)*) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
-        pub(super) enum CheckId {
+        pub(crate) enum CheckId {
             $($check,)*
         }
 
         /// What a check has found, as facts.
         #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
-        pub(super) enum Symptom {
+        pub(crate) enum Symptom {
             $($check($module::$check),)*
             Older(OlderSymptom),
         }

@@ -1,7 +1,7 @@
 //! A node sends no heartbeats.
 
 use super::*;
-use crate::doctor::ProblemCause;
+use crate::doctor::causes::cause::ProblemCause;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
 
 /// A node was a large part of its pool unless this many others are up.

@@ -1,7 +1,7 @@
 //! A batch job was killed or timed out, and nothing will run it again. Nomad calls its allocation complete.
 
 use super::*;
-use crate::doctor::ProblemCause;
+use crate::doctor::causes::cause::ProblemCause;
 use crate::health::runs::{RunEnd, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::acts::operations::StopMethod;
-use crate::doctor::cause::{ActChange, ChangedObject};
+use crate::doctor::causes::cause::{ActChange, ChangedObject};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
+use super::support::places::Place;
 use super::*;
 use crate::acts::templates::variable_key;
 use crate::doctor::causes::tasks::of_template;
 use crate::doctor::causes::variables::VARIABLE;
-use crate::doctor::links::Place;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

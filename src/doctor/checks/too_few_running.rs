@@ -1,8 +1,8 @@
 //! Less works than a job asks for, and no other check says why. This is what finds the faults that have no check.
 
+use super::support::unfit_node::UnfitNode;
+use super::support::waits::AllocWait;
 use super::*;
-use crate::doctor::unfit_node::UnfitNode;
-use crate::doctor::waits::AllocWait;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::needs::Objection;

@@ -6,17 +6,27 @@
 
 use std::collections::BTreeSet;
 
+use super::episode::Episode;
 use super::{EpisodeKey, Episodes};
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::{CheckId, CheckRole};
-use crate::doctor::continuation::RecordedProblems;
-use crate::doctor::episode::Episode;
-use crate::doctor::identity::ProblemTopic;
-use crate::doctor::targets::CheckTarget;
-use crate::doctor::view::ClusterView;
-use crate::doctor::{Problem, ProblemObject, ProblemSeverity};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::identity::ProblemTopic;
+use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::health::acts::ActTarget;
 use crate::types::{Index, JobKey};
+
+/// The problems that an earlier replay knew to be open.
+#[derive(Clone, Debug)]
+pub(crate) struct RecordedProblems {
+    pub problems: Vec<Problem>,
+    /// The last entry at which they were known to be open.
+    pub known_through: Index,
+    /// The entry after which the new replay is responsible for them. Any entries between the two had no state.
+    pub handed_over: Index,
+}
 
 /// Returns what a recorded problem is about. The other kinds of objects have no symptom that a snapshot can lack.
 fn target_of(problem: &Problem, check: CheckId) -> Option<CheckTarget> {

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::episode::Episode;
+use super::results::run_checks;
+use super::revisions::{ProblemRevision, Revisions};
 use super::{EpisodeKey, Episodes};
-use crate::doctor::Problem;
 use crate::doctor::advice::advise;
-use crate::doctor::episode::Episode;
-use crate::doctor::results::run_checks;
-use crate::doctor::revisions::{ProblemRevision, Revisions};
-use crate::doctor::targets::CheckTarget;
-use crate::doctor::view::ClusterView;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::problem::Problem;
 use crate::fsm::row::Alloc;
 use crate::replay::Replayed;
 use crate::types::Index;

@@ -5,7 +5,7 @@ use foldhash::HashMap;
 
 use super::members::{CauseKey, IncidentMember};
 use super::prominence;
-use crate::doctor::ProblemObject;
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
 use crate::health::thresholds::REPORT_DELAY;
 

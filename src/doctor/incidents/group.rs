@@ -7,7 +7,8 @@ use super::can_be_continued;
 use super::members::{CauseKey, IncidentMember};
 use super::nodes::SharedPlace;
 use crate::acts::operations::Operation;
-use crate::doctor::{Mark, Problem};
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
 use crate::health::thresholds::{DECISION_MEMORY, JOINT_ONSET};
 
 /// What the leading problems of a group have in common.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::members::IncidentMember;
 use super::{count_objects, object_of};
-use crate::doctor::ProblemObject;
-use crate::doctor::excerpt::{common_words, excerpt};
+use crate::doctor::checks::support::excerpt::{common_words, excerpt};
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::words::{Tense, counted};
 
 /// A headline names this many jobs, and counts them if there are more.

@@ -3,7 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::doctor::{Problem, ProblemObject, ProblemSeverity};
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::problems::problem::Problem;
 
 /// The worst sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

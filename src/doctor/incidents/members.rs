@@ -7,10 +7,13 @@ use foldhash::{HashMap, HashSet};
 
 use super::operations::KnownOperations;
 use crate::acts::operations::Operation;
-use crate::doctor::cause::CauseIdentity;
+use crate::doctor::causes::cause::{CauseIdentity, ProblemCause};
+use crate::doctor::checks::support::places::Place;
+use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank};
-use crate::doctor::links::{ErrorSignature, Place, SharedError};
-use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
 use crate::types::Index;
 
 /// A problem without a cause is compared with at most this many of the latest proven causes of its error.

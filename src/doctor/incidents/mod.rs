@@ -2,13 +2,12 @@
 //!
 //! They are worked out from the problems alone, so a ledger gives the same ones as its log. `grouping.rs` decides which
 //! problems belong together, `summary.rs` and `words.rs` describe each group, and `loss.rs` ranks them. `pages.rs`
-//! names them for alerts, and `lookup.rs` finds them by an ID.
+//! names them for alerts.
 
 mod followers;
 mod group;
 mod grouping;
 mod harm;
-mod lookup;
 mod loss;
 mod members;
 mod nodes;
@@ -21,10 +20,12 @@ use std::collections::BTreeSet;
 
 use foldhash::HashMap;
 
-use super::checks::{CheckId, CheckRank};
-use super::identity::short_hash;
-use super::{Mark, Problem, ProblemCause, ProblemObject, ProblemSeverity};
-pub use lookup::IdPrefix;
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::{CheckId, CheckRank};
+use crate::doctor::problems::identity::short_hash;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
 use loss::LossLevel;
 use members::IncidentMember;
 pub(crate) use pages::page_id;
@@ -65,7 +66,7 @@ pub struct Incident<'p> {
 }
 
 /// The ID of an incident whose first problem is `founder`.
-fn incident_id(founder: &Problem) -> String {
+pub(super) fn incident_id(founder: &Problem) -> String {
     short_hash(&["incident", &founder.id])
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::count_objects;
 use super::members::IncidentMember;
 use crate::doctor::checks::CheckId;
-use crate::doctor::links::Place;
+use crate::doctor::checks::support::places::Place;
 use crate::health::thresholds::JOINT_ONSET;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.

@@ -7,8 +7,8 @@ use foldhash::{HashMap, HashSet};
 
 use super::group::Group;
 use crate::acts::operations::{Operation, OperationKind};
-use crate::doctor::cause::{ActChange, CauseIdentity};
-use crate::doctor::{CauseBasis, Problem, ProblemCause};
+use crate::doctor::causes::cause::{ActChange, CauseBasis, CauseIdentity, ProblemCause};
+use crate::doctor::problems::problem::Problem;
 use crate::health::thresholds::ROLLOUT_PAUSE;
 use crate::types::Index;
 

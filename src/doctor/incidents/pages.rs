@@ -5,11 +5,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use super::IncidentSummary;
 use super::group::Group;
+use super::summary::IncidentSummary;
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRole};
-use crate::doctor::identity::short_hash;
-use crate::doctor::{Problem, ProblemObject};
+use crate::doctor::problems::identity::short_hash;
+use crate::doctor::problems::problem::Problem;
 
 /// The ID of a page that is named after this object.
 pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> String {
@@ -18,7 +19,7 @@ pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> Str
 
 impl Problem {
     /// The ID of a page that is named after the problem's object.
-    pub(super) fn page_id(&self) -> String {
+    pub(crate) fn page_id(&self) -> String {
         page_id(self.object_kind, self.namespace.as_deref().unwrap_or_default(), &self.object)
     }
 

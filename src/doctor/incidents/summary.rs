@@ -9,7 +9,10 @@ use super::members::IncidentMember;
 use super::pages::PageName;
 use super::words::{BriefWords, Headline, Story};
 use super::{Incident, count_objects, incident_id, operations, prominence};
-use crate::doctor::{Mark, Problem, ProblemCause, ProblemSeverity};
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
 
 /// An incident without its problems.
 #[derive(Clone, Debug, Serialize)]

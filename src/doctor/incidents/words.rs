@@ -14,10 +14,11 @@ use super::nodes::{self, SharedPlace, TraitSpread};
 use super::{count_objects, object_of};
 use crate::acts::job_name;
 use crate::acts::operations::OperationKind;
-use crate::doctor::cause::ChangedObject;
+use crate::doctor::causes::cause::{ChangedObject, ProblemCause};
 use crate::doctor::checks::CheckId;
-use crate::doctor::headline::fits_headline;
-use crate::doctor::{Mark, ProblemCause, ProblemObject};
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::problems::headline::fits_headline;
+use crate::health::Mark;
 use crate::health::thresholds::SUDDEN_LOSS;
 use crate::words::{Tense, counted, first_of, time_span};
 

@@ -1,7 +1,8 @@
 use super::*;
-use crate::doctor::RepairKind;
+use crate::acts::object;
 use crate::doctor::advice::eligibility::IneligibleNode;
 use crate::doctor::advice::stalled::StalledTasks;
+use crate::doctor::problems::repair::RepairKind;
 
 /// Changes one fact of a situation.
 type Variation<T> = fn(&mut T);

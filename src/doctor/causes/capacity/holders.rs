@@ -6,10 +6,9 @@ use std::collections::BTreeMap;
 use foldhash::HashSet;
 
 use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
-use crate::doctor::ProblemCause;
-use crate::doctor::cause::{ActChange, CauseLink, ChangedObject};
+use crate::doctor::causes::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
 use crate::doctor::causes::versions::{JobVersion, VersionHistory};
-use crate::doctor::checked_job::CheckedAlloc;
+use crate::doctor::cluster::job::CheckedAlloc;
 use crate::fsm::row::Job;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
 use crate::types::Index;

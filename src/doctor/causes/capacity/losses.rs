@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
-use crate::doctor::cause::{ActChange, CauseIdentity, CauseLink};
+use crate::doctor::causes::cause::{ActChange, CauseIdentity, CauseLink, ProblemCause};
 use crate::doctor::causes::nodes::{self, KnownNode};
-use crate::doctor::{Mark, ProblemCause};
+use crate::health::Mark;
 use crate::health::nodes::NodeTurnKind;
 use crate::health::thresholds::JOINT_LOSS;
 

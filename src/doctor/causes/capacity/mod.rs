@@ -8,13 +8,13 @@
 mod holders;
 mod losses;
 
+use super::cause::{CauseLink, ProblemCause};
 use super::nodes::{self, KnownNode};
 use super::placement::is_unplaced;
 use super::versions::{JobVersion, VersionHistory};
 use crate::acts::job_name;
-use crate::doctor::cause::CauseLink;
-use crate::doctor::checked_job::{CheckedAlloc, CheckedJob};
-use crate::doctor::{Mark, ProblemCause};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;

@@ -1,0 +1,137 @@
+//! What the checks of failing tasks share: which allocations have a failure, and its error.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::diagnosis::{CauseScope, Diagnosis};
+use super::name_list::NameList;
+use super::shared_error::SharedError;
+use super::terms::ProblemObject;
+use super::wording::Wording;
+use crate::doctor::causes;
+use crate::doctor::checks::Symptom;
+use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::fsm::id::Id;
+use crate::health::counts::AllocPhase;
+use crate::health::tasks::TrackedTask;
+use crate::words::{Tense, counted};
+
+/// Which allocations have a failure, and when they are tried again.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct FailureScope {
+    /// Set if only some of a service's allocations fail.
+    share: Option<FailingShare>,
+    /// Empty for a crash loop, which moves from node to node.
+    nodes: NameList,
+    pub next_attempt: Option<Timestamp>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct FailingShare {
+    failing: i64,
+    wanted: i64,
+    group: Option<String>,
+}
+
+impl FailureScope {
+    /// The words that follow the symptom, each part with its separator.
+    pub fn words(&self, wording: Wording) -> String {
+        let share = self.share.as_ref().map(|FailingShare { failing, wanted, group }| {
+            let group = group.as_ref().map(|name| format!(" in group {name}")).unwrap_or_default();
+            format!("in {failing} of {}{group}", counted(wanted, "allocation"))
+        });
+        let nodes = (!self.nodes.is_empty()).then(|| format!("on {}", self.nodes));
+        let mut text = Vec::from_iter(share.into_iter().chain(nodes)).join(", ");
+        if !text.is_empty() {
+            text.insert_str(0, "; ");
+        }
+        if let (Some(time), Tense::Present) = (self.next_attempt, wording.tense) {
+            text += &format!("; the next attempt is at {}", wording.time(time));
+        }
+        text
+    }
+}
+
+impl<'e> CheckedJob<'e> {
+    /// Says which allocations have the failure of `first`, which is one of the `tasks`.
+    pub fn scope_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> FailureScope {
+        // A replacement that works so far has only inherited its failures.
+        let is_affected = |failing: &&FailingTask<'_>| {
+            failing.task.has_failed_here || failing.alloc.tracked.phase != Some(AllocPhase::Working)
+        };
+        let allocs =
+            BTreeSet::from_iter(tasks.iter().filter(is_affected).map(|failing| &failing.alloc.row.id)).len() as i64;
+        let name = &first.alloc.row.task_group;
+        let group = self
+            .group(name)
+            .filter(|_| self.row.groups.len() > 1 && tasks.iter().all(|failing| failing.alloc.row.task_group == *name));
+        let wanted = group.map_or(self.wanted(), |group| group.count);
+        let is_partial = self.is_service() && (1..self.wanted()).contains(&allocs) && allocs <= wanted;
+        let share = FailingShare { failing: allocs, wanted, group: group.map(|group| group.name.to_string()) };
+        let on_known_nodes = tasks.iter().filter(|_| first.run.count == 1 || first.run.failure.is_at_start());
+        FailureScope {
+            share: is_partial.then_some(share),
+            nodes: NameList::of(on_known_nodes.map(|failing| self.cluster.host_of(failing.alloc.row))),
+            next_attempt: self.next_attempt(tasks),
+        }
+    }
+
+    /// An error that began with the first failure of `first`, which is one of the `tasks`.
+    pub fn diagnose_failures(
+        &'e self,
+        first: FailingTask<'e>,
+        tasks: &[FailingTask<'e>],
+        symptom: impl Into<Symptom>,
+    ) -> Diagnosis<'e> {
+        let node = self.cluster.node(&first.alloc.row.node_id);
+        let is_alike = |other: &&FailingTask<'_>| {
+            other.task.has_failed_here
+                && other.task.name == first.task.name
+                && other.run.failure.is_like(&first.run.failure)
+        };
+        let oldest_version = tasks.iter().filter(is_alike).map(|failing| failing.alloc.version()).min();
+        Diagnosis {
+            cause_scope: CauseScope { reason: None, oldest_version },
+            ..Diagnosis::error(first.run.first, symptom)
+        }
+        .with_message(first.run.message())
+        .because(move || causes::tasks::of_failure(self, first))
+        .with_error(self.error_of(first))
+        .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
+        .needing(
+            ProblemObject::Node,
+            node.filter(|node| self.broken_driver(*node, first).is_some()).map(|node| node.tracked.name.clone()),
+        )
+        .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
+        .next_why(&first.alloc.row.id)
+    }
+
+    /// The nodes on which the task has failed in a row, also in the allocations before this one.
+    fn nodes_of_run(&self, failing: FailingTask<'e>) -> impl Iterator<Item = &'e Id> + use<'e> {
+        let (cluster, first) = (self.cluster, failing.run.first.index);
+        let has_run = move |task: &TrackedTask| {
+            task.has_failed_here && task.run.as_ref().is_some_and(|run| run.first.index == first)
+        };
+        let ids = self.slot(failing.alloc).into_iter().flat_map(|slot| &slot.allocs);
+        let earlier = ids
+            .filter(move |id| cluster.health.alloc(id).tasks.iter().any(has_run))
+            .filter_map(|id| cluster.state.alloc(id));
+        earlier.map(|alloc| &alloc.node_id).chain([&failing.alloc.row.node_id])
+    }
+
+    pub fn error_of(&self, FailingTask { alloc, task, run }: FailingTask<'e>) -> SharedError {
+        match run.message() {
+            Some(message) => self.reported_error(message, alloc, &task.name),
+            None => SharedError::common(&format!("a task {}", run.trouble.words())),
+        }
+    }
+
+    /// An error that a client reported of this task.
+    pub fn reported_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
+        let (key, host) = (&self.row.key, self.cluster.host_of(alloc.row));
+        SharedError::reported(text, &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host])
+    }
+}

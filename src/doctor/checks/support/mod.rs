@@ -1,0 +1,14 @@
+//! What several checks share: the form of their answer, and the facts and words of common symptoms.
+
+pub mod commands;
+pub mod diagnosis;
+pub mod excerpt;
+pub mod failures;
+pub mod name_list;
+pub mod obstacles;
+pub mod places;
+pub mod shared_error;
+pub mod terms;
+pub mod unfit_node;
+pub mod waits;
+pub mod wording;

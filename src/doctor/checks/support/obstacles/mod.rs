@@ -1,0 +1,239 @@
+//! Why the scheduler found no node: its own reasons, the names that they leave out, and what has outdated them.
+
+mod search;
+
+use serde::{Deserialize, Serialize};
+
+use super::name_list::NameList;
+use super::shared_error::SharedError;
+use super::terms::NeededObject;
+use super::unfit_node::Unfitness;
+use super::wording::Wording;
+use crate::acts::placement::{Obstacle, UnplacedGroup};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::fsm::state::fold;
+use crate::health::Mark;
+use crate::health::needs::GroupNeeds;
+use crate::types::Index;
+use crate::words::Tense;
+use search::ClusterSearch;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Obstacles {
+    groups: Vec<GroupObstacles>,
+    evaluated: Mark,
+    /// The acts since then that the scheduler has not answered.
+    later_acts: NameList<LaterAct>,
+    /// A broken node, volume or plugin that is in the way.
+    #[serde(skip)]
+    pub needed: Option<NeededObject>,
+    /// The IDs of the nodes that lack a system job.
+    #[serde(skip)]
+    pub lacking: Vec<String>,
+    lacking_names: NameList,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct GroupObstacles {
+    /// Set if the job has several.
+    name: Option<String>,
+    /// The nodes that would fit, and why each takes no work.
+    absent: NameList<AbsentNode>,
+    reasons: Vec<Reason>,
+    pool: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct AbsentNode {
+    name: String,
+    standing: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Reason {
+    obstacle: Obstacle,
+    detail: Detail,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum LaterAct {
+    Version {
+        number: u64,
+        entry: Index,
+    },
+    /// The objection is why the node does not fit all the same.
+    Node {
+        name: String,
+        change: NodeArrival,
+        entry: Index,
+        objection: Option<Unfitness>,
+    },
+    VolumeRegistered {
+        name: String,
+        entry: Index,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum NodeArrival {
+    Joined,
+    CameBack,
+    BecameEligible,
+    Changed,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Detail {
+    Nothing,
+    Names(NameList),
+    /// The jobs and reservations that hold a port.
+    Holders(NameList),
+    /// Where the job looked for nodes.
+    Reach {
+        datacenters: Vec<String>,
+        pool: Option<String>,
+    },
+    /// `600 MB`.
+    Demand(String),
+    EmptyPool(String),
+}
+
+impl Obstacles {
+    pub fn of<'e>(job: &'e CheckedJob<'e>, groups: Vec<UnplacedGroup>, evaluated: Mark) -> Self {
+        let cluster = job.cluster;
+        // The scheduler may not have seen the newest version yet.
+        let mut versions = cluster.state.versions(&fold(&job.row.key)).iter();
+        let tried = versions.rfind(|version| version.key == job.row.key && version.job_modify_index < evaluated.index);
+        let origin = tried.map_or(job.row.origin, |version| version.origin);
+        let all_needs = if origin == job.row.origin { job.needs() } else { cluster.stored.needs(origin) };
+        let (spec, unknown) = (cluster.stored.job(origin).unwrap_or_default(), GroupNeeds::default());
+        let (mut found, mut needed, mut later_acts) = (Vec::new(), None, Vec::new());
+        if job.row.job_modify_index > evaluated.index {
+            later_acts.push(LaterAct::Version { number: job.row.version, entry: job.row.job_modify_index });
+        }
+        for group in groups {
+            let needs = all_needs.group(&group.name).unwrap_or(&unknown);
+            let search = ClusterSearch { job, needs, spec: &spec, evaluated };
+            later_acts.extend(search.later_acts(&group));
+            needed = needed.or_else(|| search.needed(&group));
+            let absent = cluster.nodes().filter(|node| {
+                !node.takes_work() && needs.may_fit(node.tracked) && needs.has_known_constraints(node.tracked)
+            });
+            found.push(GroupObstacles {
+                absent: NameList::of(
+                    absent.map(|node| AbsentNode {
+                        name: node.tracked.name.clone(),
+                        standing: node.standing().to_owned(),
+                    }),
+                ),
+                reasons: group
+                    .obstacles
+                    .into_iter()
+                    .map(|obstacle| Reason { detail: search.detail(&obstacle), obstacle })
+                    .collect(),
+                name: (job.row.groups.len() > 1).then_some(group.name),
+                pool: needs.pool.clone(),
+            });
+        }
+        let lacking = || job.tracked.allocs.groups.iter().flat_map(|group| group.lacking.keys());
+        Obstacles {
+            groups: found,
+            evaluated,
+            later_acts: NameList::of(later_acts),
+            needed,
+            lacking: lacking().map(ToString::to_string).collect(),
+            lacking_names: NameList::of(lacking().map(|node| cluster.former_name(node))),
+        }
+    }
+
+    /// Whether a volume has been registered since the evaluation. Before 2.0.5, that does not wake the scheduler.
+    pub fn needs_evaluation(&self) -> bool {
+        self.later_acts.shown().any(|act| matches!(act, LaterAct::VolumeRegistered { .. }))
+    }
+
+    /// Returns true if a node that fits has become usable since the evaluation.
+    pub fn has_new_node(&self) -> bool {
+        self.later_acts.shown().any(|act| matches!(act, LaterAct::Node { objection: None, .. }))
+    }
+
+    pub fn words(&self, wording: Wording) -> String {
+        let tense = wording.tense;
+        let reasons_tense = if self.later_acts.is_empty() { tense } else { Tense::Past };
+        let mut words = Vec::from_iter(self.groups.iter().map(|group| group.words(reasons_tense, tense))).join("; ");
+        if !self.later_acts.is_empty() {
+            let when = self.evaluated.time.map(|time| format!("{}, ", wording.time(time))).unwrap_or_default();
+            let acts = self.later_acts.words(|act| act.words(tense));
+            words += &format!(
+                "; that reason {} old: the scheduler gave it at {when}entry {}, before {acts}",
+                tense.is(),
+                self.evaluated.index
+            );
+        }
+        if self.lacking_names.is_empty() { words } else { format!("{words}; missing on {}", self.lacking_names) }
+    }
+
+    /// The obstacle of the nodes that came closest.
+    pub fn error(&self) -> Option<SharedError> {
+        let group = self.groups.first()?;
+        let Reason { obstacle, detail } = group.reasons.first()?;
+        let detail = if let Detail::Demand(_) = detail { &Detail::Nothing } else { detail };
+        let names_pool = matches!(detail, Detail::EmptyPool(_) | Detail::Reach { pool: Some(_), .. });
+        let pool = Some(&group.pool).filter(|pool| !["", "default"].contains(&pool.as_str()) && !names_pool);
+        let pool = pool.map(|pool| format!(" in node pool {pool}")).unwrap_or_default();
+        let old = if self.later_acts.is_empty() { "" } else { ", but that reason is old" };
+        let text = format!("{}{pool}{old}", detail.added_to(obstacle.without_counts(Tense::Past), Tense::Past));
+        Some(SharedError { is_shortage: matches!(obstacle, Obstacle::Exhausted { .. }), ..SharedError::exact(&text) })
+    }
+}
+
+impl GroupObstacles {
+    fn words(&self, of_reasons: Tense, of_nodes: Tense) -> String {
+        let absent = self.absent.words(|node| format!("{} {} {}", node.name, of_nodes.is(), node.standing));
+        let reasons =
+            self.reasons.iter().map(|reason| reason.detail.added_to(reason.obstacle.words(of_reasons), of_reasons));
+        let words = Vec::from_iter(reasons.chain(Some(absent).filter(|absent| !absent.is_empty()))).join(", ");
+        self.name.as_ref().map_or(words.clone(), |name| format!("for group {name}, {words}"))
+    }
+}
+
+impl LaterAct {
+    fn words(&self, tense: Tense) -> String {
+        match self {
+            LaterAct::Version { number, entry } => format!("the job got version {number} (entry {entry})"),
+            LaterAct::VolumeRegistered { name, entry } => format!("volume {name} was registered (entry {entry})"),
+            LaterAct::Node { name, change, entry, objection } => {
+                let verb = match change {
+                    NodeArrival::Joined => "joined",
+                    NodeArrival::CameBack => "came back",
+                    NodeArrival::BecameEligible => "became eligible",
+                    NodeArrival::Changed => "changed",
+                };
+                let but = objection.as_ref().map(|why| format!(", but that node {}", why.words(tense)));
+                format!("node {name} {verb} (entry {entry}){}", but.unwrap_or_default())
+            }
+        }
+    }
+}
+
+impl Detail {
+    fn of_names(names: impl IntoIterator<Item = String>) -> Self {
+        Some(NameList::of(names)).filter(|names| !names.is_empty()).map_or(Detail::Nothing, Detail::Names)
+    }
+
+    fn added_to(&self, words: String, tense: Tense) -> String {
+        match self {
+            Detail::Nothing => words,
+            Detail::Names(names) => format!("{words} ({names})"),
+            Detail::Holders(names) => format!("{words} (by {names})"),
+            Detail::Reach { datacenters, pool } => {
+                let pool = pool.as_ref().map(|pool| format!("; node pool {pool}")).unwrap_or_default();
+                format!("{words} (datacenter {}{pool})", datacenters.join(", "))
+            }
+            Detail::Demand(demand) => format!("{words} (it {} {demand})", tense.pick("needs", "needed")),
+            Detail::EmptyPool(pool) => format!("node pool {pool} {} no nodes", tense.has()),
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! What the nodes that have a problem have in common.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::ClusterView;
+use crate::fsm::id::Id;
+use crate::health::counts::AllocPhase;
+use crate::health::nodes::TrackedNode;
+
+/// The nodes that have the problem.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Place {
+    /// The traits that all these nodes have, and that the nodes on which the job works lack.
+    pub traits: Vec<NodeTrait>,
+    /// The IDs of the nodes on which a job has failed, also in its earlier attempts. It is empty without `traits`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<String>,
+    /// The pool of these nodes, if they are all in one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pool: Option<String>,
+    /// The name of the node, if there is only one and the job does not also work on it.
+    pub node: Option<String>,
+    /// Most allocations on `node` do not work.
+    pub is_node_failing: bool,
+    /// The job's current version works on another node.
+    pub works_elsewhere: bool,
+    /// How many nodes the cluster has.
+    pub cluster_size: usize,
+}
+
+impl Place {
+    /// For a symptom that does not depend on the node, such as a missing key.
+    pub fn only_pool(self) -> Self {
+        Place { pool: self.pool, ..Place::default() }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NodeTrait {
+    /// `meta.rack = r7`.
+    pub text: String,
+    /// How many nodes had the trait when the problem was last described.
+    pub nodes: usize,
+}
+
+impl ClusterView<'_> {
+    pub(crate) fn place_of_node(&self, node: &TrackedNode) -> Place {
+        let mut place = self.place_with_all_traits(node);
+        place.traits.retain(|shared| shared.nodes > 1);
+        place
+    }
+
+    /// Keeps even the traits that no other node has yet, because the node may be the first of many to be upgraded.
+    fn place_with_all_traits(&self, node: &TrackedNode) -> Place {
+        let counted = node
+            .traits
+            .iter()
+            .filter_map(|text| Some(NodeTrait { text: text.to_string(), nodes: *self.health.traits.get(text)? }));
+        Place {
+            traits: counted.collect(),
+            pool: Some(node.pool.to_string()),
+            cluster_size: self.health.nodes.len(),
+            ..Place::default()
+        }
+    }
+
+    fn is_failing(&self, node: &Id) -> bool {
+        let (mut working, mut failing) = (0, 0);
+        for alloc in self.health.allocs_on(node).map(|id| self.health.alloc(id)) {
+            let is_fine =
+                alloc.phase == Some(AllocPhase::Working) && !alloc.tasks.iter().any(|task| task.has_trouble(self.now));
+            *(if is_fine { &mut working } else { &mut failing }) += 1;
+        }
+        working == 0 || 3 * working <= failing
+    }
+}
+
+impl CheckedJob<'_> {
+    /// `nodes` are those of the allocations that do not work.
+    pub(crate) fn place(&self, nodes: &BTreeSet<&Id>) -> Option<Place> {
+        let known = &self.cluster.health.nodes;
+        let first = *nodes.first()?;
+        let mut place = self.cluster.place_with_all_traits(known.get(first)?);
+        let has = |node: &Id, shared: &NodeTrait| {
+            known.get(node).is_some_and(|node| node.traits.iter().any(|own| **own == shared.text))
+        };
+        for node in nodes.iter().skip(1) {
+            place.traits.retain(|shared| has(node, shared));
+            place.pool.take_if(|pool| known.get(*node).is_some_and(|node| *node.pool != **pool));
+        }
+        let unsteady = self.unsteady_on_nodes();
+        // That an older version works says nothing about this one.
+        let steady = self.tracked.allocs.groups.iter().map(|group| group.count.working).sum::<i64>()
+            - unsteady.values().sum::<usize>() as i64;
+        let is_current_working = steady > self.tracked.allocs.outdated.len() as i64;
+        let working = self
+            .tracked
+            .allocs
+            .working_on
+            .iter()
+            .filter(|(node, count)| unsteady.get(node).is_none_or(|bad| bad < count));
+        for (node, _) in working {
+            place.works_elsewhere = is_current_working;
+            place.traits.retain(|shared| !has(node, shared));
+            if place.traits.is_empty() {
+                break;
+            }
+        }
+        let working_here = self.tracked.allocs.working_on.get(first);
+        if nodes.len() == 1 && working_here.is_none_or(|count| unsteady.get(first) >= Some(count)) {
+            place.node = known.get(first).map(|node| node.name.clone());
+            place.is_node_failing = self.cluster.is_failing(first);
+        }
+        if !place.traits.is_empty() {
+            place.nodes = nodes.iter().map(ToString::to_string).collect();
+        } else if place.node.is_none() {
+            // The size would only make a ledger store the problem again whenever a node joins.
+            place.cluster_size = 0;
+        }
+        Some(place)
+    }
+}

@@ -1,0 +1,132 @@
+//! What an allocation that has not started waits for, by the last events of its tasks.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::shared_error::SharedError;
+use super::wording::Wording;
+use crate::acts::short;
+use crate::acts::tasks::TaskWait;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::health::Mark;
+use crate::health::needs::TaskStage;
+use crate::types::Index;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AllocWait {
+    Unreported {
+        alloc: String,
+    },
+    Unstarted {
+        alloc: String,
+    },
+    Predecessor {
+        alloc: String,
+        /// A task of the predecessor that still runs.
+        task: Option<String>,
+        /// What the client said when it began to stop the predecessor.
+        message: Option<String>,
+    },
+    Prestart {
+        task: String,
+        prestart: String,
+    },
+    Restart {
+        task: String,
+        due: Option<Timestamp>,
+        is_routine: bool,
+    },
+    Step {
+        task: String,
+        message: String,
+    },
+}
+
+impl AllocWait {
+    pub fn of<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Self {
+        let (needs, tasks) = (job.needs(), &alloc.tracked.tasks);
+        let stage = |task: &str| needs.group(&alloc.row.task_group)?.stage(task);
+        let pending =
+            || tasks.iter().filter(|task| task.pending.is_some() && stage(&task.name) != Some(TaskStage::Poststop));
+        let prestart =
+            tasks.iter().find(|task| task.running_since.is_some() && stage(&task.name) == Some(TaskStage::Prestart));
+        for own in pending() {
+            let task = own.name.to_string();
+            match &own.pending {
+                Some(TaskWait::Restart { due, is_routine }) => {
+                    let due = Mark::at(Index(0), *due);
+                    let due = if job.is_given_up_by(due, alloc) { None } else { due.time };
+                    return AllocWait::Restart { task, due, is_routine: *is_routine };
+                }
+                // The client has not begun with this task. Its last event can only be a passed deadline.
+                Some(TaskWait::Step(_)) if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}
+                Some(TaskWait::Step(message)) => {
+                    let message = job.spec_of(alloc).map(|spec| message.without_secrets_of(&spec));
+                    if let Some(message) = message.filter(|message| !message.is_empty()) {
+                        return AllocWait::Step { task, message };
+                    }
+                }
+                Some(TaskWait::Turn) | None => {}
+            }
+        }
+        let previous = job.cluster.alloc(&alloc.row.previous).filter(|previous| !previous.row.is_client_terminal());
+        if let Some(previous) = previous.filter(|previous| {
+            !alloc.tracked.has_run && previous.row.is_server_terminal() && previous.row.node_id == alloc.row.node_id
+        }) {
+            let running = previous.tracked.tasks.iter().find(|task| task.running_since.is_some());
+            return AllocWait::Predecessor {
+                alloc: short(&previous.row.id),
+                task: running.map(|task| task.name.to_string()),
+                message: job.kill_message(previous),
+            };
+        }
+        match pending().next().zip(prestart) {
+            Some((task, prestart)) => {
+                AllocWait::Prestart { task: task.name.to_string(), prestart: prestart.name.to_string() }
+            }
+            None if pending().next().is_none() => AllocWait::Unreported { alloc: short(&alloc.row.id) },
+            None => AllocWait::Unstarted { alloc: short(&alloc.row.id) },
+        }
+    }
+
+    pub fn words(&self, wording: Wording) -> String {
+        let tense = wording.tense;
+        let (has, waits) = (tense.has(), tense.pick("waits", "waited"));
+        match self {
+            AllocWait::Unreported { alloc } => format!("its client {has} not reported on allocation {alloc}"),
+            AllocWait::Unstarted { alloc } => {
+                format!("its client {has} received allocation {alloc}, but not started its tasks")
+            }
+            AllocWait::Predecessor { alloc, task, message } => {
+                let task = task
+                    .as_ref()
+                    .map(|task| format!(", whose task {task} still {}", tense.pick("runs", "ran")))
+                    .unwrap_or_default();
+                let message = message.as_ref().map(|message| format!(" (\"{message}\")")).unwrap_or_default();
+                format!("it {waits} for the end of its previous allocation {alloc}{task}{message}")
+            }
+            AllocWait::Prestart { task, prestart } => {
+                format!("task {task} {waits} for the prestart task {prestart} to finish")
+            }
+            AllocWait::Restart { task, due, is_routine } => {
+                let exit = if *is_routine { "exited with 0, and " } else { "" };
+                let time = due.map(|time| format!(" at {}", wording.time(time))).unwrap_or_default();
+                format!("task {task} {exit}{waits} for its restart{time}")
+            }
+            AllocWait::Step { task, message } => {
+                format!("the last event of task {task} {} \"{}\"", tense.is(), wording.message(message))
+            }
+        }
+    }
+
+    pub fn error<'e>(&self, job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> SharedError {
+        match self {
+            AllocWait::Step { task, message } => {
+                job.reported_error(&format!("their last task event is {message}"), alloc, task)
+            }
+            AllocWait::Unreported { .. } => SharedError::common("the client has not reported"),
+            _ => SharedError::common("a task has not started"),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The fields of a job that bear on each kind of symptom, and how two versions differ in them.
+
+use crate::acts::versions::is_same;
+use crate::health::stored::named;
+use crate::rows::Row;
+
+/// The fields of a job, of a group and of its tasks that bear on a kind of symptom.
+#[derive(Clone, Copy)]
+pub struct Aspect {
+    pub job: &'static [&'static str],
+    pub group: &'static [&'static str],
+    pub task: &'static [&'static str],
+}
+
+/// These fields decide which nodes a group may use, however full they are.
+pub const NODE_CHOICE: Aspect = Aspect {
+    job: &["Constraints", "Datacenters", "NodePool"],
+    group: &["Constraints", "Networks", "Volumes"],
+    task: &["Driver", "Constraints"],
+};
+
+/// These fields decide whether a task can be started.
+pub const START: Aspect = Aspect {
+    job: &[],
+    group: &["Networks", "Volumes", "Consul"],
+    task: &["Driver", "Config", "Templates", "Artifacts", "User", "Resources", "Vault", "Consul", "VolumeMounts"],
+};
+
+/// These fields decide what a task does when it runs.
+pub const EXECUTION: Aspect = Aspect {
+    job: &["Meta"],
+    group: &["Meta", "Networks", "Volumes"],
+    task: &["Driver", "Config", "Env", "Meta", "Templates", "Artifacts", "User", "Resources", "Vault", "VolumeMounts"],
+};
+
+/// These fields decide whether a client calls an allocation healthy.
+pub const HEALTH: Aspect = Aspect {
+    group: &["Meta", "Networks", "Volumes", "Services", "Update"],
+    task: &[
+        "Driver",
+        "Config",
+        "Env",
+        "Meta",
+        "Templates",
+        "Artifacts",
+        "User",
+        "Resources",
+        "Vault",
+        "VolumeMounts",
+        "Services",
+    ],
+    ..EXECUTION
+};
+
+pub const SCHEDULE: Aspect = Aspect { job: &["Meta", "Periodic"], ..EXECUTION };
+
+/// A field of a job, of a group or of a task, before and after a version.
+pub struct ChangedField<'v> {
+    pub old: &'v Row,
+    pub new: &'v Row,
+}
+
+/// Compares one group in two rows of a job. A task that was added or removed counts as a change of each of its fields.
+pub fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, aspect: Aspect) -> Vec<ChangedField<'v>> {
+    let [old_group, new_group] = [old, new].map(|job| named(job, "TaskGroups", group));
+    let mut parts = vec![(old, new, aspect.job), (old_group, new_group, aspect.group)];
+    let counterpart = |group: &'v Row, task: &Row| named(group, "Tasks", task.text("Name"));
+    parts.extend(new_group.list("Tasks").iter().map(|task| (counterpart(old_group, task), task, aspect.task)));
+    let removed = old_group.list("Tasks").iter().filter(|task| counterpart(new_group, task).is_null());
+    parts.extend(removed.map(|task| (task, &Row::Null, aspect.task)));
+    let fields = parts
+        .into_iter()
+        .flat_map(|(old, new, keys)| keys.iter().map(move |key| ChangedField { old: &old[key], new: &new[key] }));
+    fields.filter(|field| !is_same(field.old, field.new)).collect()
+}

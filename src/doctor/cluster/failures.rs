@@ -1,0 +1,106 @@
+//! The tasks of a job that fail.
+
+use foldhash::HashMap;
+
+use super::job::{CheckedAlloc, CheckedJob};
+use super::view::CheckedNode;
+use crate::acts::tasks::TaskFailure;
+use crate::fsm::id::Id;
+use crate::health::counts::AllocPhase;
+use crate::health::runs::FailedTaskFacts;
+use crate::health::tasks::{FailureRun, TrackedTask};
+use crate::health::thresholds::TIME_TO_START;
+
+/// A task whose last attempts failed.
+#[derive(Clone, Copy)]
+pub(crate) struct FailingTask<'e> {
+    pub alloc: CheckedAlloc<'e>,
+    pub task: &'e TrackedTask,
+    pub run: &'e FailureRun,
+}
+
+impl FailingTask<'_> {
+    pub fn facts(self) -> FailedTaskFacts {
+        self.run.facts(&self.task.name)
+    }
+}
+
+impl<'e> CheckedAlloc<'e> {
+    pub fn failures(self) -> impl Iterator<Item = FailingTask<'e>> {
+        self.tracked
+            .tasks
+            .iter()
+            .filter_map(move |task| Some(FailingTask { alloc: self, task, run: task.run.as_ref()? }))
+    }
+}
+
+impl<'e> CheckedJob<'e> {
+    /// Whether the allocation failed, and nothing has taken its place.
+    pub fn is_left_failed(&self, alloc: CheckedAlloc<'e>) -> bool {
+        // The scheduler stops a failed allocation even if it finds no room for the replacement.
+        let is_stopped = alloc.row.is_server_terminal() && !alloc.row.desired_description.contains("because it failed");
+        let is_outdated_canary = alloc.is_canary() && alloc.version() < self.row.version;
+        alloc.row.client_status == "failed"
+            && !is_stopped
+            && !is_outdated_canary
+            && !self.is_replaced(alloc)
+            && self.is_missed(alloc)
+    }
+
+    /// The tasks that should run, and have not run steadily since they failed. The earliest to fail is first.
+    pub fn failing_tasks(&self) -> &[FailingTask<'e>] {
+        self.failing.get_or_init(|| {
+            let is_failing = |failing: &FailingTask<'e>| match failing.task.running_since {
+                _ if failing.alloc.row.is_terminal() => self.is_left_failed(failing.alloc),
+                _ if failing.alloc.row.client_status == "unknown" => false,
+                Some(_) => failing
+                    .task
+                    .steady_from(failing.alloc.version())
+                    .is_some_and(|steady| !self.cluster.has_come(steady)),
+                // A new version may be the repair.
+                None if failing.alloc.version() > failing.run.version && !failing.task.has_failed_here => false,
+                // A replacement that hangs has a problem of its own.
+                None if !failing.task.has_failed_here => {
+                    failing.task.waiting.is_none()
+                        && !self.cluster.has_passed(TIME_TO_START, failing.alloc.tracked.placed)
+                }
+                None => failing.task.waiting.is_none(),
+            };
+            let allocs = self.unsettled.iter().filter(|_| !self.row.stop);
+            let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
+            // A parent answers for its runs once they fail.
+            let is_parents_case =
+                |parent| self.row.status == "dead" || self.cluster.health.job(&parent).runs().failing.is_some();
+            if !tasks.is_empty() && self.row.parent().is_some_and(is_parents_case) {
+                tasks.clear();
+            }
+            tasks.sort_by_key(|failing| failing.run.first.index);
+            tasks
+        })
+    }
+
+    /// The allocations that work at the moment, between two failures.
+    pub fn unsteady(&self) -> Vec<CheckedAlloc<'e>> {
+        let allocs = self.failing_tasks().iter().map(|failing| failing.alloc);
+        let mut allocs = Vec::from_iter(allocs.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working)));
+        allocs.sort_by_key(|alloc| &alloc.row.id);
+        allocs.dedup_by_key(|alloc| &alloc.row.id);
+        allocs
+    }
+
+    pub fn unsteady_on_nodes(&self) -> HashMap<&'e Id, usize> {
+        let mut counts = HashMap::default();
+        self.unsteady().iter().for_each(|alloc| *counts.entry(&alloc.row.node_id).or_default() += 1);
+        counts
+    }
+
+    /// The task's driver, if that failed to start the task and does not work on the node.
+    pub fn broken_driver(&self, node: CheckedNode<'_>, failing: FailingTask<'_>) -> Option<String> {
+        let needs = matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure")
+            .then(|| self.needs())?;
+        let task =
+            needs.group(&failing.alloc.row.task_group)?.tasks.iter().find(|task| *task.name == *failing.task.name)?;
+        (node.tracked.driver(&task.driver).is_some() && !node.tracked.can_run(&task.driver))
+            .then(|| task.driver.clone())
+    }
+}

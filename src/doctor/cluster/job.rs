@@ -1,0 +1,299 @@
+//! One job as the checks see it.
+
+use std::cell::{Cell, OnceCell};
+use std::rc::Rc;
+
+use super::failures::FailingTask;
+use super::view::ClusterView;
+use crate::acts::tasks::TaskWait;
+use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
+use crate::health::Mark;
+use crate::health::allocs::TrackedAlloc;
+use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
+use crate::health::jobs::TrackedJob;
+use crate::health::needs::JobNeeds;
+use crate::health::outages::Recovery;
+use crate::health::recount::belongs_to;
+use crate::health::thresholds::{FAIL_AFTER, WARN_AFTER};
+use crate::rows::Row;
+use crate::types::Index;
+
+pub(crate) struct CheckedJob<'e> {
+    pub cluster: &'e ClusterView<'e>,
+    pub row: &'e Job,
+    pub tracked: &'e TrackedJob,
+    /// Those that may not work, and those that ended badly and have no replacement that runs. Oldest first.
+    pub unsettled: Vec<CheckedAlloc<'e>>,
+    /// An earlier check has said why the job lacks allocations.
+    pub is_explained: Cell<bool>,
+    pub open: OpenProblems,
+    pub(crate) failing: OnceCell<Vec<FailingTask<'e>>>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct CheckedAlloc<'e> {
+    pub row: &'e Alloc,
+    pub tracked: &'e TrackedAlloc,
+}
+
+impl CheckedAlloc<'_> {
+    pub fn version(&self) -> u64 {
+        self.row.job.as_ref().map_or(0, |job| job.version)
+    }
+
+    pub fn is_canary(&self) -> bool {
+        self.row.health.is_some_and(|health| health.canary)
+    }
+
+    /// Returns `None` until the client has judged the allocation for a deployment.
+    pub fn is_healthy(&self) -> Option<bool> {
+        self.row.health?.healthy
+    }
+
+    /// Whether it waits for the next run of a task that exits with 0 by design.
+    pub fn is_between_runs(&self) -> bool {
+        let mut tasks = self.tracked.tasks.iter();
+        !self.row.is_terminal()
+            && tasks.any(|task| {
+                task.run.is_none() && matches!(task.pending, Some(TaskWait::Restart { is_routine: true, .. }))
+            })
+    }
+}
+
+fn oldest_first<'e>(rows: impl Iterator<Item = &'e Alloc>, cluster: &'e ClusterView<'e>) -> Vec<CheckedAlloc<'e>> {
+    let mut allocs: Vec<_> = rows.map(|row| CheckedAlloc { row, tracked: cluster.health.alloc(&row.id) }).collect();
+    allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.tracked.name, &alloc.row.id));
+    allocs
+}
+
+impl<'e> CheckedJob<'e> {
+    pub fn new(cluster: &'e ClusterView<'e>, row: &'e Job) -> Self {
+        let tracked = cluster.health.job(&row.key);
+        let unsettled = tracked.allocs.unsettled.iter().filter_map(|id| cluster.state.alloc(id)).map(|alloc| &**alloc);
+        let unsettled = oldest_first(unsettled, cluster);
+        CheckedJob {
+            cluster,
+            row,
+            tracked,
+            unsettled,
+            is_explained: Cell::new(false),
+            open: OpenProblems::default(),
+            failing: OnceCell::new(),
+        }
+    }
+
+    /// In no order, without those of a purged job of the same name.
+    pub fn rows(&self) -> impl Iterator<Item = &'e Alloc> + use<'e> {
+        let job = self.row;
+        self.cluster.state.allocs_of(&job.key).map(|alloc| &**alloc).filter(move |alloc| belongs_to(alloc, job))
+    }
+
+    /// Returns all allocations of the job, in no order.
+    pub fn allocs(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'e> {
+        let health = self.cluster.health;
+        self.rows().map(|row| CheckedAlloc { row, tracked: health.alloc(&row.id) })
+    }
+
+    /// All of a group, oldest first. This takes time in a large job, so it is for the search for a cause.
+    pub fn all_allocs(&self, group: &str) -> Vec<CheckedAlloc<'e>> {
+        oldest_first(self.rows().filter(|alloc| *alloc.task_group == *group), self.cluster)
+    }
+
+    pub fn is_child(&self) -> bool {
+        !self.row.parent_id.is_empty()
+    }
+
+    pub fn is_service(&self) -> bool {
+        self.row.kind == "service" && !self.row.is_parent()
+    }
+
+    pub fn is_on_every_node(&self) -> bool {
+        self.row.kind == "system" || self.row.kind == "sysbatch"
+    }
+
+    pub fn spec(&self) -> Rc<Row> {
+        self.cluster.stored.job(self.row.origin).unwrap_or_default()
+    }
+
+    /// The job as the allocation runs it.
+    pub fn spec_of(&self, alloc: CheckedAlloc<'_>) -> Option<Rc<Row>> {
+        self.cluster.stored.job(alloc.row.job.as_ref()?.origin)
+    }
+
+    pub fn needs(&self) -> Rc<JobNeeds> {
+        self.tracked.needs.clone().unwrap_or_else(|| self.cluster.stored.needs(self.row.origin))
+    }
+
+    pub fn group(&self, name: &str) -> Option<&'e TaskGroup> {
+        self.row.groups.iter().find(|group| *group.name == *name)
+    }
+
+    pub fn counts(&self, group: &str) -> PhaseCounts {
+        self.tracked.allocs.group(group).map(|group| group.count).unwrap_or_default()
+    }
+
+    /// The sum of the counts of a service's groups.
+    pub fn wanted(&self) -> i64 {
+        self.row.groups.iter().map(|group| group.count).fold(0, i64::saturating_add)
+    }
+
+    /// Since when less has worked than the job asks for.
+    pub fn short_since(&self) -> Option<Mark> {
+        self.tracked.allocs.short_since()
+    }
+
+    /// Whether a service or a system job has everything that it wants working steadily.
+    pub fn is_whole(&self) -> bool {
+        let recovery = self.tracked.allocs.outage.as_ref().map(|outage| outage.recovery);
+        let is_over = |recovery: Recovery| {
+            recovery.probation.is_zero() || self.cluster.has_passed(recovery.probation, recovery.at)
+        };
+        recovery.is_none_or(|recovery| recovery.is_some_and(is_over)) && self.failing_tasks().is_empty()
+    }
+
+    /// Whether the leader launches this job on a schedule.
+    pub fn is_scheduled(&self) -> bool {
+        self.row.periodic == Some(true) && !self.row.stop && self.row.parameterized_block == self.row.dispatched
+    }
+
+    /// What the client said when it began to stop the allocation, without secrets.
+    pub fn kill_message(&self, alloc: CheckedAlloc<'_>) -> Option<String> {
+        let message = alloc.tracked.kill_message()?.without_secrets_of(&*self.spec_of(alloc)?);
+        Some(message).filter(|message| !message.is_empty())
+    }
+
+    /// Whether the job lacks an allocation that it asks for, or one has failed and has no replacement.
+    pub fn is_short(&self) -> bool {
+        self.short_since().is_some() || self.unsettled.iter().any(|alloc| self.is_left_failed(*alloc))
+    }
+
+    /// A group that has fewer allocations, started or not, than it should.
+    pub fn unplaced_group(&self) -> Option<&'e str> {
+        let allocs = &self.tracked.allocs;
+        let mut groups = allocs.groups.iter().zip(self.row.groups.iter());
+        let (group, _) = groups.find(|(group, spec)| {
+            (group.short_since.is_some() && group.count.placed() < if self.is_service() { spec.count } else { 1 })
+                || group
+                    .lacking
+                    .keys()
+                    .any(|node| allocs.slot_on(group, node).is_none_or(|slot| slot.count.placed() == 0))
+        })?;
+        Some(&group.name)
+    }
+
+    /// Whether the job has been short for so long that no normal start or rollout explains it.
+    pub fn is_overdue(&self) -> bool {
+        let is_rolling_out = || {
+            self.active_deployment().is_some() && !self.cluster.has_passed(WARN_AFTER, self.tracked.rollout.progressed)
+        };
+        self.short_since().is_some_and(|since| self.cluster.has_passed(FAIL_AFTER, since)) && !is_rolling_out()
+    }
+
+    /// Whether a group of a service, or a whole system job, has nothing that works steadily.
+    pub fn is_down(&self) -> bool {
+        let is_up = |group: &TaskGroup| {
+            let is_own = |alloc: &CheckedAlloc<'_>| alloc.row.task_group == group.name;
+            let unsteady = self.unsteady().into_iter().filter(is_own).count() as i64;
+            self.counts(&group.name).working > unsteady
+                || self.unsettled.iter().any(|alloc| is_own(alloc) && alloc.is_between_runs())
+        };
+        match self.row.kind.as_str() {
+            _ if self.row.stop || self.row.is_parent() => false,
+            "system" => !self.row.groups.iter().any(is_up),
+            "service" => self.row.groups.iter().any(|group| group.count > 0 && !is_up(group)),
+            _ => false,
+        }
+    }
+
+    pub fn slot(&self, alloc: CheckedAlloc<'e>) -> Option<&'e Slot> {
+        self.tracked.allocs.slot(alloc.row, alloc.tracked)
+    }
+
+    pub fn is_replaced(&self, alloc: CheckedAlloc<'e>) -> bool {
+        !alloc.row.next.is_empty() || self.slot(alloc).is_some_and(|slot| slot.placed > alloc.row.indexes.create)
+    }
+
+    /// Whether the job still wants an allocation in this one's place, and no replacement has begun to run.
+    pub fn is_missed(&self, alloc: CheckedAlloc<'e>) -> bool {
+        let Some(group) = self.group(&alloc.row.task_group).filter(|_| !self.row.stop) else { return false };
+        let next = &alloc.row.next;
+        alloc.tracked.number().is_none_or(|number| number < group.count.max(self.is_on_every_node().into()))
+            && (next.is_empty() || self.cluster.state.alloc(next).is_some())
+            && self.slot(alloc).is_none_or(|slot| slot.started <= alloc.row.indexes.create)
+            && match self.is_on_every_node() {
+                true => self.cluster.node(&alloc.row.node_id).is_some_and(|node| node.takes_work()),
+                false => self.counts(&group.name).running < group.count || alloc.is_canary(),
+            }
+    }
+
+    /// Those that have yet to start, although none of their tasks has failed or waits for a template.
+    pub fn starting(&self) -> impl Iterator<Item = CheckedAlloc<'e>> + use<'_, 'e> {
+        let failing: foldhash::HashSet<_> = self.failing_tasks().iter().map(|failing| &failing.alloc.row.id).collect();
+        self.unsettled.iter().copied().filter(move |alloc| {
+            alloc.tracked.phase.is_some_and(AllocPhase::is_starting)
+                && !failing.contains(&alloc.row.id)
+                && alloc.tracked.tasks.iter().all(|task| task.waiting.is_none())
+        })
+    }
+
+    /// Pending or blocked.
+    pub fn unfinished_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
+        self.cluster.state.evals_of(&self.row.key).map(|eval| &**eval).filter(|eval| !eval.is_terminal())
+    }
+
+    pub fn pending_evals(&self) -> impl Iterator<Item = &'e Eval> + use<'e> {
+        self.cluster.state.evals_of(&self.row.key).map(|eval| &**eval).filter(|eval| eval.status == "pending")
+    }
+
+    /// Oldest first.
+    pub fn deployments(&self) -> Vec<&'e Deployment> {
+        let all = self.cluster.state.deployments_of(&self.row.key).map(|deployment| &**deployment);
+        let mut own: Vec<_> = all.filter(|d| !self.row.stop && d.indexes.create >= self.row.indexes.create).collect();
+        own.sort_by_key(|deployment| deployment.indexes.create);
+        own
+    }
+
+    /// Returns the last deployment of the job's current version.
+    pub fn current_deployment(&self) -> Option<&'e Deployment> {
+        self.deployments().pop().filter(|last| last.job_version == self.row.version)
+    }
+
+    /// Whether the deployment of the job's current version has failed.
+    pub fn has_failed_deployment(&self) -> bool {
+        self.current_deployment().is_some_and(|last| last.status == "failed")
+    }
+
+    /// The entry at which the job's last failed deployment failed.
+    pub fn deployment_failure(&self) -> Option<Index> {
+        let failed = self.deployments().into_iter().rfind(|deployment| deployment.status == "failed")?;
+        Some(self.cluster.status_change(failed).at.index)
+    }
+
+    /// Whether a deployment failed during an outage that is not over. The failure and its rollback are then its stages.
+    pub fn has_failed_deployment_in_outage(&self) -> bool {
+        let outage = self.tracked.allocs.outage.as_deref().filter(|_| !self.open.has_deployment_problem);
+        outage.zip(self.deployment_failure()).is_some_and(|(outage, failure)| {
+            let is_unsteady = |Recovery { at, probation }| !self.cluster.has_passed(probation, at);
+            (outage.since.index <= failure || outage.since.or_earlier) && outage.recovery.is_none_or(is_unsteady)
+        })
+    }
+
+    pub fn active_deployment(&self) -> Option<&'e Deployment> {
+        self.deployments().pop().filter(|deployment| deployment.is_active())
+    }
+}
+
+/// What the checks need to know of a job's open problems.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct OpenProblems {
+    pub has_outage: bool,
+    /// The outage's problem says why the job is short, although garbage collection has removed the symptom.
+    pub is_explained: bool,
+    pub stalled_since: Option<Mark>,
+    /// A failed deployment or a rollback is a problem of its own.
+    pub has_deployment_problem: bool,
+    /// A symptom that may explain a shortfall is a problem of its own, because the job lacked nothing when it appeared.
+    pub has_earlier_symptom: bool,
+    /// The start of the rollback that is a stage of the job's current or last outage.
+    pub rollback_in_outage: Option<Index>,
+}

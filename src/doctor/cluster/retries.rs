@@ -1,0 +1,178 @@
+//! What Nomad will do by itself about a task that has failed.
+
+use jiff::Timestamp;
+
+use super::failures::FailingTask;
+use super::job::{CheckedAlloc, CheckedJob};
+use crate::acts::tasks::TaskWait;
+use crate::entry::body::details::AllocDetails;
+use crate::health::Mark;
+use crate::health::stored::named;
+use crate::health::thresholds::LONG_RETRY_DELAY;
+use crate::rows::Row;
+
+/// The next attempt to run a failed task. Its time is by the servers' clock.
+#[derive(Clone, Copy)]
+pub(crate) enum Retry {
+    /// The attempt is under way or comes after a short delay, or the evidence does not show when it comes.
+    Soon,
+    /// The client restarts the task after a long delay.
+    Restart(Timestamp),
+    /// The scheduler replaces the allocation after a long delay.
+    Reschedule(Timestamp),
+    Never(NoRetry),
+}
+
+/// Why Nomad makes no further attempt until somebody acts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum NoRetry {
+    DeploymentFailed,
+    /// Garbage collection has removed the failed deployment, and no evaluation is due for the allocation.
+    DeploymentCollected,
+    DeploymentPaused,
+    /// The deployment will have failed by the time that the attempt is due.
+    DeadlineComesFirst,
+    SchedulerPaused,
+    ReschedulesForbidden,
+    ReschedulesSpent,
+    SystemJob,
+}
+
+impl<'e> CheckedJob<'e> {
+    pub fn retry(&self, failing: FailingTask<'e>) -> Retry {
+        let (cluster, alloc) = (self.cluster, failing.alloc);
+        // The scheduler has yet to decide what a new version means for this allocation.
+        if alloc.version() < self.row.version && self.pending_evals().any(|eval| eval.triggered_by == "job-register") {
+            return Retry::Soon;
+        }
+        if let Some(reason) = self.reason_not_to_replace(alloc) {
+            // The deployment of a newer version replaces the allocation in its turn.
+            let is_superseded = self.current_deployment().is_some_and(|last| {
+                last.status == "running"
+                    && alloc.row.indexes.create < last.indexes.create
+                    && alloc.row.deployment_id != last.id
+            });
+            return if is_superseded { Retry::Soon } else { Retry::Never(reason) };
+        }
+        let Some(due @ Mark { time: Some(time), .. }) = self.due(failing) else {
+            let is_abandoned = alloc.row.is_terminal() && self.is_in_collected_deployment(alloc);
+            return if is_abandoned { Retry::Never(NoRetry::DeploymentCollected) } else { Retry::Soon };
+        };
+        if due.is_within(LONG_RETRY_DELAY, failing.run.latest) || cluster.has_come(due) {
+            Retry::Soon
+        } else if self.is_given_up_by(due, alloc) {
+            Retry::Never(NoRetry::DeadlineComesFirst)
+        } else if alloc.row.is_terminal() {
+            Retry::Reschedule(time)
+        } else {
+            Retry::Restart(time)
+        }
+    }
+
+    /// Returns when the first of these tasks will be tried again, unless one of them will be tried soon.
+    pub fn next_attempt(&self, tasks: &[FailingTask<'e>]) -> Option<Timestamp> {
+        let mut times = Vec::new();
+        for failing in tasks {
+            match self.retry(*failing) {
+                Retry::Soon => return None,
+                Retry::Restart(time) | Retry::Reschedule(time) => times.push(time),
+                Retry::Never(_) => {}
+            }
+        }
+        times.into_iter().min()
+    }
+
+    /// Returns true if the client will restart the allocation's tasks or the scheduler will replace it, at the latest
+    /// when a pause is over.
+    pub fn will_retry(&self, alloc: CheckedAlloc<'e>) -> bool {
+        matches!(self.reason_not_to_replace(alloc), None | Some(NoRetry::DeploymentPaused | NoRetry::SchedulerPaused))
+    }
+
+    /// Returns `None` for an allocation that is still live, because its client restarts its tasks.
+    fn reason_not_to_replace(&self, alloc: CheckedAlloc<'e>) -> Option<NoRetry> {
+        if !alloc.row.is_terminal() {
+            return None;
+        }
+        if self.is_on_every_node() {
+            return Some(NoRetry::SystemJob);
+        }
+        let deployment = self.cluster.state.deployment(&alloc.row.deployment_id).map(|own| own.status.as_str());
+        match (deployment, self.spent_reschedules(alloc)) {
+            (Some("failed"), _) => Some(NoRetry::DeploymentFailed),
+            (_, Some(0)) => Some(NoRetry::ReschedulesForbidden),
+            (_, Some(_)) => Some(NoRetry::ReschedulesSpent),
+            (Some("paused"), None) => Some(NoRetry::DeploymentPaused),
+            _ if self.cluster.tracker.scheduler.paused.is_some() => Some(NoRetry::SchedulerPaused),
+            _ => None,
+        }
+    }
+
+    /// Returns true if a deployment of the current version placed the allocation, failed, and is gone. If it had
+    /// succeeded, Nomad would call the version stable.
+    pub fn is_in_collected_deployment(&self, alloc: CheckedAlloc<'e>) -> bool {
+        !self.row.stable
+            && !alloc.row.deployment_id.is_empty()
+            && alloc.version() == self.row.version
+            && alloc.row.indexes.create > self.row.job_modify_index
+            && self.current_deployment().is_none()
+    }
+
+    fn due(&self, FailingTask { alloc, task, .. }: FailingTask<'e>) -> Option<Mark> {
+        match task.pending {
+            Some(TaskWait::Restart { due, .. }) if !alloc.row.is_terminal() => {
+                Some(Mark::at(self.cluster.now.index, due))
+            }
+            _ => {
+                let followup = self.cluster.state.eval(&alloc.row.followup_eval);
+                self.cluster.delay_of(followup.filter(|eval| eval.status == "pending")?)
+            }
+        }
+    }
+
+    /// Returns true if the allocation's deployment fails before `due`, and that prevents the attempt. A client goes on
+    /// restarting a task, unless the failure stops its allocation.
+    pub fn is_given_up_by(&self, due: Mark, alloc: CheckedAlloc<'e>) -> bool {
+        let Some(deployment) = self.cluster.state.deployment(&alloc.row.deployment_id) else { return false };
+        let name = &alloc.row.task_group;
+        let group = deployment.groups.iter().find(|(own, _)| own == name);
+        let deadline = group.and_then(|(_, group)| Mark::of_go_time(due.index, group.require_progress_by?).time);
+        let reverts = || named(&self.spec(), "TaskGroups", name)["Update"]["AutoRevert"] == Row::Bool(true);
+        deployment.status == "running"
+            && alloc.is_healthy() != Some(true)
+            && deadline.zip(due.time).is_some_and(|(deadline, due)| deadline < due)
+            && (alloc.row.is_terminal() || alloc.is_canary() || reverts())
+    }
+
+    /// Returns the attempts of the reschedule policy, if none was left when the allocation failed.
+    pub fn spent_reschedules(&self, alloc: CheckedAlloc<'e>) -> Option<i64> {
+        if !alloc.row.followup_eval.is_empty() || alloc.row.is_server_terminal() {
+            return None;
+        }
+        // Most policies are unlimited, and that is much cheaper to read than the whole job with its defaults.
+        if self.cluster.stored.reschedules_without_limit(alloc.row.job.as_ref()?.origin, &alloc.row.task_group) {
+            return None;
+        }
+        let spec = self.spec_of(alloc)?;
+        let policy = &named(&spec, "TaskGroups", &alloc.row.task_group)["ReschedulePolicy"];
+        if policy["Unlimited"] == Row::Bool(true) {
+            return None;
+        }
+        let earliest = alloc.tracked.changed.nanos().unwrap_or(0).saturating_sub(policy.int("Interval"));
+        let used = self.reschedule_times(alloc).into_iter().filter_map(Mark::nanos).filter(|at| *at > earliest).count();
+        Some(policy.int("Attempts")).filter(|attempts| used as i64 >= *attempts)
+    }
+
+    /// Returns true if the allocation replaces a failed one that garbage collection has removed.
+    pub fn replaces_collected_failure(&self, alloc: CheckedAlloc<'_>) -> bool {
+        !alloc.row.previous.is_empty()
+            && self.cluster.state.alloc(&alloc.row.previous).is_none()
+            && !self.reschedule_times(alloc).is_empty()
+    }
+
+    /// Returns when the scheduler replaced the failed allocations that came before this one.
+    pub fn reschedule_times(&self, alloc: CheckedAlloc<'_>) -> Vec<Mark> {
+        let value = self.cluster.stored.value(alloc.row.origin);
+        let events = value.read::<AllocDetails<'_>>().reschedules.events;
+        events.iter().map(|event| Mark::at(alloc.row.indexes.create, event.time).at_the_latest()).collect()
+    }
+}

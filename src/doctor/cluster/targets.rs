@@ -1,0 +1,130 @@
+//! What the checks look at, and when.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::tracker::Tracker;
+use crate::fsm::id::Id;
+use crate::fsm::outcome::RowChange;
+use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableName};
+use crate::replay::Replayed;
+use crate::types::JobKey;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) enum CheckTarget {
+    Scheduler,
+    Node(Id),
+    Job(JobKey),
+    /// A row of one of the [`TABLES`].
+    Row(#[serde(with = "table_name")] TableName, RowKey),
+    /// By its accessor.
+    Token(Arc<str>),
+    Servers,
+}
+
+/// The smaller tables whose rows can have a problem.
+const TABLES: [TableName; 6] = [
+    TableName::ServiceRegistrations,
+    TableName::Variables,
+    TableName::TaskGroupHostVolumeClaims,
+    TableName::HostVolumes,
+    TableName::CsiVolumes,
+    TableName::CsiPlugins,
+];
+
+/// Stores one of the [`TABLES`] by its name.
+mod table_name {
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::{TABLES, TableName};
+
+    pub fn serialize<S: Serializer>(table: &TableName, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(table.name())
+    }
+
+    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<TableName, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        TABLES.into_iter().find(|table| table.name() == name).ok_or_else(|| D::Error::custom("unknown table"))
+    }
+}
+
+fn rows(table: TableName, state: &State) -> impl Iterator<Item = CheckTarget> {
+    state.rows(table).map(move |(key, _)| CheckTarget::Row(table, key.clone()))
+}
+
+/// The oldest job or node first, so that a problem that several share begins with the first of them.
+pub(crate) fn all(state: &State, tracker: &Tracker) -> Vec<CheckTarget> {
+    let jobs = state.jobs().map(|job| (job.indexes.create, CheckTarget::Job(job.key.clone())));
+    let nodes = state.nodes().map(|node| (node.indexes.create, CheckTarget::Node(node.id.clone())));
+    let mut by_age: Vec<_> = jobs.chain(nodes).collect();
+    by_age.sort();
+    let mut tokens = Vec::from_iter(tracker.tokens.used().cloned().map(CheckTarget::Token));
+    tokens.sort();
+    let others = TABLES.into_iter().flat_map(|table| rows(table, state)).chain(tokens);
+    by_age
+        .into_iter()
+        .map(|(_, target)| target)
+        .chain(others)
+        .chain([CheckTarget::Scheduler, CheckTarget::Servers])
+        .collect()
+}
+
+/// Those whose diagnosis an entry can have changed; a job once for each of its rows.
+pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckTarget> {
+    let Replayed { net, state, .. } = entry;
+    let mut targets = std::mem::take(&mut tracker.touched);
+    for node in Vec::from_iter(
+        targets.iter().filter_map(|target| if let CheckTarget::Node(id) = target { Some(id.clone()) } else { None }),
+    ) {
+        let volumes = state
+            .rows(TableName::HostVolumes)
+            .filter(|(_, row)| row.host_volume().is_some_and(|volume| volume.node_id == node));
+        targets.extend(volumes.map(|(key, _)| CheckTarget::Row(TableName::HostVolumes, key.clone())));
+    }
+    for row in &net.jobs {
+        targets.push(CheckTarget::Job(row.key.clone()));
+        let launched_or_ended = row.after.or(row.before).filter(|job| !job.dispatched || job.status == "dead");
+        targets.extend(launched_or_ended.and_then(|job| job.parent()).map(CheckTarget::Job));
+    }
+    for row in &net.allocs {
+        let Some(alloc) = row.after.or(row.before) else { continue };
+        targets.push(CheckTarget::Job(alloc.job_key.clone()));
+        if row.after.is_none() || [row.before, row.after].iter().flatten().any(|alloc| alloc.is_client_terminal()) {
+            let services = state.services_of(row.key);
+            targets.extend(services.map(|key| CheckTarget::Row(TableName::ServiceRegistrations, key.clone())));
+        }
+    }
+    targets
+        .extend(net.evals.iter().filter_map(|row| row.after.or(row.before)).map(|e| CheckTarget::Job(e.job.clone())));
+    targets.extend(net.evals.first().map(|_| CheckTarget::Scheduler));
+    let deployments = net.deployments.iter().filter_map(|row| row.after.or(row.before));
+    targets.extend(deployments.map(|deployment| CheckTarget::Job(deployment.job.clone())));
+    for change in &entry.step.changes {
+        let RowChange::Row { table, key, .. } = change else { continue };
+        targets.extend(TABLES.contains(table).then(|| CheckTarget::Row(*table, key.clone())));
+        match table {
+            TableName::RootKeys => targets.extend(rows(TableName::Variables, state)),
+            TableName::HostVolumes => targets.extend(rows(TableName::TaskGroupHostVolumeClaims, state)),
+            TableName::CsiVolumes => targets.extend(
+                tracker
+                    .storage
+                    .unhealthy_plugins
+                    .keys()
+                    .map(|key| CheckTarget::Row(TableName::CsiPlugins, key.clone())),
+            ),
+            TableName::PeriodicLaunches => targets.push(CheckTarget::Job(key.clone())),
+            TableName::SchedulerConfig => {
+                let pending = state.evals().filter(|eval| eval.status == "pending");
+                targets.extend(pending.map(|eval| CheckTarget::Job(eval.job.clone())).chain([CheckTarget::Scheduler]));
+            }
+            _ => {}
+        }
+    }
+    if tracker.claim_deleted == entry.record.index {
+        targets.extend(rows(TableName::TaskGroupHostVolumeClaims, state));
+    }
+    targets
+}

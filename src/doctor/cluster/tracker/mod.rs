@@ -1,0 +1,192 @@
+//! What the checks need beside the state and the record of health: elections, voters, claims, tokens and settings.
+//!
+//! Requests fill the tracker, so entries that are older than every snapshot count too. A snapshot adds what is missing.
+
+pub mod elections;
+mod policies;
+pub mod scheduler;
+pub mod stops;
+pub mod storage;
+pub mod tokens;
+pub mod voters;
+
+use foldhash::HashSet;
+use serde::{Deserialize, Serialize};
+
+use super::targets::CheckTarget;
+use crate::acts::object::ObjectKind;
+use crate::acts::operations::OperationFinder;
+use crate::acts::senders::{Sender, Senders};
+use crate::acts::{Act, Action, ClusterAction, Effect, ObjectAction};
+use crate::entry::body::details::UpsertedTokens;
+use crate::entry::message::Message;
+use crate::evidence::Record;
+use crate::fsm::id::Id;
+use crate::fsm::outcome::RowChange;
+use crate::fsm::state::State;
+use crate::fsm::table::TableName;
+use crate::health::series::EventSeries;
+use crate::health::stored::{StoredValues, read_at};
+use crate::health::thresholds::ELECTIONS;
+use crate::health::{AllocDeparture, HealthRecord, Mark, TrackedRequest};
+use crate::replay::Replayed;
+use crate::types::Index;
+use elections::RecentElections;
+use policies::TrackedPolicies;
+use scheduler::TrackedScheduler;
+use stops::TrackedStops;
+use storage::TrackedStorage;
+use tokens::TrackedTokens;
+use voters::TrackedVoters;
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Tracker {
+    pub health: HealthRecord,
+    pub operations: OperationFinder,
+    pub policies: TrackedPolicies,
+    pub stops: TrackedStops,
+    pub storage: TrackedStorage,
+    pub tokens: TrackedTokens,
+    pub voters: TrackedVoters,
+    pub elections: Option<EventSeries>,
+    pub recent_elections: RecentElections,
+    pub scheduler: TrackedScheduler,
+    /// The last entry that deleted a volume claim. Only the server knows which claim that was.
+    pub claim_deleted: Index,
+    /// The tracker has seen every entry after this one, with or without a state.
+    pub heard_after: Index,
+    /// The last restore of a backup.
+    pub restored: Option<Mark>,
+    /// The nodes that the cluster did not have before that restore.
+    pub restored_nodes: HashSet<Id>,
+    /// What the current entry affects, apart from the owners of its rows.
+    #[serde(skip)]
+    pub touched: Vec<CheckTarget>,
+}
+
+impl Tracker {
+    /// Moves on to an entry without a state.
+    pub fn advance(&mut self, entry: Mark) {
+        self.start_over_unless_at(entry.index.prev());
+        self.health.advance(entry);
+        self.touched.clear();
+    }
+
+    /// What came before a gap or a restore says nothing of the time after it, apart from tokens and voters.
+    fn start_over_unless_at(&mut self, index: Index) {
+        if !self.health.has_reached(index) {
+            let Tracker { health, tokens, voters, .. } = std::mem::take(self);
+            *self = Tracker { health, tokens, voters, heard_after: index, ..Tracker::default() };
+        }
+    }
+
+    /// Takes the acts of the current entry. `is_timed` says that the entry has a time of its own.
+    pub fn note_acts(&mut self, acts: impl Iterator<Item = Act>, is_timed: bool) {
+        /// A new cluster elects its first leader right after its configuration.
+        const FIRST_ELECTION: Index = Index(2);
+        let now = self.health.now();
+        for act in acts.filter(|act| act.effect != Effect::Nothing && act.at.index == now.index) {
+            match &act.action {
+                Action::Cluster(ClusterAction::Elected) if is_timed && now.index > FIRST_ELECTION => {
+                    self.elections = Some(EventSeries::with(self.elections, now, ELECTIONS));
+                    self.recent_elections.add(now);
+                    self.touched.push(CheckTarget::Servers);
+                }
+                Action::Object(token, ObjectAction::Deleted)
+                    if token.kind == ObjectKind::Token && act.sender.is_user() =>
+                {
+                    self.replace_token(&token.key.id);
+                }
+                _ => {}
+            }
+            self.operations.note(&act);
+            self.note_stop(&act);
+            self.health.note_launch(&act);
+            self.health.note_resubmission(&act);
+            let accessor = act.sender.accessor().to_owned();
+            let target = self.health.acts.note(act, now);
+            if !accessor.is_empty() {
+                self.token_used(&accessor, target);
+            }
+        }
+    }
+
+    /// Takes an entry without a state. `request` is `None` for raft's own entries.
+    pub fn unreplayed(&mut self, record: &Record<'_>, request: Option<TrackedRequest<'_>>, senders: &Senders<'_>) {
+        self.voters.read(record, self.health.now());
+        if let Some(request) = request {
+            self.health.request(request);
+            self.request(request, senders);
+        }
+    }
+
+    fn request(&mut self, request: TrackedRequest<'_>, senders: &Senders<'_>) {
+        let now = self.health.now();
+        match request.message {
+            Message::SchedulerConfig(set) if request.state.is_some() || !set.cas => {
+                let by = Some(senders.of_token(request.data)).filter(Sender::is_user);
+                self.scheduler.configure(&read_at(request.data, set.config.at), now, by);
+            }
+            Message::VolumeClaimDelete(_) => self.claim_deleted = now.index,
+            Message::CsiVolumeClaim(claim) => self.claim_requested(claim),
+            Message::CsiVolumeClaimBatch(batch) => batch.claims.iter().for_each(|claim| self.claim_requested(claim)),
+            Message::AclTokenUpsert(_) => {
+                let is_login = senders.of_entry(Some(request.message), request.data) == Sender::Server;
+                let upserted: UpsertedTokens<'_> = read_at(request.data, 1);
+                upserted.tokens.iter().for_each(|token| self.token_written(token, is_login));
+            }
+            _ => {}
+        }
+    }
+
+    pub fn entry(&mut self, entry: &Replayed<'_>, now: Mark, stored: &StoredValues<'_>, senders: &Senders<'_>) {
+        self.compare_jobs(entry, now);
+        self.health.entry(entry, now, stored);
+        if self.voters.read(entry.record, now) {
+            self.touched.push(CheckTarget::Servers);
+        }
+        let (state, data) = (entry.state, entry.record.data);
+        let Some(Ok(message)) = entry.message.filter(|_| !entry.step.changes.is_empty()) else { return };
+        self.request(TrackedRequest { message, data, state: Some(state), stored }, senders);
+        for change in &entry.step.changes {
+            match change {
+                RowChange::Row { table: TableName::CsiVolumes, key, .. } => self.volume_changed(key, state, now),
+                RowChange::Row { table: TableName::CsiPlugins, key, .. } => self.plugin_changed(key, state, now),
+                RowChange::Row { table: TableName::AclPolicies, key, before: Some(before) } => {
+                    let by = Some(senders.of_token(data)).filter(Sender::is_user);
+                    self.policy_changed(key, before, by, state, stored);
+                }
+                _ => {}
+            }
+        }
+        self.scheduler.count(entry.net);
+        let changes = std::mem::take(&mut self.health.changes);
+        self.touched.extend(changes.jobs.into_iter().map(CheckTarget::Job));
+        self.touched.extend(changes.nodes.into_iter().map(CheckTarget::Node));
+        for AllocDeparture { alloc, node } in changes.departures {
+            self.holder_ended(&alloc, state);
+            if state.node(&node).is_some_and(|node| node.drain.is_some() || node.status == "down") {
+                self.touched.push(CheckTarget::Node(node));
+            }
+        }
+    }
+
+    /// Bounds the memory of a doctor that follows a log.
+    pub fn forget_old(&mut self) {
+        self.health.forget_withdrawn_services();
+        self.health.forget_removed_nodes();
+        self.forget_expired_tokens();
+        self.forget_old_stops();
+    }
+
+    /// Makes the tracker fit the state of a snapshot.
+    pub fn load(&mut self, state: &State, stored: &StoredValues<'_>, now: Mark) {
+        self.start_over_unless_at(now.index);
+        self.health.load(state, stored, now);
+        self.scheduler.load(state, stored);
+        self.load_stops(state);
+        self.load_storage(state);
+        self.load_tokens(state, stored);
+        self.touched.clear();
+    }
+}

@@ -1,0 +1,57 @@
+//! Since when the scheduler's switches are on, and how much work waits for it.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::acts::senders::Sender;
+use crate::entry::body::details::SchedulerDetails;
+use crate::fsm::row::Eval;
+use crate::fsm::state::State;
+use crate::fsm::table::{TableName, global};
+use crate::health::Mark;
+use crate::health::stored::StoredValues;
+use crate::replay::net::Net;
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct TrackedScheduler {
+    pub paused: Option<SwitchedOn>,
+    pub rejecting: Option<SwitchedOn>,
+    pub pending_evals: usize,
+    is_known: bool,
+}
+
+/// The first known configuration that has the switch on. If `at` is inexact, the one before it may have had it too.
+#[derive(Serialize, Deserialize)]
+pub struct SwitchedOn {
+    pub at: Mark,
+    pub by: Option<Sender>,
+}
+
+impl TrackedScheduler {
+    pub(super) fn configure(&mut self, config: &SchedulerDetails<'_>, at: Mark, by: Option<Sender>) {
+        let at = if std::mem::replace(&mut self.is_known, true) { at } else { at.at_the_latest() };
+        for (switch, is_on) in [(&mut self.paused, config.is_paused), (&mut self.rejecting, config.rejects_jobs)] {
+            *switch = is_on.then(|| switch.take().unwrap_or_else(|| SwitchedOn { at, by: by.clone() }));
+        }
+    }
+
+    pub(super) fn load(&mut self, state: &State, stored: &StoredValues<'_>) {
+        let row = state.row(TableName::SchedulerConfig, &global(""));
+        let written = Mark::at(row.map(|row| row.indexes.modify).unwrap_or_default(), 0);
+        self.configure(&stored.value(row.and_then(|row| row.origin)).read(), written.at_the_latest(), None);
+        self.pending_evals = state.evals().filter(|eval| is_pending(eval)).count();
+    }
+
+    pub(super) fn count(&mut self, net: &Net<'_>) {
+        for row in &net.evals {
+            let [before, after] = [row.before, row.after].map(|eval| usize::from(eval.is_some_and(is_pending)));
+            self.pending_evals = (self.pending_evals + after).saturating_sub(before);
+        }
+    }
+}
+
+/// Without those that wait for their time to come.
+fn is_pending(eval: &Arc<Eval>) -> bool {
+    eval.status == "pending" && !matches!(eval.triggered_by.as_str(), "alloc-reschedule" | "max-disconnect-timeout")
+}

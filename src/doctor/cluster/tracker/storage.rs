@@ -1,0 +1,174 @@
+//! Who holds each CSI volume, how far its release has come, and since when a plugin has been unhealthy.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
+
+use super::Tracker;
+use crate::acts::storage::ClaimState;
+use crate::acts::{job_key, job_name, short};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
+use crate::entry::body::volume::CsiVolumeClaim;
+use crate::fsm::csi::Plugin;
+use crate::fsm::id::Id;
+use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableName};
+use crate::health::Mark;
+use crate::types::{Index, JobKey};
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct TrackedStorage {
+    #[serde(with = "crate::acts::pairs")]
+    claims: HashMap<RowKey, BTreeMap<Id, TrackedClaim>>,
+    volumes_of: HashMap<Id, BTreeSet<RowKey>>,
+    #[serde(with = "crate::acts::pairs")]
+    pub unhealthy_plugins: HashMap<RowKey, Mark>,
+}
+
+/// The holder's job and node are unknown if it was deleted before the evidence begins.
+#[derive(Serialize, Deserialize)]
+pub struct TrackedClaim {
+    pub taken: Mark,
+    pub job: Option<JobKey>,
+    pub node: Option<Id>,
+    /// When the holder ended or was deleted.
+    pub ended: Option<Mark>,
+    /// The first entry that tried to release it, and how many have.
+    pub first_release: Option<Mark>,
+    pub releases: usize,
+}
+
+/// An allocation that uses a volume. Its job and node are given by name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct VolumeHolder {
+    pub alloc: String,
+    pub job: Option<String>,
+    pub node: Option<String>,
+    pub since: Index,
+    pub or_earlier: bool,
+}
+
+/// `allocation fb095db2 of orders on birch since entry 53`.
+impl fmt::Display for VolumeHolder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let job = self.job.as_ref().map(|job| format!(" of {job}")).unwrap_or_default();
+        let node = self.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let bound = if self.or_earlier { " or earlier" } else { "" };
+        write!(f, "allocation {}{job}{node} since entry {}{bound}", self.alloc, self.since)
+    }
+}
+
+impl TrackedClaim {
+    pub(in crate::doctor) fn holder(&self, alloc: &Id, cluster: &ClusterView<'_>) -> VolumeHolder {
+        VolumeHolder {
+            alloc: short(alloc),
+            job: self.job.as_ref().map(job_name),
+            node: self.node.as_ref().map(|node| cluster.former_name(node)),
+            since: self.taken.index,
+            or_earlier: self.taken.or_earlier,
+        }
+    }
+}
+
+impl TrackedStorage {
+    pub fn claims(&self, volume: &RowKey) -> impl Iterator<Item = (&Id, &TrackedClaim)> {
+        self.claims.get(volume).into_iter().flatten()
+    }
+}
+
+/// Whether an instance is unhealthy, or no instance of a part that it needs is healthy.
+fn is_unhealthy(plugin: &Plugin) -> bool {
+    plugin.nodes.healthy == 0
+        || (plugin.controller_required && plugin.controllers.healthy == 0)
+        || plugin.nodes.infos.values().chain(plugin.controllers.infos.values()).any(|info| !info.healthy)
+}
+
+impl Tracker {
+    pub(super) fn volume_changed(&mut self, key: &RowKey, state: &State, at: Mark) {
+        let volume = state.row(TableName::CsiVolumes, key).and_then(|row| row.volume());
+        let holders =
+            volume.into_iter().flat_map(|v| v.read_allocs.iter().chain(&v.write_allocs).chain(&v.past_claims));
+        let (mut old, mut claims) = (self.storage.claims.remove(key).unwrap_or_default(), BTreeMap::new());
+        for id in BTreeSet::from_iter(holders) {
+            let alloc = state.alloc(id);
+            let mut claim = old.remove(id).unwrap_or_else(|| TrackedClaim {
+                taken: if at.or_earlier && alloc.is_some() {
+                    self.health.alloc(id).changed.at_the_latest()
+                } else {
+                    at
+                },
+                job: alloc.map(|alloc| alloc.job_key.clone()),
+                node: alloc.map(|alloc| alloc.node_id.clone()),
+                ended: None,
+                first_release: None,
+                releases: 0,
+            });
+            if alloc.is_none_or(|alloc| alloc.is_client_terminal()) {
+                let written = state
+                    .row(TableName::CsiVolumes, key)
+                    .zip(volume)
+                    .map(|(row, v)| Mark::at(row.indexes.modify, v.modify_time));
+                let ended = alloc
+                    .map(|_| self.health.alloc(id).changed)
+                    .or(written)
+                    .filter(|ended| at.or_earlier && ended.time.is_some());
+                claim.ended.get_or_insert(ended.map_or(at, Mark::at_the_latest));
+            }
+            self.storage.volumes_of.entry(id.clone()).or_default().insert(key.clone());
+            claims.insert(id.clone(), claim);
+        }
+        for id in old.keys() {
+            if self.storage.volumes_of.get_mut(id).is_some_and(|volumes| volumes.remove(key) && volumes.is_empty()) {
+                self.storage.volumes_of.remove(id);
+            }
+        }
+        if !claims.is_empty() {
+            self.storage.claims.insert(key.clone(), claims);
+        }
+        self.touched.push(CheckTarget::Row(TableName::CsiVolumes, key.clone()));
+    }
+
+    /// The allocation ended or was deleted.
+    pub(super) fn holder_ended(&mut self, alloc: &Id, state: &State) {
+        for volume in self.storage.volumes_of.get(alloc).cloned().unwrap_or_default() {
+            self.volume_changed(&volume, state, self.health.now());
+        }
+    }
+
+    pub(super) fn claim_requested(&mut self, request: &CsiVolumeClaim<'_>) {
+        let (volume, alloc) = (job_key(&request.namespace, &request.volume_id), Id::new(&request.allocation_id));
+        let claim = self.storage.claims.get_mut(&volume).and_then(|claims| claims.get_mut(&alloc));
+        if let Some(claim) = claim.filter(|_| ClaimState::of(request.state) != ClaimState::Taken) {
+            claim.first_release.get_or_insert(self.health.now());
+            claim.releases += 1;
+        }
+    }
+
+    pub(super) fn plugin_changed(&mut self, key: &RowKey, state: &State, at: Mark) {
+        if state.row(TableName::CsiPlugins, key).and_then(|row| row.plugin()).is_some_and(is_unhealthy) {
+            self.storage.unhealthy_plugins.entry(key.clone()).or_insert(at);
+        } else {
+            self.storage.unhealthy_plugins.remove(key);
+        }
+        self.touched.push(CheckTarget::Row(TableName::CsiPlugins, key.clone()));
+    }
+
+    pub(super) fn load_storage(&mut self, state: &State) {
+        let at = self.health.now().at_the_latest();
+        let keys = |table| state.rows(table).map(|(key, _)| key);
+        for key in Vec::from_iter(keys(TableName::CsiVolumes).chain(self.storage.claims.keys()).cloned()) {
+            self.volume_changed(&key, state, at);
+        }
+        self.storage.unhealthy_plugins.retain(|key, _| state.row(TableName::CsiPlugins, key).is_some());
+        for (key, row) in state.rows(TableName::CsiPlugins) {
+            let written = row
+                .plugin()
+                .and_then(|plugin| plugin.times)
+                .map(|(_, modified)| Mark::at(row.indexes.modify, modified));
+            self.plugin_changed(key, state, written.filter(|at| at.time.is_some()).map_or(at, Mark::at_the_latest));
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! The cluster at one moment, as the checks see it.
+
+use std::cell::Cell;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::job::{CheckedAlloc, CheckedJob};
+use super::tracker::Tracker;
+use super::tracker::tokens::TrackedToken;
+use crate::acts::senders::Senders;
+use crate::acts::short;
+use crate::entry::body::details::{AllocDetails, EvalDetails};
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Deployment, Eval, Node};
+use crate::fsm::state::State;
+use crate::fsm::table::{RowKey, TableRow};
+use crate::health::acts::{ActTarget, RecentAct};
+use crate::health::nodes::TrackedNode;
+use crate::health::resources::ResourceAmounts;
+use crate::health::stored::StoredValues;
+use crate::health::{HealthRecord, Mark};
+use crate::types::{Index, JobKey};
+
+/// What changed the state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Occasion {
+    Entry,
+    /// Garbage collection, which removes symptoms and repairs nothing.
+    Collection,
+    Snapshot,
+    Restore,
+}
+
+pub(crate) struct ClusterView<'e> {
+    pub state: &'e State,
+    pub health: &'e HealthRecord,
+    pub tracker: &'e Tracker,
+    pub stored: &'e StoredValues<'e>,
+    pub senders: &'e Senders<'e>,
+    pub now: Mark,
+    pub occasion: Occasion,
+    pub recheck: Cell<Option<Timestamp>>,
+    /// How many jobs the search for a cause has passed through.
+    pub chain_length: Cell<usize>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct CheckedNode<'e> {
+    pub cluster: &'e ClusterView<'e>,
+    pub row: &'e Node,
+    pub tracked: &'e TrackedNode,
+}
+
+/// The object that a check looks at.
+#[derive(Clone, Copy)]
+pub(crate) enum CheckedObject<'e> {
+    Job(&'e CheckedJob<'e>),
+    RemovedJob(&'e JobKey),
+    Node(CheckedNode<'e>),
+    Scheduler,
+    Row(&'e RowKey, &'e TableRow),
+    Token(&'e TrackedToken),
+    Servers,
+}
+
+impl<'e> ClusterView<'e> {
+    pub fn new(
+        state: &'e State,
+        tracker: &'e Tracker,
+        stored: &'e StoredValues<'e>,
+        senders: &'e Senders<'e>,
+        now: Mark,
+        occasion: Occasion,
+    ) -> Self {
+        ClusterView {
+            state,
+            health: &tracker.health,
+            tracker,
+            stored,
+            senders,
+            now,
+            occasion,
+            recheck: Cell::new(None),
+            chain_length: Cell::new(0),
+        }
+    }
+
+    /// Whether the log's time is `time` past the mark. If it is not yet, the target is examined again when it is.
+    pub fn has_passed(&self, time: SignedDuration, mark: Mark) -> bool {
+        let Some(due) = mark.time.and_then(|start| start.checked_add(time).ok()) else { return false };
+        let has_passed = self.now.time.is_some_and(|now| now >= due);
+        if !has_passed {
+            self.recheck.set(Some(self.recheck.get().map_or(due, |earlier| earlier.min(due))));
+        }
+        has_passed
+    }
+
+    /// Whether the log's time has reached the mark. If it has not, the target is examined again when it does.
+    pub fn has_come(&self, mark: Mark) -> bool {
+        self.has_passed(SignedDuration::ZERO, mark)
+    }
+
+    /// Whether a state has lasted for `time`. If a snapshot shows the state but not its start, it may have.
+    pub fn has_lasted(&self, time: SignedDuration, since: Mark) -> bool {
+        since == self.health.replayed_from.at_the_latest() || self.has_passed(time, since)
+    }
+
+    pub fn take_recheck(&self) -> Option<Timestamp> {
+        self.recheck.take()
+    }
+
+    /// When a problem that is new to the doctor began: now, or in a snapshot, by the last change of its row.
+    pub fn onset(&self, changed: Index, nanos: i64) -> Mark {
+        match self.occasion {
+            Occasion::Snapshot => Mark::at(changed, nanos).at_the_latest(),
+            _ => self.now,
+        }
+    }
+
+    /// The same where no row shows when.
+    pub fn by_now(&self) -> Mark {
+        Mark { or_earlier: self.occasion == Occasion::Snapshot, ..self.now }
+    }
+
+    pub fn creation_of(&self, eval: &Eval) -> Mark {
+        Mark::at(eval.indexes.create, self.stored.value(eval.origin).read::<EvalDetails<'_>>().create_time)
+    }
+
+    /// The time before which the scheduler leaves a delayed evaluation alone.
+    pub fn delay_of(&self, eval: &Eval) -> Option<Mark> {
+        let until = self.stored.value(eval.origin).read::<EvalDetails<'_>>().wait_until;
+        Some(Mark::of_go_time(self.now.index, until)).filter(|until| until.time.is_some())
+    }
+
+    /// The request that gave a deployment its status.
+    pub fn status_change(&self, deployment: &Deployment) -> RecentAct {
+        let logged = self.health.acts.on(&ActTarget::Deployment(deployment.id.clone())).last().cloned();
+        let at = self.onset(deployment.indexes.modify, deployment.modify_time);
+        logged.unwrap_or(RecentAct::anonymous(at))
+    }
+
+    /// Reads the cluster's region from one of its jobs. The result is empty if the cluster has no jobs.
+    pub fn region(&self) -> String {
+        let job = self.state.jobs().next().and_then(|job| self.stored.job(job.origin));
+        job.map(|job| job.text("Region").to_owned()).unwrap_or_default()
+    }
+
+    /// Returns what an allocation asks of its node.
+    pub fn demand_of(&self, alloc: &Alloc) -> ResourceAmounts {
+        alloc.job.as_ref().map(|job| self.stored.demand(job.origin, &alloc.task_group)).unwrap_or_default()
+    }
+
+    pub fn alloc(&self, id: &Id) -> Option<CheckedAlloc<'e>> {
+        Some(CheckedAlloc { row: self.state.alloc(id)?, tracked: self.health.alloc(id) })
+    }
+
+    pub fn node(&'e self, id: &Id) -> Option<CheckedNode<'e>> {
+        Some(CheckedNode { cluster: self, row: self.state.node(id)?, tracked: self.health.nodes.get(id)? })
+    }
+
+    pub fn nodes(&'e self) -> impl Iterator<Item = CheckedNode<'e>> {
+        self.state.nodes().filter_map(|node| self.node(&node.id))
+    }
+
+    /// The name of a node that may be gone; its short ID if no act has the name.
+    pub fn former_name(&self, id: &Id) -> String {
+        let purge = || self.health.acts.deletion(&ActTarget::Node(id.clone()))?.node_name();
+        self.health.nodes.get(id).map(|node| &*node.name).or_else(purge).map_or_else(|| short(id), str::to_owned)
+    }
+
+    /// The name of the allocation's node, which may be gone.
+    pub fn host_of(&self, alloc: &Alloc) -> String {
+        let name = match self.health.nodes.get(&alloc.node_id) {
+            Some(node) => node.name.clone(),
+            None => self.stored.value(alloc.origin).read::<AllocDetails<'_>>().node_name.into(),
+        };
+        if name.is_empty() { short(&alloc.node_id) } else { name }
+    }
+}
+
+impl CheckedNode<'_> {
+    pub fn is_down(&self) -> bool {
+        self.tracked.is_down
+    }
+
+    /// Why it takes no work.
+    pub fn standing(&self) -> &str {
+        match self.row.drain {
+            _ if self.row.status != "ready" => self.row.status.as_str(),
+            Some(_) => "draining",
+            None => self.row.eligibility.as_str(),
+        }
+    }
+
+    pub fn takes_work(&self) -> bool {
+        self.tracked.takes_work
+    }
+}

@@ -1,0 +1,340 @@
+//! One open problem: its start, its stages, and how bad it has been.
+
+mod reconsider;
+mod recorded;
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::results::Description;
+use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::facts::{OtherTargets, ProblemFacts, StageFacts};
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::running_counts::RunningCounts;
+use crate::health::Mark;
+use crate::health::capacity::LowestCapacity;
+use crate::health::outages::Outage;
+use crate::health::supply::Supply;
+use crate::health::thresholds::FIRST_ATTEMPT;
+use crate::types::Index;
+use recorded::ProblemAlias;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Episode {
+    pub id: String,
+    pub since: Mark,
+    aliases: Vec<ProblemAlias>,
+    /// The check under which an older release recorded the problem, if one did.
+    older_check: Option<CheckId>,
+    /// Only an outage has more than one stage.
+    stages: Vec<Stage>,
+    /// How much of the job runs now.
+    supply: Option<Supply>,
+    fewest_running: Option<Supply>,
+    /// `None` unless this is the problem of a job's outage.
+    outages: Option<CoveredOutages>,
+    was_down: bool,
+    /// The children of a job share an episode, and so do the instances of a service. There can be thousands, so copies
+    /// of an episode share the set.
+    pub targets: Rc<BTreeSet<CheckTarget>>,
+    /// The target that the stages describe; `None` if that target has recovered.
+    pub example: Option<CheckTarget>,
+    first_subject: String,
+    /// The garbage collection that removed the symptom.
+    pub collected: Option<Index>,
+    /// The garbage collection that removed the job itself.
+    pub job_collected: Option<Mark>,
+}
+
+/// The time in which one check found its symptom. If the symptom returns, the same stage goes on.
+#[derive(Clone, Serialize, Deserialize)]
+struct Stage {
+    since: Mark,
+    until: Option<Mark>,
+    /// The newest operation that has been considered as the cause.
+    known_operation: Index,
+    /// An operation has been found since the cause was looked for.
+    is_cause_outdated: bool,
+    latest: Description,
+    worst: Description,
+}
+
+/// The outages in the record that a problem covers. It covers several if a crash loop has long runs.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct CoveredOutages {
+    /// What an earlier replay saw of the same problem.
+    recorded: Option<LowestCapacity>,
+    earlier: Option<LowestCapacity>,
+    current: Option<LowestCapacity>,
+    current_start: Index,
+    /// When everything last began to work, unless a symptom has outlasted that outage.
+    recovered: Option<Mark>,
+    /// The start of the last outage that a symptom has outlasted.
+    outlasted: Option<Index>,
+}
+
+impl Stage {
+    fn check(&self) -> CheckId {
+        self.latest.symptom.check()
+    }
+
+    /// A stage that has ended is described by its worst moment.
+    fn shown(&self) -> &Description {
+        if self.until.is_some() { &self.worst } else { &self.latest }
+    }
+
+    /// Whether a deployment failed after the tasks had begun the run that ended the outage.
+    fn is_after(&self, recovered: Option<Mark>) -> bool {
+        self.check().info().role == CheckRole::Deployment && recovered.is_some_and(|at| at.index < self.since.index)
+    }
+
+    /// The stage that says most about a problem as a whole sorts first.
+    fn rank(&self) -> impl Ord + use<> {
+        let info = self.check().info();
+        (info.role == CheckRole::LastResort, info.is_vague, self.worst.problem.severity, self.check())
+    }
+}
+
+/// An outage begins with the first lost task. If nothing was lost, it begins with a first attempt that fails at once.
+fn start_of(outage: &Outage, symptom: Mark) -> Mark {
+    match !outage.began_with_loss && symptom.is_within(FIRST_ATTEMPT, outage.since) {
+        true => symptom,
+        false => symptom.earliest(outage.since),
+    }
+}
+
+impl Episode {
+    /// `outage` is the job's outage in the record, if the descriptions are its symptoms.
+    pub fn new(
+        target: &CheckTarget,
+        found: Vec<Description>,
+        is_outage: bool,
+        outage: Option<&Outage>,
+    ) -> Option<Self> {
+        let first = found.iter().min_by_key(|one| (one.problem.since.index, one.symptom.check()))?;
+        let since = outage.map_or(first.problem.since, |outage| start_of(outage, first.problem.since));
+        let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
+        episode.update(found, since);
+        episode.id = episode.open_problem()?.own_id();
+        Some(episode)
+    }
+
+    /// Returns the target that the problem's words and its advice are about.
+    pub fn described_target(&self) -> Option<&CheckTarget> {
+        self.example.as_ref().or(self.targets.last())
+    }
+
+    pub fn was_error(&self) -> bool {
+        self.stages.iter().any(|stage| stage.worst.problem.severity == ProblemSeverity::Error)
+    }
+
+    pub fn is_warning(&self) -> bool {
+        self.current().all(|stage| stage.latest.problem.severity == ProblemSeverity::Warning)
+    }
+
+    fn current(&self) -> impl Iterator<Item = &Stage> {
+        self.stages.iter().filter(|stage| stage.until.is_none())
+    }
+
+    /// Whether the problem says how many nodes have a trait.
+    pub fn counts_nodes(&self) -> bool {
+        let mut places = self.current().filter_map(|stage| stage.latest.problem.links.place.as_ref());
+        places.any(|place| !place.traits.is_empty())
+    }
+
+    /// The checks that find their symptoms now.
+    pub fn checks(&self) -> impl Iterator<Item = CheckId> {
+        self.current().map(Stage::check)
+    }
+
+    /// The entry at which the problem began to have this check's symptom.
+    pub fn start_of_stage(&self, check: CheckId) -> Option<Index> {
+        let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
+        self.stages
+            .iter()
+            .find(|stage| stage.check() == check && !stage.is_after(recovered))
+            .map(|stage| stage.latest.problem.since.index)
+    }
+
+    /// Takes all the symptoms that the problem has `now`. The other stages end.
+    pub fn update(&mut self, found: Vec<Description>, now: Mark) {
+        for stage in &mut self.stages {
+            if found.iter().all(|one| one.symptom.check() != stage.check()) {
+                stage.until.get_or_insert(now);
+            }
+        }
+        for mut description in found {
+            self.was_down |= description.problem.outage;
+            let since = description.problem.since;
+            self.settle_cause(&mut description);
+            let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
+                // The job was short before, but the wait for a retry or for the repair begins only now.
+                let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
+                let since = if is_wait && !self.stages.is_empty() { now } else { since };
+                self.stages.push(Stage {
+                    since,
+                    until: None,
+                    known_operation: Index(0),
+                    is_cause_outdated: false,
+                    worst: description.clone(),
+                    latest: description,
+                });
+                continue;
+            };
+            let has_facts = |one: &Description| !matches!(one.symptom, Symptom::Older(_));
+            let badness = |one: &Description| (one.problem.is_open_error(), one.extent, has_facts(one));
+            if badness(&description) > badness(&stage.worst) {
+                stage.worst = description.clone();
+            } else if !description.cause_scope.has_other_reason(&stage.worst.cause_scope) {
+                stage.worst.problem.cause.clone_from(&description.problem.cause);
+            }
+            (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
+        }
+    }
+
+    /// Takes a newer description of a current symptom, without judging the problem anew.
+    pub fn reword(&mut self, mut description: Description) {
+        let check = description.symptom.check();
+        if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
+            description.problem.cause = stage.latest.problem.cause.take();
+            stage.latest = description;
+        }
+    }
+
+    /// Notes how much of the job runs, and how its last outage stands.
+    pub fn count(&mut self, supply: Option<Supply>, outage: Option<&Outage>, cluster: &ClusterView<'_>) {
+        self.fewest_running = Supply::worse(self.fewest_running.take(), supply.clone());
+        self.supply = supply;
+        let has_symptom = self.checks().any(|check| check.info().role != CheckRole::Deployment);
+        let overlaps = |outage: &&Outage| outage.recovery.is_none_or(|recovery| recovery.at.index > self.since.index);
+        let Some((covered, outage)) = self.outages.as_mut().zip(outage.filter(overlaps)) else { return };
+        if std::mem::replace(&mut covered.current_start, outage.since.index) != outage.since.index {
+            covered.earlier = covered.lowest().map(|lowest| lowest.ended(outage.since));
+        }
+        let is_outlasted =
+            outage.is_over(cluster.now) && (has_symptom || covered.outlasted == Some(outage.since.index));
+        covered.recovered = outage.recovery.map(|recovery| recovery.at).filter(|_| !is_outlasted);
+        covered.outlasted = is_outlasted.then_some(outage.since.index);
+        let mut lowest = outage.lowest;
+        lowest.is_partial |= self.since.index < cluster.health.replayed_from.index;
+        covered.current = Some(lowest);
+        self.fewest_running = Supply::worse(outage.fewest_running.clone(), self.fewest_running.take());
+    }
+
+    pub fn open_problem(&self) -> Option<Problem> {
+        let mut described = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
+        described.sort_by_key(|(_, stage)| (stage.latest.problem.severity, stage.check()));
+        let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
+        let (position, lead) = described.first().copied().unwrap_or(most_telling);
+        let described = if described.is_empty() {
+            vec![position]
+        } else {
+            described.iter().map(|(position, _)| *position).collect()
+        };
+        let mut problem = self.problem(&lead.latest, described, self.supply.clone());
+        if lead.check().info().role == CheckRole::LastResort {
+            // While the job only waits for its next attempt, the problem is still known by what went wrong.
+            let known = &most_telling.1.worst.problem;
+            (problem.check, problem.links.error) = (known.check.clone(), known.links.error.clone());
+            problem.links.place.clone_from(&known.links.place);
+            if lead.latest.cause_scope.reason.is_none() {
+                (problem.cause, problem.links.external) = (known.cause.clone(), known.links.external);
+                problem.outside_log = known.links.external.filter(|_| known.cause.is_none());
+            }
+        }
+        if self.outages.is_some() && self.was_error() {
+            problem.severity = ProblemSeverity::Error;
+        }
+        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.problem.since.index);
+        let own_start =
+            Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
+        let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
+        if let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) {
+            facts.others = Some(others).filter(|others| others.count > 0 || own_start.is_some());
+            facts.is_collected = self.collected.is_some();
+            facts.job_collected = self.job_collected;
+        }
+        Some(problem)
+    }
+
+    /// Returns the counts that bring a description of the example up to date after other targets were examined. It
+    /// returns `None` if those targets may have changed more than their number.
+    pub fn counts_for(&self, description: &Problem) -> Option<RunningCounts> {
+        let (facts, others) = (description.links.facts.as_ref()?, self.targets.len().saturating_sub(1));
+        let is_still_shared = facts.others.is_some() && others > 0;
+        let counts_allocations = self.outages.is_some() || self.supply.is_some() || facts.supply.is_some();
+        let has_same_collection =
+            facts.is_collected == self.collected.is_some() && facts.job_collected == self.job_collected;
+        (is_still_shared && has_same_collection && !counts_allocations)
+            .then(|| RunningCounts { others: Some(others), ..RunningCounts::of(description) })
+    }
+
+    /// The problem with the words of its worst moments. The doctor learned `now` that it has ended.
+    pub fn ended_problem(&self, now: Mark) -> Option<Problem> {
+        let recovered = self.outages.as_ref().and_then(|covered| covered.recovered);
+        let mut ended = self.clone();
+        ended.stages.retain(|stage| !stage.is_after(recovered));
+        let mut described = Vec::from_iter(ended.stages.iter().enumerate());
+        described.sort_by_key(|(_, stage)| stage.rank());
+        let (first, lead) = described.first().map(|(position, stage)| (*position, (*stage).clone()))?;
+        described.retain(|(position, stage)| *position == first || !stage.check().info().is_vague);
+        let until = recovered.or(lead.latest.last_seen).unwrap_or(now);
+        let described = described.into_iter().map(|(position, _)| position).collect();
+        for stage in &mut ended.stages {
+            stage.until = Some(stage.until.filter(|own| own.index < until.index).unwrap_or(until));
+        }
+        let mut problem = ended.problem(&lead.worst, described, self.fewest_running.clone());
+        (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
+        if self.was_error() {
+            problem.severity = ProblemSeverity::Error;
+        }
+        problem.links.is_in_past_tense = !matches!(lead.worst.symptom, Symptom::Older(_));
+        problem.links.closed = Some(now.index).filter(|closed| *closed != until.index);
+        problem.links.lowest = problem.links.lowest.map(|lowest| lowest.ended(until));
+        Some(problem)
+    }
+
+    /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
+    fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
+        let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.problem.clone() };
+        problem.outside_log = problem.links.external.filter(|_| problem.cause.is_none());
+        let mut wants_counts = lead.wants_counts;
+        for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(Stage::shown) {
+            problem.evidence.add(other.problem.evidence.clone());
+            problem.links.needs = problem.links.needs.or_else(|| other.problem.links.needs.clone());
+            wants_counts |= other.wants_counts;
+        }
+        let stages = self.stages.iter().map(|stage| StageFacts {
+            symptom: stage.shown().symptom.clone(),
+            since: stage.since,
+            until: stage.until,
+            cause: stage.shown().problem.cause.clone(),
+        });
+        problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
+        problem.links.facts = Some(Arc::new(ProblemFacts {
+            subject: lead.subject.clone(),
+            is_outage: self.outages.is_some(),
+            stages: stages.collect(),
+            described,
+            supply: supply.filter(|supply| supply.is_short() || wants_counts),
+            others: None,
+            is_collected: false,
+            older_check: self.older_check,
+            job_collected: None,
+        }));
+        problem
+    }
+}
+
+impl CoveredOutages {
+    fn lowest(&self) -> Option<LowestCapacity> {
+        let own = self.earlier.into_iter().chain(self.current).reduce(LowestCapacity::and_then);
+        LowestCapacity::continued(self.recorded, own)
+    }
+}

@@ -1,0 +1,179 @@
+//! Joins a problem that an earlier replay recorded with what this replay has seen of it.
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::{CoveredOutages, Episode, Stage};
+use crate::doctor::checks::support::diagnosis::CauseScope;
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::episodes::results::Description;
+use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
+use crate::doctor::problems::links::ProblemLinks;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
+use crate::health::supply::Supply;
+use crate::types::Index;
+
+/// An older release can have recorded several problems for one outage. Each keeps its ID and start until the end.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct ProblemAlias {
+    id: String,
+    since: Mark,
+    check: Option<CheckId>,
+}
+
+impl ProblemAlias {
+    /// Narrows the problem of the whole outage to the alias's own symptom, for as long as that is true.
+    fn describe(&self, mut problem: Problem) -> Problem {
+        (problem.id, problem.since) = (self.id.clone(), self.since);
+        let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return problem };
+        let own = facts.stages.iter().find(|stage| Some(stage.symptom.check()) == self.check).cloned();
+        facts.older_check = self.check;
+        // A deployment has failed for good, even if garbage collection has removed it.
+        let is_true = |stage: &StageFacts| {
+            !problem.open || stage.until.is_none() || stage.symptom.check().info().role == CheckRole::Deployment
+        };
+        if let Some(stage) = own.filter(is_true) {
+            problem.check = stage.symptom.check().name().to_owned();
+            problem.cause.clone_from(&stage.cause);
+            facts.stages = vec![StageFacts { until: problem.until, ..stage }];
+            facts.described = vec![0];
+        }
+        problem
+    }
+}
+
+impl Stage {
+    /// The stage as it was at the entry `at`. The record can also show what happened later.
+    fn of_recorded(stage: &StageFacts, recorded: &Problem, subject: &str, at: Index) -> Self {
+        let check = stage.symptom.check();
+        let ProblemLinks { error, place, needs, external, next, .. } = recorded.links.clone();
+        let links = match check.name() == recorded.check {
+            true => ProblemLinks { error, place, needs, external, next, ..ProblemLinks::default() },
+            false => ProblemLinks { next, ..ProblemLinks::default() },
+        };
+        let reason = links.error.as_ref().map(|error| error.pattern.clone());
+        let problem = Problem {
+            check: check.name().to_owned(),
+            open: true,
+            since: stage.since,
+            until: None,
+            text: String::new(),
+            cause: stage.cause.clone().filter(|cause| cause.index <= at && !cause.is_first_registration()),
+            repair: None,
+            hints: Vec::new(),
+            next_attempt: None,
+            incident: String::new(),
+            links,
+            ..recorded.clone()
+        };
+        let description = Description {
+            problem,
+            subject: subject.to_owned(),
+            symptom: stage.symptom.clone(),
+            cause_scope: CauseScope { reason, oldest_version: None },
+            last_seen: None,
+            extent: 0,
+            wants_counts: false,
+        };
+        Stage {
+            since: stage.since,
+            until: stage.until.filter(|until| until.index <= at),
+            known_operation: Index(0),
+            is_cause_outdated: false,
+            worst: description.clone(),
+            latest: description,
+        }
+    }
+}
+
+impl Episode {
+    /// Returns an episode without stages, an ID or a start.
+    pub fn unseen(target: CheckTarget, subject: &str, is_outage: bool) -> Self {
+        Episode {
+            id: String::new(),
+            since: Mark::default(),
+            aliases: Vec::new(),
+            older_check: None,
+            stages: Vec::new(),
+            supply: None,
+            fewest_running: None,
+            outages: is_outage.then(CoveredOutages::default),
+            was_down: false,
+            targets: Rc::new(BTreeSet::from([target.clone()])),
+            example: Some(target),
+            first_subject: subject.to_owned(),
+            collected: None,
+            job_collected: None,
+        }
+    }
+
+    pub fn has_id(&self, id: &str) -> bool {
+        self.id == id || self.aliases.iter().any(|alias| alias.id == id)
+    }
+
+    /// Gives the episode the ID and the start of a recorded problem. `is_first` is false if it has those of another.
+    pub fn identify_as(&mut self, recorded: &Problem, older_check: Option<CheckId>, is_first: bool) {
+        let (id, since) = (recorded.id.clone(), recorded.since);
+        if is_first {
+            (self.id, self.since, self.older_check) = (id, since, older_check);
+        } else if !self.has_id(&id) {
+            self.aliases.push(ProblemAlias { id, since, check: older_check });
+        }
+    }
+
+    /// Returns a problem of this episode, and a copy of it for each alias.
+    pub fn with_aliases(&self, problem: Problem) -> Vec<Problem> {
+        let copies = Vec::from_iter(self.aliases.iter().map(|alias| alias.describe(problem.clone())));
+        std::iter::once(problem).chain(copies).collect()
+    }
+
+    /// Adds the stages that a recorded problem had at the entry `at`. This replay's first state is at `replayed_from`.
+    /// The caller must then examine the target, which ends the stages whose symptoms are gone.
+    pub fn add_recorded_stages(&mut self, recorded: &Problem, facts: &ProblemFacts, at: Index, replayed_from: Index) {
+        // Without the record, this replay could only say that the job is short.
+        self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
+        for stage in facts.stages.iter().filter(|stage| stage.since.index <= at) {
+            let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
+            let mut problem = known.latest.problem.clone();
+            // Today's rules have judged an act that lies in this replay, and an older release only guessed.
+            problem.cause.take_if(|cause| cause.act.is_none() && cause.index > replayed_from);
+            // A task that fails once more has the same cause, although a replay that began late sees no loop.
+            let is_same_failure = |own: &Stage| {
+                own.latest.symptom.scope().is_some()
+                    && own.latest.cause_scope.reason.is_some()
+                    && own.latest.cause_scope.reason == known.latest.cause_scope.reason
+            };
+            for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
+                own.latest.problem.cause = problem.lasting_cause(&own.latest.problem);
+                own.worst.problem.cause.clone_from(&own.latest.problem.cause);
+            }
+            match self.stages.iter_mut().find(|own| own.check() == known.check()) {
+                Some(own) => {
+                    own.since = known.since;
+                    own.worst.problem.severity = own.worst.problem.severity.min(recorded.severity);
+                }
+                None => self.stages.push(known),
+            }
+        }
+        // An older release only suspected its cause. Another stage may have the proof.
+        let typed = Vec::from_iter(self.causes().filter(|cause| cause.act.is_some()).cloned());
+        for cause in self.causes_mut().flatten().filter(|cause| cause.act.is_none()) {
+            if let Some(same) = typed.iter().find(|other| other.index == cause.index) {
+                cause.clone_from(same);
+            }
+        }
+        self.stages.sort_by_key(|stage| stage.since.index);
+        self.was_down |= recorded.outage;
+        self.fewest_running = Supply::worse(facts.supply.clone(), self.fewest_running.take());
+        if let Some(covered) = &mut self.outages {
+            covered.recorded = covered.recorded.or(recorded.links.lowest);
+            // The record of health now dates the current outage from the recorded start.
+            covered.current_start = covered.current_start.min(recorded.since.index);
+        }
+    }
+}

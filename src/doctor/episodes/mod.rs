@@ -1,0 +1,345 @@
+//! Opens a problem when a check finds its symptom, and closes it when the symptom is gone.
+//!
+//! All symptoms of a job's own allocations belong to one problem, and so does a deployment that fails meanwhile. The
+//! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
+
+mod adoption;
+mod descriptions;
+mod episode;
+mod recall;
+mod results;
+pub mod revisions;
+pub mod schedule;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
+
+use crate::doctor::causes::cause::{ActChange, ChangedObject};
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::tracker::Tracker;
+use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
+use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::problems::identity::ProblemTopic;
+use crate::doctor::problems::problem::Problem;
+use crate::fsm::table::RowKey;
+use crate::health::Mark;
+use crate::health::outages::Outage;
+use crate::health::supply::{Supply, SupplyMeasure};
+use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
+use crate::types::Index;
+pub(crate) use adoption::RecordedProblems;
+pub(crate) use descriptions::DescriptionSource;
+use episode::Episode;
+use results::{CheckResult, Description, run_checks};
+use revisions::Revisions;
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Episodes {
+    #[serde(with = "crate::acts::pairs")]
+    open: BTreeMap<EpisodeKey, Episode>,
+    /// The open episodes of each target that has any.
+    #[serde(with = "crate::acts::pairs")]
+    of_target: HashMap<CheckTarget, Vec<EpisodeKey>>,
+    /// The outages that ended a short time ago. Another crash can show that one of them had not ended after all.
+    #[serde(with = "crate::acts::pairs")]
+    recent: HashMap<RowKey, EndedEpisode>,
+    /// Dead nodes that garbage collection removed.
+    collected_nodes: BTreeSet<CheckTarget>,
+    #[serde(skip)]
+    resolved: Vec<Problem>,
+    /// Only for a ledger.
+    revisions: Option<Revisions>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+struct EndedEpisode {
+    episode: Episode,
+    until: Mark,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct EpisodeKey {
+    topic: ProblemTopic,
+    object: RowKey,
+}
+
+impl EpisodeKey {
+    /// Whether the problem says how much of its job runs.
+    fn has_counts(&self) -> bool {
+        !self.has_role(CheckRole::Other)
+    }
+
+    /// Whether this is a problem of its own, of a check with that role.
+    fn has_role(&self, role: CheckRole) -> bool {
+        matches!(self.topic, ProblemTopic::Check(check) if check.info().role == role)
+    }
+}
+
+/// The last outage of the target, if the target is a service or a system job.
+fn outage_of<'e>(target: &CheckTarget, cluster: &ClusterView<'e>) -> Option<&'e Outage> {
+    let CheckTarget::Job(key) = target else { return None };
+    cluster.health.job(key).allocs.outage.as_deref()
+}
+
+/// Whether the job has everything working, but has yet to show that its tasks run steadily.
+fn is_recovering(target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+    let outage = outage_of(target, cluster).filter(|outage| !outage.is_over(cluster.now));
+    outage
+        .and_then(|outage| outage.recovery)
+        .is_some_and(|recovery| !cluster.has_passed(recovery.probation, recovery.at))
+}
+
+impl Episodes {
+    pub fn targets(&self) -> BTreeSet<CheckTarget> {
+        self.of_target.keys().cloned().collect()
+    }
+
+    fn open_problems(&self, target: &CheckTarget, keys: &[EpisodeKey], cluster: &ClusterView<'_>) -> OpenProblems {
+        let outage = keys.iter().find(|key| key.topic == ProblemTopic::Outage);
+        let stall = keys.iter().find(|key| key.topic == ProblemTopic::Check(CheckId::DeploymentStalled));
+        let last_outage = match (outage, target) {
+            (Some(key), _) => self.open.get(key),
+            (None, CheckTarget::Job(job)) => self.recent.get(job).map(|ended| &ended.episode),
+            _ => None,
+        };
+        OpenProblems {
+            has_deployment_problem: keys.iter().any(|key| key.has_role(CheckRole::Deployment)),
+            has_earlier_symptom: keys.iter().any(|key| key.has_role(CheckRole::MayExplainShortfall)),
+            rollback_in_outage: last_outage.and_then(|episode| episode.start_of_stage(CheckId::DeploymentReverted)),
+            has_outage: outage.is_some(),
+            is_explained: outage.is_some_and(|key| self.is_held(key, target, cluster)),
+            stalled_since: stall.and_then(|key| self.open.get(key)).map(|episode| episode.since),
+        }
+    }
+
+    pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let before = self.of_target.remove(target).unwrap_or_default();
+        let mut found: BTreeMap<EpisodeKey, Vec<Description>> = BTreeMap::new();
+        run_checks(target, cluster, self.open_problems(target, &before, cluster), &mut |result| {
+            let key = EpisodeKey { topic: result.topic(), object: result.object() };
+            let description = self.describe_if_needed(&key, target, result);
+            found.entry(key).or_default().extend(description);
+        });
+        let mut now = Vec::from_iter(found.keys().cloned());
+        for key in before.iter().filter(|key| !found.contains_key(key)) {
+            let is_held = self.is_held(key, target, cluster);
+            let Some(episode) = self.open.get_mut(key) else { continue };
+            if is_held {
+                episode.collected.get_or_insert(cluster.now.index);
+                if matches!(target, CheckTarget::Job(job) if cluster.state.job(job).is_none()) {
+                    episode.job_collected.get_or_insert(cluster.now);
+                }
+                self.collected_nodes.extend(matches!(target, CheckTarget::Node(_)).then(|| target.clone()));
+                now.push(key.clone());
+                continue;
+            }
+            if key.topic == ProblemTopic::Outage {
+                episode.update(Vec::new(), cluster.by_now());
+                if is_recovering(target, cluster) {
+                    now.push(key.clone());
+                    continue;
+                }
+                episode.count(None, outage_of(target, cluster), cluster);
+            }
+            self.close(key, target, cluster.by_now());
+        }
+        for (key, descriptions) in found {
+            self.note(key, target, descriptions, cluster);
+        }
+        if let Some(revisions) = &mut self.revisions {
+            for key in before.iter().filter(|key| !now.contains(key)).chain(&now) {
+                match self.open.get(key).and_then(|episode| episode.example.as_ref()) {
+                    Some(example) if example != target => revisions.to_recount.insert(key.clone()),
+                    _ => revisions.examined.insert(key.clone()),
+                };
+            }
+        }
+        if !now.is_empty() {
+            now.shrink_to_fit();
+            self.of_target.insert(target.clone(), now);
+            self.count(target, cluster);
+        }
+    }
+
+    /// Of the targets that share a problem, only one is described.
+    fn describe_if_needed(
+        &self,
+        key: &EpisodeKey,
+        target: &CheckTarget,
+        result: CheckResult<'_>,
+    ) -> Option<Description> {
+        let Some(episode) = self.open.get(key) else { return Some(result.describe(|_| true)) };
+        let (check, is_described) = (result.check, episode.example.as_ref().is_none_or(|example| example == target));
+        is_described.then(|| result.describe(|scope| episode.needs_cause(check, scope)))
+    }
+
+    /// Gives the open problems what is now known of the operations that their causes are part of. Returns the targets
+    /// whose causes must be looked for again.
+    pub fn follow_operations(&mut self, tracker: &Tracker, now: Index) -> Vec<CheckTarget> {
+        let (finder, mut outdated) = (&tracker.operations, Vec::new());
+        for operation in finder.grown_at(now) {
+            let operation = Arc::new(operation.clone());
+            let is_member = |act: Index| finder.of(act).is_some_and(|own| own.id() == operation.id());
+            for (key, episode) in &mut self.open {
+                if episode.set_operation(&operation, is_member)
+                    && let Some(revisions) = &mut self.revisions
+                {
+                    revisions.examined.insert(key.clone());
+                }
+                if episode.reconsider(&operation) {
+                    outdated.extend(episode.example.clone());
+                }
+            }
+        }
+        outdated
+    }
+
+    /// Updates only the counts of a job's problems, which is cheap enough for every entry.
+    pub fn count(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let CheckTarget::Job(job) = target else { return };
+        for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.has_counts()) {
+            let (Some(episode), Some(row)) = (self.open.get_mut(key), cluster.state.job(job)) else { continue };
+            let supply = Supply::of(row, &cluster.health.job(job).allocs, SupplyMeasure::Running);
+            episode.count(supply, outage_of(target, cluster), cluster);
+        }
+    }
+
+    /// `found` is empty if the target has the symptom, but another target describes it.
+    fn note(&mut self, key: EpisodeKey, target: &CheckTarget, mut found: Vec<Description>, cluster: &ClusterView<'_>) {
+        let is_outage = key.topic == ProblemTopic::Outage;
+        if is_outage && !self.open.contains_key(&key) && cluster.occasion != Occasion::Restore {
+            self.resume(&key, &found);
+        }
+        if let Some(episode) = self.open.get_mut(&key) {
+            Rc::make_mut(&mut episode.targets).insert(target.clone());
+            (episode.collected, episode.job_collected) = (None, None);
+            if !found.is_empty() {
+                episode.example = Some(target.clone());
+                episode.update(found, cluster.now);
+            }
+            return;
+        }
+        let mut outage = outage_of(target, cluster).filter(|outage| is_outage && !outage.is_over(cluster.now));
+        if cluster.occasion == Occasion::Restore {
+            outage = None;
+            for Description { problem, .. } in &mut found {
+                problem.since = cluster.now;
+                problem.cause = Some(cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored));
+            }
+        }
+        if let Some(episode) = Episode::new(target, found, is_outage, outage) {
+            self.withdraw_ending(&episode);
+            self.open.insert(key, episode);
+        }
+    }
+
+    /// Opens the job's last outage again if one of the new symptoms began during it.
+    fn resume(&mut self, key: &EpisodeKey, found: &[Description]) {
+        let Some(EndedEpisode { episode, until }) = self.recent.remove(&key.object) else { return };
+        if found.iter().any(|one| (episode.since.index..until.index).contains(&one.problem.since.index)) {
+            self.withdraw_ending(&episode);
+            self.open.insert(key.clone(), episode);
+        }
+    }
+
+    /// A problem that comes back with the same start had not ended after all.
+    fn withdraw_ending(&mut self, episode: &Episode) {
+        let later = self.resolved.partition_point(|old| old.closed() < Some(episode.since.index));
+        self.resolved.extract_if(later.., |old| episode.has_id(&old.id)).for_each(drop);
+    }
+
+    /// Whether an error stays open although its symptom is gone, because only garbage collection removed it.
+    fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
+        let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
+        let Some(episode) = self.open.get(key).filter(|episode| !episode.is_warning()).filter(has_reason) else {
+            return false;
+        };
+        let collection = (cluster.occasion == Occasion::Collection).then_some(cluster.now);
+        if matches!(target, CheckTarget::Job(job) if *job == key.object && cluster.state.job(job).is_none()) {
+            // Nobody can stop or purge a job that is gone, so only a new registration or time ends its problem.
+            let collected = episode.job_collected.or(collection).filter(|at| key.has_counts() && at.time.is_some());
+            return collected.is_some_and(|at| !cluster.has_passed(COLLECTED_JOB_MEMORY, at));
+        }
+        let collected = episode.collected.or(collection.map(|at| at.index));
+        let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
+        match target {
+            CheckTarget::Node(id) => cluster.state.node(id).is_none(),
+            CheckTarget::Job(job) if key.has_counts() => {
+                let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
+                row.is_some_and(|row| {
+                    let job = CheckedJob::new(cluster, row);
+                    let is_down = !job.is_service() && job.rows().all(|alloc| alloc.is_terminal());
+                    job.tracked.allocs.last_placed < collected
+                        && row.job_modify_index < collected
+                        && (job.short_since().is_some() || is_down || key.has_role(CheckRole::Deployment))
+                })
+            }
+            CheckTarget::Servers => {
+                key.topic == ProblemTopic::Check(CheckId::VoterLost)
+                    && cluster.tracker.voters.count() <= WITHOUT_RESERVE
+            }
+            _ => false,
+        }
+    }
+
+    /// The dead nodes whose severity can depend on the other nodes. Among many, only those that count as harmless do.
+    pub fn nodes_to_judge_again(&self) -> Vec<CheckTarget> {
+        const FEW: usize = 10;
+        let topic = ProblemTopic::Check(CheckId::NodeDown);
+        let first = EpisodeKey { topic, object: RowKey::new("", "") };
+        let dead = Vec::from_iter(self.open.range(first..).take_while(|(key, _)| key.topic == topic));
+        let doubtful = dead.iter().filter(|(_, episode)| dead.len() <= FEW || episode.is_warning());
+        doubtful.filter_map(|(_, episode)| episode.example.clone()).collect()
+    }
+
+    /// A dead node that was collected stays a problem only while a job suffers from it.
+    pub fn release_nodes(&mut self, now: Mark) {
+        for node in std::mem::take(&mut self.collected_nodes) {
+            let keys = self.of_target.get(&node).into_iter().flatten();
+            let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
+            let shares_cause = |own: &&Episode| {
+                let mut jobs = self.open.values().filter(|other| matches!(other.example, Some(CheckTarget::Job(_))));
+                jobs.any(|other| other.causes().any(|cause| own.causes().any(|own| own.identity() == cause.identity())))
+            };
+            if held.iter().any(shares_cause) {
+                self.collected_nodes.insert(node);
+            } else if !held.is_empty() {
+                self.of_target.remove(&node).iter().flatten().for_each(|key| self.close(key, &node, now));
+            }
+        }
+    }
+
+    fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark) {
+        let Some(episode) = self.open.get_mut(key) else { return };
+        Rc::make_mut(&mut episode.targets).remove(target);
+        episode.example.take_if(|example| example == target);
+        if !episode.targets.is_empty() {
+            return;
+        }
+        let Some(episode) = self.open.remove(key) else { return };
+        let Some(problem) = episode.ended_problem(now) else { return };
+        let until = problem.until.unwrap_or(now);
+        if let Some(revisions) = &mut self.revisions {
+            revisions.close(key, now.index, problem.clone());
+        }
+        self.resolved.extend(episode.with_aliases(problem));
+        if key.topic == ProblemTopic::Outage {
+            self.recent.insert(key.object.clone(), EndedEpisode { episode, until });
+        }
+    }
+
+    /// Forgets the outages that no later failure can continue.
+    pub fn forget_old(&mut self, now: Mark) {
+        self.recent.retain(|_, ended| now.is_within(UNRELATED_FAILURES.saturating_mul(2), ended.until));
+    }
+
+    pub fn forget_resolved(&mut self) {
+        self.resolved = Vec::new();
+    }
+}

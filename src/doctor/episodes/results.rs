@@ -1,0 +1,233 @@
+//! Runs the checks on a target, and turns a symptom into a problem.
+
+use std::sync::LazyLock;
+
+use serde::{Deserialize, Serialize};
+
+use crate::acts::{job_name, short};
+use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::diagnosis::{CauseScope, Diagnosis, LazyDiagnosis, SCHEDULER};
+use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::track_record::has_never_worked;
+use crate::doctor::cluster::view::{CheckedObject, ClusterView};
+use crate::doctor::problems::identity::ProblemTopic;
+use crate::doctor::problems::links::ProblemLinks;
+use crate::doctor::problems::problem::Problem;
+use crate::entry::body::details::ServiceDetails;
+use crate::fsm::table::{Detail, RowKey, TableName, global};
+use crate::health::Mark;
+
+/// One check's symptom in one target.
+pub(crate) struct CheckResult<'e> {
+    pub check: CheckId,
+    /// The symptom says why a job lacks working allocations.
+    is_about_allocations: bool,
+    target: &'e CheckTarget,
+    cluster: &'e ClusterView<'e>,
+    job: Option<&'e CheckedJob<'e>>,
+    diagnosis: LazyDiagnosis<'e>,
+}
+
+/// One symptom, and the problem that it would be on its own. That problem has no facts and no text.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Description {
+    #[serde(serialize_with = "Problem::serialize_stored")]
+    pub problem: Problem,
+    /// `web`, `node birch`.
+    pub subject: String,
+    pub symptom: Symptom,
+    pub cause_scope: CauseScope,
+    pub last_seen: Option<Mark>,
+    pub extent: usize,
+    pub wants_counts: bool,
+}
+
+pub(crate) fn run_checks(
+    target: &CheckTarget,
+    cluster: &ClusterView<'_>,
+    open: OpenProblems,
+    take: &mut dyn FnMut(CheckResult<'_>),
+) {
+    static IN_ORDER: LazyLock<Vec<CheckId>> = LazyLock::new(|| {
+        let mut checks = CheckId::ALL.to_vec();
+        checks.sort_by_key(|check| check.info().role);
+        checks
+    });
+    let job = match target {
+        CheckTarget::Job(key) => cluster.state.job(key).map(|row| CheckedJob { open, ..CheckedJob::new(cluster, row) }),
+        _ => None,
+    };
+    let object = match target {
+        CheckTarget::Job(key) => Some(job.as_ref().map_or(CheckedObject::RemovedJob(key), CheckedObject::Job)),
+        CheckTarget::Node(id) => cluster.node(id).map(CheckedObject::Node),
+        CheckTarget::Scheduler => Some(CheckedObject::Scheduler),
+        CheckTarget::Row(table, key) => cluster.state.row(*table, key).map(|row| CheckedObject::Row(key, row)),
+        CheckTarget::Token(accessor) => cluster.tracker.tokens.get(accessor).map(CheckedObject::Token),
+        CheckTarget::Servers => Some(CheckedObject::Servers),
+    };
+    let Some(object) = object else { return };
+    let mut is_explained = open.is_explained;
+    for &check in IN_ORDER.iter() {
+        if let Some(job) = &job {
+            job.is_explained.set(is_explained);
+        }
+        if let Some(diagnosis) = check.run(object, cluster) {
+            let is_about_allocations = match check.info().role {
+                CheckRole::Deployment => job.as_ref().is_some_and(CheckedJob::has_failed_deployment_in_outage),
+                CheckRole::MayExplainShortfall => {
+                    job.as_ref().is_some_and(|job| job.is_child() || (job.is_short() && !open.has_earlier_symptom))
+                }
+                role => role.is_about_allocations(),
+            };
+            take(CheckResult { check, is_about_allocations, target, cluster, job: job.as_ref(), diagnosis });
+            is_explained |= is_about_allocations;
+        }
+    }
+}
+
+impl CheckResult<'_> {
+    pub fn topic(&self) -> ProblemTopic {
+        // The runs of a parent are listed together, and each can have another symptom, so their symptoms stay apart.
+        match self.is_about_allocations && !self.job.is_some_and(CheckedJob::is_child) {
+            true => ProblemTopic::Outage,
+            false => ProblemTopic::Check(self.check),
+        }
+    }
+
+    /// The namespace and the name under which the problem is listed.
+    pub fn object(&self) -> RowKey {
+        let tracker = self.cluster.tracker;
+        match self.target {
+            CheckTarget::Scheduler => global(SCHEDULER),
+            CheckTarget::Servers => global("servers"),
+            CheckTarget::Node(id) if self.check.info().is_listed_by_id => global(&short(id)),
+            CheckTarget::Node(id) => global(self.cluster.health.nodes.get(id).map_or("", |node| &node.name)),
+            CheckTarget::Token(accessor) => global(
+                tracker
+                    .tokens
+                    .get(accessor)
+                    .map(|token| &*token.name)
+                    .filter(|name| !name.is_empty())
+                    .unwrap_or(accessor),
+            ),
+            CheckTarget::Job(key) => self.job.and_then(|job| job.row.parent()).unwrap_or_else(|| key.clone()),
+            CheckTarget::Row(table, key) => {
+                let Some(row) = self.cluster.state.row(*table, key) else { return key.clone() };
+                let name = match &row.detail {
+                    Detail::Service(_) => {
+                        self.cluster.stored.value(row.origin).read::<ServiceDetails<'_>>().name.into()
+                    }
+                    Detail::VolumeClaim(claim) => claim.volume_name.clone(),
+                    Detail::HostVolume(volume) => volume.name.clone(),
+                    _ => key.id.clone(),
+                };
+                RowKey::new(key.namespace.clone(), name)
+            }
+        }
+    }
+
+    /// Finding the cause takes time, so the caller says whether it needs one for what the symptom now is.
+    pub fn describe(self, needs_cause: impl FnOnce(&CauseScope) -> bool) -> Description {
+        let (object, object_kind) = (self.object(), self.target.kind());
+        let Diagnosis {
+            severity,
+            since,
+            symptom,
+            last_seen,
+            mut cause_scope,
+            external,
+            extent,
+            cause,
+            next,
+            mut evidence,
+            error,
+            mut place,
+            needs,
+            wants_counts,
+        } = (self.diagnosis)();
+        let named = |noun: &str, prefix: &str| (format!("{noun} {}", job_name(&object)), format!("{prefix}:{object}"));
+        let (subject, history_of) = match (self.target, object_kind) {
+            (CheckTarget::Job(key), _) => (job_name(key), object.to_string()),
+            (CheckTarget::Node(id), _) => {
+                evidence.nodes.push(id.to_string());
+                place = self.cluster.health.nodes.get(id).map(|node| self.cluster.place_of_node(node));
+                (format!("node {}", object.id), short(id))
+            }
+            (CheckTarget::Token(accessor), _) => {
+                (format!("ACL token {}", object.id), format!("token:{}", short(accessor)))
+            }
+            (CheckTarget::Row(TableName::CsiVolumes, _), _) => named("volume", "volume"),
+            (_, ProblemObject::Service) => named("service", "service"),
+            (_, ProblemObject::Variable) => named("variable", "variable"),
+            (_, ProblemObject::Volume) => named("volume", "host-volume"),
+            (_, ProblemObject::Plugin) => (format!("CSI plugin {}", object.id), format!("plugin:{}", object.id)),
+            (_, ProblemObject::Servers) => ("the servers".to_owned(), "--all".to_owned()),
+            _ => ("the scheduler".to_owned(), "--all".to_owned()),
+        };
+        evidence.jobs.extend(self.job.filter(|job| job.is_child()).map(|job| job.row.key.id.to_string()));
+        evidence.tidy();
+        let next = match next {
+            Some(NextCommand::Nomad(command)) => NextCommand::Nomad(command.in_region(&self.cluster.region())),
+            Some(other) => other,
+            None => NextCommand::History(vec![history_of]),
+        };
+        let job = self.job.filter(|_| self.is_about_allocations);
+        let is_overdue = self.check.info().role != CheckRole::LastResort
+            && job.is_some_and(|job| !job.is_child() && job.is_overdue());
+        if cause_scope.reason.is_none() && self.check.info().role != CheckRole::LastResort {
+            cause_scope.reason = error.as_ref().map(|error| error.pattern.clone());
+        }
+        let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
+        let never_worked = is_about_work && self.job.is_some_and(has_never_worked);
+        // A job that has never worked may ask for something that never existed.
+        let external = external.filter(|error| error.is_unavailable || !never_worked).map(|error| error.system);
+        let problem = Problem {
+            check: self.check.name().to_owned(),
+            severity: if is_overdue { ProblemSeverity::Error } else { severity },
+            open: true,
+            namespace: Some(object.namespace.to_string()).filter(|namespace| !namespace.is_empty()),
+            object: object.id.to_string(),
+            object_kind,
+            since,
+            until: None,
+            earliest_end: None,
+            may_have_continued: false,
+            seconds: None,
+            outage: job.is_some_and(CheckedJob::is_down),
+            text: String::new(),
+            cause: needs_cause(&cause_scope).then(cause).flatten(),
+            never_worked,
+            outside_log: None,
+            next: next.line(),
+            repair: None,
+            hints: Vec::new(),
+            next_attempt: None,
+            evidence,
+            stages: Vec::new(),
+            shortfall: None,
+            id: String::new(),
+            incident: String::new(),
+            links: ProblemLinks { error, place, needs, external, next: Some(next), ..ProblemLinks::default() },
+        };
+        Description { problem, subject, symptom, cause_scope, last_seen, extent, wants_counts }
+    }
+}
+
+impl CheckTarget {
+    pub fn kind(&self) -> ProblemObject {
+        match self {
+            CheckTarget::Scheduler => ProblemObject::Scheduler,
+            CheckTarget::Node(_) => ProblemObject::Node,
+            CheckTarget::Job(_) => ProblemObject::Job,
+            CheckTarget::Row(TableName::ServiceRegistrations, _) => ProblemObject::Service,
+            CheckTarget::Row(TableName::Variables, _) => ProblemObject::Variable,
+            CheckTarget::Row(TableName::CsiPlugins, _) => ProblemObject::Plugin,
+            CheckTarget::Row(..) => ProblemObject::Volume,
+            CheckTarget::Token(_) => ProblemObject::Token,
+            CheckTarget::Servers => ProblemObject::Servers,
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Notes the facts of each problem whenever they change, so that a ledger can answer for any moment.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::EpisodeKey;
+use super::episode::Episode;
+use crate::doctor::advice::AdviceInputs;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::ClusterView;
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::running_counts::RunningCounts;
+use crate::health::Mark;
+use crate::types::Index;
+
+/// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProblemRevision {
+    pub at: Index,
+    /// Consecutive revisions that differ only in their counts share this.
+    #[serde(serialize_with = "Problem::serialize_stored")]
+    pub description: Arc<Problem>,
+    /// These replace the counts in the description.
+    pub counts: Option<RunningCounts>,
+}
+
+impl ProblemRevision {
+    pub fn new(at: Index, problem: Problem) -> Self {
+        ProblemRevision { at, description: Arc::new(problem), counts: None }
+    }
+
+    pub fn problem(&self) -> Problem {
+        let mut problem = Problem::clone(&self.description);
+        if let Some(counts) = self.counts {
+            counts.apply_to(&mut problem);
+        }
+        problem
+    }
+
+    /// Moves on to the counts after a later entry, and returns the new revision if they have changed.
+    fn recount(&mut self, at: Index, counts: RunningCounts) -> Option<Self> {
+        if counts == self.counts.unwrap_or_else(|| RunningCounts::of(&self.description)) {
+            return None;
+        }
+        (self.at, self.counts) = (at, Some(counts));
+        Some(self.clone())
+    }
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Revisions {
+    #[serde(skip)]
+    list: Vec<ProblemRevision>,
+    /// The last revision of each open episode.
+    #[serde(with = "crate::acts::pairs")]
+    latest: BTreeMap<EpisodeKey, ProblemRevision>,
+    /// The episodes that were examined since the last revision.
+    pub examined: BTreeSet<EpisodeKey>,
+    /// The episodes in which a target other than the example has been examined since the last revision.
+    #[serde(skip)]
+    pub to_recount: BTreeSet<EpisodeKey>,
+    /// The episodes that quote other objects which have changed since the episode's example was examined.
+    pub outdated: BTreeSet<EpisodeKey>,
+    is_scheduler_paused: bool,
+    /// What the advice for a target depends on, if that is more than the target itself.
+    #[serde(with = "crate::acts::pairs")]
+    advice_inputs: BTreeMap<CheckTarget, AdviceInputs>,
+    /// The current entry has placed or ended an allocation.
+    #[serde(skip)]
+    pub has_room_changed: bool,
+    /// For each object, the episodes of other objects whose facts depend on it.
+    #[serde(with = "crate::acts::pairs")]
+    dependents: BTreeMap<CheckTarget, BTreeSet<EpisodeKey>>,
+}
+
+impl Revisions {
+    /// Returns the episodes of other objects that depend on the `changed` ones.
+    pub fn take_dependents(&mut self, changed: &[CheckTarget]) -> BTreeSet<EpisodeKey> {
+        changed.iter().filter_map(|target| self.dependents.remove(target)).flatten().collect()
+    }
+
+    /// Counts all episodes as examined if the scheduler was paused or resumed, because that changes their repairs.
+    pub fn review_repairs(&mut self, cluster: &ClusterView<'_>) {
+        let is_paused = cluster.tracker.scheduler.paused.is_some();
+        if std::mem::replace(&mut self.is_scheduler_paused, is_paused) != is_paused {
+            self.examined.extend(self.latest.keys().cloned());
+        }
+    }
+
+    /// Returns the targets whose advice may have changed, although the entry did not touch them.
+    pub fn take_outdated_advice(&mut self, changed: &[CheckTarget], now: Mark) -> Vec<CheckTarget> {
+        let have_nodes_changed = std::mem::take(&mut self.has_room_changed)
+            || changed.iter().any(|target| matches!(target, CheckTarget::Node(_)));
+        let mut outdated = Vec::new();
+        self.advice_inputs.retain(|target, inputs| {
+            let is_outdated = inputs.has_expired(now)
+                || (inputs.reads_nodes && have_nodes_changed)
+                || inputs.dependency.as_ref().is_some_and(|dependency| changed.contains(dependency));
+            outdated.extend(is_outdated.then(|| target.clone()));
+            !is_outdated
+        });
+        outdated
+    }
+
+    pub fn note_advice_inputs(&mut self, target: &CheckTarget, inputs: AdviceInputs) {
+        if inputs == AdviceInputs::default() {
+            self.advice_inputs.remove(target);
+        } else {
+            self.advice_inputs.insert(target.clone(), inputs);
+        }
+    }
+
+    pub fn has_advice_expired(&self, target: &CheckTarget, now: Mark) -> bool {
+        self.advice_inputs.get(target).is_some_and(|inputs| inputs.has_expired(now))
+    }
+
+    pub fn note_dependencies(&mut self, key: &EpisodeKey, dependencies: impl IntoIterator<Item = CheckTarget>) {
+        for dependency in dependencies {
+            self.dependents.entry(dependency).or_default().insert(key.clone());
+        }
+    }
+
+    pub fn note(&mut self, key: &EpisodeKey, at: Index, mut problem: Problem) {
+        if let Some(latest) = self.latest.get_mut(key) {
+            let counts = RunningCounts::of(&problem);
+            RunningCounts::of(&latest.description).apply_to(&mut problem);
+            if *latest.description == problem {
+                self.list.extend(latest.recount(at, counts));
+                return;
+            }
+            counts.apply_to(&mut problem);
+        }
+        let revision = ProblemRevision::new(at, problem);
+        self.list.push(revision.clone());
+        self.latest.insert(key.clone(), revision);
+    }
+
+    /// Notes how many targets an episode has, without describing it. Returns false if it needs a new description.
+    pub fn try_recount(&mut self, key: &EpisodeKey, at: Index, episode: &Episode) -> bool {
+        let Some(latest) = self.latest.get_mut(key).filter(|_| !self.outdated.contains(key)) else { return false };
+        let Some(counts) = episode.counts_for(&latest.description) else { return false };
+        self.list.extend(latest.recount(at, counts));
+        true
+    }
+
+    /// Returns true if any target of the episode has been examined since its last revision.
+    pub fn is_pending(&self, key: &EpisodeKey) -> bool {
+        self.examined.contains(key) || self.to_recount.contains(key)
+    }
+
+    /// Returns the last revision of an open episode, unless the episode has been examined since.
+    pub fn current(&self, key: &EpisodeKey) -> Option<Problem> {
+        self.latest.get(key).filter(|_| !self.is_pending(key)).map(ProblemRevision::problem)
+    }
+
+    /// Forgets the last revision of an episode that has turned out to be a stage of another.
+    pub fn forget(&mut self, key: &EpisodeKey) {
+        self.latest.remove(key);
+    }
+
+    pub fn close(&mut self, key: &EpisodeKey, at: Index, problem: Problem) {
+        self.latest.remove(key);
+        self.outdated.remove(key);
+        self.dependents.retain(|_, keys| {
+            keys.remove(key);
+            !keys.is_empty()
+        });
+        self.list.push(ProblemRevision::new(at, problem));
+    }
+
+    pub fn take(&mut self) -> Vec<ProblemRevision> {
+        std::mem::take(&mut self.list)
+    }
+}

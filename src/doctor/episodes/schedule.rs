@@ -1,0 +1,94 @@
+//! When the checks run on a target.
+//!
+//! They run whenever an entry touches it, or a time that a check asked for has come. Examining a job takes as long as
+//! it has allocations that do not work. If those are many, changes are collected until they are worth that time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::health::{HealthRecord, Mark};
+use crate::types::JobKey;
+
+/// A job that takes more steps than this to examine waits for a number of changes in proportion, or for some time.
+const FEW: usize = 100;
+const STEPS_PER_CHANGE: usize = 8;
+const LONGEST_WAIT: SignedDuration = SignedDuration::from_secs(5);
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct Schedule {
+    /// What to examine again when the log's time has passed this time.
+    rechecks: BTreeSet<(Timestamp, CheckTarget)>,
+    #[serde(with = "crate::acts::pairs")]
+    postponed: BTreeMap<JobKey, Postponement>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Postponement {
+    since: Mark,
+    changes: usize,
+}
+
+#[derive(Default)]
+pub(crate) struct Agenda {
+    pub due: Vec<CheckTarget>,
+    pub postponed: Vec<JobKey>,
+}
+
+impl Schedule {
+    pub fn recheck(&mut self, time: Timestamp, target: &CheckTarget) {
+        self.rechecks.insert((time, target.clone()));
+    }
+
+    /// The jobs that have changed since they were last examined, and what has become due since the last entry.
+    pub fn outstanding(&self, now: Mark) -> BTreeSet<CheckTarget> {
+        let due = self.rechecks.iter().take_while(|(time, _)| Some(*time) <= now.time);
+        due.map(|(_, target)| target.clone()).chain(self.postponed.keys().cloned().map(CheckTarget::Job)).collect()
+    }
+
+    pub fn all_examined(&mut self) {
+        self.postponed.clear();
+    }
+
+    /// `touched` has a job once for each change.
+    pub fn agenda(&mut self, mut touched: Vec<CheckTarget>, health: &HealthRecord, now: Mark) -> Agenda {
+        while self.rechecks.first().is_some_and(|(time, _)| Some(*time) <= now.time) {
+            touched.extend(self.rechecks.pop_first().map(|(_, target)| target));
+        }
+        touched.sort();
+        let mut agenda = Agenda::default();
+        for changes in touched.chunk_by(|a, b| a == b) {
+            match changes.first() {
+                Some(CheckTarget::Job(key)) if self.postpones(key, changes.len(), health, now) => {
+                    agenda.postponed.push(key.clone())
+                }
+                target => agenda.due.extend(target.cloned()),
+            }
+        }
+        agenda
+    }
+
+    fn postpones(&mut self, key: &JobKey, changes: usize, health: &HealthRecord, now: Mark) -> bool {
+        let (job, mut waiting) =
+            (health.job(key), self.postponed.remove(key).unwrap_or(Postponement { since: now, changes: 0 }));
+        let lacking: usize = job.allocs.groups.iter().map(|group| group.lacking.len()).sum();
+        let mut steps =
+            job.allocs.unsettled.len() + job.allocs.misplaced.len() + job.allocs.restarting_often.len() + lacking;
+        if job.unplaced.as_ref().is_some_and(|unplaced| !unplaced.is_superseded) && job.allocs.working_on.len() > FEW {
+            steps += health.nodes.len();
+        }
+        waiting.changes += changes;
+        let is_due = steps <= FEW
+            || waiting.changes * STEPS_PER_CHANGE >= steps
+            || job.submitted.index == now.index
+            || now.elapsed(waiting.since) >= Some(LONGEST_WAIT);
+        if !is_due {
+            let due = waiting.since.after(LONGEST_WAIT.unsigned_abs()).time;
+            self.rechecks.extend(due.map(|time| (time, CheckTarget::Job(key.clone()))));
+            self.postponed.insert(key.clone(), waiting);
+        }
+        !is_due
+    }
+}

@@ -1,0 +1,187 @@
+//! The facts of a problem, and the sentences that are made from them. Ledgers store the facts.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::problem::{Problem, ProblemStage};
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::checks::{CheckId, Symptom};
+use crate::health::Mark;
+use crate::health::supply::Supply;
+use crate::types::Index;
+use crate::words::{Tense, counted};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ProblemFacts {
+    /// `web`, `node birch`.
+    pub(crate) subject: String,
+    /// The symptoms are those of a job's own allocations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_outage: bool,
+    /// In the order in which they first appeared.
+    pub(crate) stages: Vec<StageFacts>,
+    /// The positions of the stages that the sentence describes, the most telling first.
+    pub(crate) described: Vec<usize>,
+    /// How much of the job runs, or ran at its worst.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) supply: Option<Supply>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) others: Option<OtherTargets>,
+    /// Garbage collection has removed the allocations that showed the symptom.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_collected: bool,
+    /// The check under which an older release recorded the problem, if one did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) older_check: Option<CheckId>,
+    /// The garbage collection that removed the job itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) job_collected: Option<Mark>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct StageFacts {
+    pub symptom: Symptom,
+    pub since: Mark,
+    pub until: Option<Mark>,
+    pub cause: Option<ProblemCause>,
+}
+
+/// The other runs of a parent, or the other instances of a service, that have or had the same symptom.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct OtherTargets {
+    pub count: usize,
+    pub are_runs: bool,
+    /// The entry since which the subject has had the symptom, if other runs had it before.
+    pub own_start: Option<Index>,
+}
+
+impl StageFacts {
+    pub fn wording(&self, audience: Audience) -> Wording {
+        Wording { tense: if self.until.is_some() { Tense::Past } else { Tense::Present }, audience }
+    }
+}
+
+impl ProblemFacts {
+    pub(crate) const RECOVERING: &'static str = "runs again, but not yet steadily";
+
+    pub(crate) fn described_stages(&self) -> impl Iterator<Item = &StageFacts> {
+        self.described.iter().filter_map(|position| self.stages.get(*position))
+    }
+
+    /// True if the problem is still open, although its symptoms have ended.
+    pub(crate) fn is_recovering(&self, is_open: bool) -> bool {
+        is_open && self.described_stages().all(|stage| stage.until.is_some())
+    }
+
+    fn next_attempt(&self) -> Option<Timestamp> {
+        let current = self.stages.iter().filter(|stage| stage.until.is_none() && !self.is_collected);
+        current.filter_map(|stage| stage.symptom.scope()?.next_attempt).min()
+    }
+
+    fn scope_words(&self, stage: &StageFacts, audience: Audience) -> String {
+        let scope = stage.symptom.scope().filter(|_| !self.is_collected);
+        scope.map(|scope| scope.words(stage.wording(audience))).unwrap_or_default()
+    }
+
+    fn stage_words(&self, stage: &StageFacts, audience: Audience) -> String {
+        stage.symptom.phrase(stage.wording(audience)).words() + &self.scope_words(stage, audience)
+    }
+
+    /// Adds the symptoms after the first to `text`. A person reads a reason that two of them have only once.
+    fn with_further_symptoms(&self, mut text: String, audience: Audience) -> String {
+        for stage in self.described_stages().skip(1) {
+            let mut phrase = stage.symptom.phrase(stage.wording(audience));
+            phrase.reason.take_if(|reason| audience.wants_brevity() && text.contains(reason.as_str()));
+            let separator = if text.is_empty() { "" } else { "; " };
+            text += &format!("{separator}it {}{}", phrase.words(), self.scope_words(stage, audience));
+        }
+        text
+    }
+
+    /// `is crash-looping: task main ended with exit code 3, 4 restarts; it has a failed deployment …`.
+    pub(crate) fn symptoms(&self, audience: Audience) -> String {
+        let first = self.described_stages().next().map(|stage| self.stage_words(stage, audience));
+        self.with_further_symptoms(first.unwrap_or_default(), audience)
+    }
+
+    /// The symptoms without the state of the first, which a headline gives. It is empty if there is nothing else.
+    pub(crate) fn details(&self, audience: Audience) -> String {
+        let first = self.described_stages().next().and_then(|stage| {
+            Some(stage.symptom.phrase(stage.wording(audience)).reason? + &self.scope_words(stage, audience))
+        });
+        self.with_further_symptoms(first.unwrap_or_default(), audience)
+    }
+
+    /// The remark that follows the name of a run if other runs had the symptom before it.
+    pub(crate) fn own_start(&self) -> String {
+        let start = self.others.as_ref().and_then(|others| others.own_start);
+        start.map(|start| format!(" (since entry {start}, and other runs before it)")).unwrap_or_default()
+    }
+
+    /// `0 of 2 running`, or `at worst 0 of 2 running`.
+    pub(crate) fn count(&self, is_open: bool) -> Option<String> {
+        Some(match self.supply.as_ref()? {
+            supply if is_open => supply.words(Tense::Present),
+            supply if supply.is_short() => format!("at worst {}", supply.words(Tense::Past)),
+            supply => supply.words(Tense::Past),
+        })
+    }
+
+    /// The clauses that end the sentence, such as `; the same goes for 8 other runs`.
+    pub(crate) fn remarks(&self) -> String {
+        let mut text = String::new();
+        if let Some(OtherTargets { count: count @ 1.., are_runs, .. }) = self.others {
+            text += &format!("; the same goes for {}", counted(count, if are_runs { "other run" } else { "other" }));
+        }
+        if self.job_collected.is_some() {
+            text += "; garbage collection has removed the job";
+        }
+        text
+    }
+
+    /// The rest of the sentence that begins with the subject.
+    pub(crate) fn predicate(&self, is_open: bool, audience: Audience) -> String {
+        let recovery = if self.is_recovering(is_open) { format!(" {}: it", Self::RECOVERING) } else { String::new() };
+        let count = self.count(is_open).map(|count| format!("; {count}")).unwrap_or_default();
+        format!("{}{recovery} {}{count}{}", self.own_start(), self.symptoms(audience), self.remarks())
+    }
+}
+
+impl Problem {
+    /// The facts of each stage. A wrong count has none, and neither has a problem that an older release stored.
+    pub(crate) fn stage_facts(&self) -> impl Iterator<Item = &StageFacts> {
+        self.links.facts.iter().flat_map(|facts| &facts.stages)
+    }
+
+    /// Returns the facts of the problem. Those of an older release's problem are made from its sentence.
+    pub(crate) fn facts_or_older(&self) -> Option<Arc<ProblemFacts>> {
+        self.links.facts.clone().or_else(|| ProblemFacts::of_sentence(self).map(Arc::new))
+    }
+
+    /// Returns `text` with its times in the reader's zone.
+    pub(crate) fn local_text(&self) -> String {
+        match &self.links.facts {
+            Some(facts) => facts.subject.clone() + &facts.predicate(self.open, Audience::Page),
+            None => self.text.clone(),
+        }
+    }
+
+    /// Makes the problem's sentences from its facts. A problem that an older release stored keeps its text.
+    pub(crate) fn worded(mut self) -> Self {
+        if let Some(facts) = &self.links.facts {
+            self.text = facts.subject.clone() + &facts.predicate(self.open, Audience::Program);
+            self.next_attempt = if self.open { facts.next_attempt() } else { None };
+            self.stages = Vec::from_iter(facts.stages.iter().map(|stage| ProblemStage {
+                check: stage.symptom.check().name().to_owned(),
+                since: stage.since,
+                until: stage.until,
+                text: format!("{} {}", facts.subject, facts.stage_words(stage, Audience::Program)),
+                cause: stage.cause.clone(),
+            }));
+        }
+        self
+    }
+}

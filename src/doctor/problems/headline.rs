@@ -1,0 +1,173 @@
+//! What a person reads of a problem: a headline that says what is down and how badly, and the reason.
+//!
+//! The reason begins with the name of its object again, so that a search for the name also finds the error.
+
+use std::fmt;
+
+use jiff::Timestamp;
+
+use super::facts::ProblemFacts;
+use super::problem::Problem;
+use crate::doctor::checks::Symptom;
+use crate::doctor::checks::support::excerpt::excerpt;
+use crate::doctor::checks::support::wording::Audience;
+use crate::health::supply::Supply;
+use crate::words::Tense;
+
+/// In characters, without the sign of its severity.
+pub(crate) const LONGEST_HEADLINE: usize = 118;
+/// A sentence of this many characters fits one line of a narrow terminal, so it needs no second line for its reason.
+const SHORT_SENTENCE: usize = 78;
+
+/// Says what is down, and how badly.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ViewHeadline {
+    /// `shop/cart`. If a headline does not begin with one object, this is its whole first clause.
+    pub subject: String,
+    /// `is down`.
+    pub state: Option<String>,
+    /// `0 of 2 running`.
+    pub count: Option<String>,
+    /// `7 min`: how long the job has had that count without a break.
+    pub lasted: Option<String>,
+    /// Further clauses, each with its separator: `; 3 other jobs are affected`.
+    pub harm: String,
+}
+
+impl ViewHeadline {
+    pub(crate) fn of_clause(subject: String) -> Self {
+        ViewHeadline { subject, ..ViewHeadline::default() }
+    }
+
+    /// The words that follow the subject, with the space before them.
+    pub fn predicate(&self) -> String {
+        let parts = [(" ", &self.state), (": ", &self.count), (" for ", &self.lasted)];
+        let parts = parts.into_iter().filter_map(|(before, part)| Some(format!("{before}{}", part.as_ref()?)));
+        String::from_iter(parts) + &self.harm
+    }
+}
+
+impl fmt::Display for ViewHeadline {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.subject, self.predicate())
+    }
+}
+
+/// A headline and its reason.
+#[derive(Clone, Debug)]
+pub(crate) struct Account {
+    pub headline: ViewHeadline,
+    /// It has no full stop. `None` if the headline says it all.
+    pub reason: Option<String>,
+}
+
+pub(crate) fn fits_headline(text: &str) -> bool {
+    text.chars().count() <= LONGEST_HEADLINE
+}
+
+impl Problem {
+    /// Times of `today` need no date.
+    pub(crate) fn account(&self, today: Option<Timestamp>) -> Account {
+        let mut account = match &self.links.facts {
+            Some(facts) => self.account_of_facts(facts, Audience::Person { today }),
+            None => self.account_of_sentence(),
+        };
+        // The mark keeps an ended problem that is worded in the present tense from reading as open.
+        if !self.open && !self.links.is_in_past_tense && self.check != Problem::WRONG_COUNT {
+            account.headline.subject.insert_str(0, "[resolved] ");
+        }
+        account
+    }
+
+    fn tense(&self) -> Tense {
+        if self.open { Tense::Present } else { Tense::Past }
+    }
+
+    fn account_of_facts(&self, facts: &ProblemFacts, audience: Audience) -> Account {
+        let subject = &facts.subject;
+        let mut headline = ViewHeadline::of_clause(subject.clone());
+        let sentence = format!("{subject}{} {}", facts.own_start(), facts.symptoms(audience));
+        let (count, remarks) = (facts.count(self.open), facts.remarks());
+        let shortfall = facts.supply.as_ref().filter(|supply| facts.is_outage && supply.is_short());
+        let is_recovering = facts.is_recovering(self.open);
+        if let Some(supply) = shortfall.filter(|_| !is_recovering) {
+            let state = Some(self.state_of_job(facts, supply));
+            let headline = ViewHeadline { state, count, lasted: self.time_at(supply), harm: remarks, ..headline };
+            return Account { headline, reason: Some(sentence) };
+        }
+        let worst = self.worst_count().filter(|_| count.is_none() && !is_recovering).unwrap_or_default();
+        let harm = count.map(|count| format!("; {count}")).unwrap_or_default() + &remarks + &worst;
+        let whole = facts.predicate(self.open, audience);
+        let Some(lead) = facts.described_stages().next() else { return self.account_of_sentence() };
+        if subject.chars().count() + whole.chars().count() <= SHORT_SENTENCE {
+            (headline.state, headline.harm) = (Some(whole.trim_start().to_owned()), worst);
+            return Account { headline, reason: None };
+        }
+        let phrase = lead.symptom.phrase(lead.wording(audience));
+        let (state, reason) = if is_recovering {
+            (ProblemFacts::RECOVERING.to_owned(), Some(sentence))
+        } else if matches!(lead.symptom, Symptom::Older(_)) {
+            (self.state_of_check(), Some(self.with_excerpt(&sentence)))
+        } else {
+            let details = facts.details(audience);
+            (phrase.state, (!details.is_empty()).then(|| format!("{subject}{}: {details}", facts.own_start())))
+        };
+        Account { headline: ViewHeadline { state: Some(state), harm, ..headline }, reason }
+    }
+
+    /// A crash loop can have everything running at this moment, so its headline says how bad it has been.
+    fn worst_count(&self) -> Option<String> {
+        let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
+        Some(format!("; at worst {} of {} working", lowest.working, lowest.wanted))
+    }
+
+    /// A job is down only if none of its groups has anything running.
+    fn state_of_job(&self, facts: &ProblemFacts, supply: &Supply) -> String {
+        let tense = self.tense();
+        let absence = facts.described_stages().next().and_then(|lead| match &lead.symptom {
+            Symptom::TooFewRunning(symptom) if symptom.is_missing_from_nodes() => Some(symptom.state(tense)),
+            _ => None,
+        });
+        match (self.outage && supply.running == 0, &supply.group) {
+            (true, None) => format!("{} down", tense.is()),
+            (true, Some(_)) => format!("{} a group down", tense.has()),
+            (false, _) => absence.unwrap_or_else(|| format!("{} degraded", tense.is())),
+        }
+    }
+
+    /// How long an open problem has had this count. An outage can have begun earlier, with more running.
+    fn time_at(&self, supply: &Supply) -> Option<String> {
+        let is_unbroken = self.open && self.links.lowest.is_some_and(|lowest| lowest.is_unbroken());
+        let lowest = self.shortfall.filter(|_| is_unbroken && supply.group.is_none())?;
+        // A lower bound of a few seconds would make a long outage look short.
+        let seconds = lowest.seconds.filter(|seconds| *seconds >= if lowest.partial { 60 } else { 1 })?;
+        let at_least = if lowest.partial { "at least " } else { "" };
+        ((lowest.working, lowest.wanted) == (supply.running, supply.wanted))
+            .then(|| format!("{at_least}{}", super::problem::seconds_in_words(seconds)))
+    }
+
+    /// A wrong count, and a problem that an older release stored, have only their sentence.
+    fn account_of_sentence(&self) -> Account {
+        if fits_headline(&self.text) {
+            return Account { headline: ViewHeadline::of_clause(self.text.clone()), reason: None };
+        }
+        let state = Some(self.state_of_check());
+        let headline = ViewHeadline { state, ..ViewHeadline::of_clause(self.object_name()) };
+        Account { headline, reason: Some(self.with_excerpt(&self.text)) }
+    }
+
+    /// What is known of a problem without the facts of its symptom.
+    fn state_of_check(&self) -> String {
+        let what = if self.outage { "an outage" } else { "a problem" };
+        format!("{} {what} ({})", self.tense().has(), self.check.replace('_', " "))
+    }
+
+    /// Older releases stored a problem's error beside the sentence that quotes it.
+    fn with_excerpt(&self, sentence: &str) -> String {
+        match &self.links.error {
+            Some(error) => sentence.replace(&error.text, &excerpt(&error.text)),
+            None => sentence.to_owned(),
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! What makes two descriptions the same problem, within one replay and across replays, and which ID that problem has.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, HashMap, HashSet};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::problem::Problem;
+use crate::doctor::causes::cause::{ActChange, ProblemCause};
+use crate::doctor::checks::CheckId;
+use crate::health::Mark;
+use crate::health::capacity::LowestCapacity;
+use crate::health::thresholds::COLLECTED_JOB_MEMORY;
+use crate::types::{Index, JobKey};
+
+/// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.
+const OUTAGE: &str = "outage";
+
+/// An object has at most one open problem with a given key.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) struct ProblemKey {
+    /// `outage`, or the name of a check.
+    pub topic: String,
+    pub namespace: Option<String>,
+    pub object: String,
+}
+
+/// The topic of a problem while the doctor follows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum ProblemTopic {
+    Outage,
+    Check(CheckId),
+}
+
+impl Problem {
+    /// Whether the problem is about a job's own allocations.
+    pub(crate) fn is_outage(&self) -> bool {
+        match &self.links.facts {
+            Some(facts) => facts.is_outage,
+            None => {
+                self.evidence.jobs.is_empty()
+                    && CheckId::named(&self.check).is_some_and(|check| check.info().role.is_about_allocations())
+            }
+        }
+    }
+
+    pub(crate) fn topic(&self) -> &str {
+        if self.is_outage() { OUTAGE } else { &self.check }
+    }
+
+    /// The namespace and the name under which the problem is listed.
+    pub(crate) fn object_key(&self) -> JobKey {
+        JobKey::new(self.namespace.as_deref().unwrap_or_default(), &*self.object)
+    }
+
+    /// Whether the problem has, or has had, the symptom of this check.
+    fn has_stage(&self, check: &str) -> bool {
+        self.stage_facts().any(|stage| stage.symptom.check().name() == check)
+    }
+
+    /// The checks that an older ledger can have for a problem with this topic.
+    pub(crate) fn checks_of_topic(&self) -> Vec<&str> {
+        let is_of_outage = |check: &&CheckId| check.info().role.is_about_allocations() || self.has_stage(check.name());
+        let of_outages = CheckId::ALL.iter().filter(is_of_outage);
+        if self.topic() == OUTAGE { of_outages.map(|check| check.name()).collect() } else { vec![&self.check] }
+    }
+
+    pub(crate) fn key(&self) -> ProblemKey {
+        ProblemKey { topic: self.topic().to_owned(), namespace: self.namespace.clone(), object: self.object.clone() }
+    }
+
+    /// The entry at which the problem was known to have ended. That is after its end if its tasks had to run steadily.
+    pub(crate) fn closed(&self) -> Option<Index> {
+        self.until.map(|until| self.links.closed.unwrap_or(until.index))
+    }
+
+    /// The ID follows from the start, so it is the same on every server that shows the start.
+    pub(crate) fn own_id(&self) -> String {
+        let topic = match &*self.check {
+            _ if self.links.facts.is_some() => self.topic(),
+            // Ledgers of schema 9 store no IDs, and their problems must keep those that were printed for them.
+            "crash_loop" => "task_failed",
+            check => check,
+        };
+        short_hash(&[topic, &self.object_name(), &self.since.index.to_string()])
+    }
+
+    /// Gives a wrong count, or a problem of an older ledger, the ID that is printed for it.
+    pub(crate) fn identified(mut self) -> Self {
+        if self.id.is_empty() {
+            self.id = self.own_id();
+        }
+        self
+    }
+
+    /// In a gap, a problem can have ended and come back for another reason. A restore brings back only what was before.
+    pub(crate) fn has_cause_after(&self, entry: Index) -> bool {
+        self.cause.as_ref().is_some_and(|cause| cause.index > entry && !cause.is_restore() && !cause.may_be_older())
+    }
+
+    /// Whether garbage collection has removed the problem's job, so that no state at `later` can show the problem,
+    /// although it is still open then.
+    pub(crate) fn outlasts_its_job_at(&self, later: Mark) -> bool {
+        let collected = self.links.facts.as_ref().and_then(|facts| facts.job_collected);
+        self.open && collected.is_some_and(|at| later.is_within(COLLECTED_JOB_MEMORY, at))
+    }
+
+    /// Returns the cause of a problem that a later replay describes anew. That replay may not see the cause, so the
+    /// known one stays for as long as the symptom does.
+    pub(crate) fn lasting_cause(&self, later: &Problem) -> Option<ProblemCause> {
+        let found = later.cause.clone().filter(|cause| !cause.is_restore() || cause.index <= self.since.index);
+        if self.check != later.check && self.links.error != later.links.error {
+            return found;
+        }
+        let found = found.filter(|cause| cause.index <= self.since.index);
+        // An older release did not check that its cause bears on the symptom, so any better answer replaces that.
+        let has_better_answer =
+            found.as_ref().is_some_and(|cause| cause.act.is_some()) || later.links.external.is_some();
+        let is_outdated = |cause: &ProblemCause| cause.act.is_none() && has_better_answer;
+        self.cause.clone().filter(|cause| !is_outdated(cause) && !cause.is_first_registration()).or(found)
+    }
+
+    /// Keeps the problem's ID and start, and takes all else from what a later replay says of it.
+    pub(crate) fn continued(&self, later: &Problem) -> Problem {
+        let cause = self.lasting_cause(later);
+        let outside_log = later.outside_log.filter(|_| cause.is_none());
+        let mut problem = Problem { since: self.since, cause, outside_log, id: self.id.clone(), ..later.clone() };
+        problem.links.lowest = LowestCapacity::continued(self.links.lowest, later.links.lowest);
+        problem
+    }
+}
+
+impl ProblemCause {
+    /// Older releases blamed a job's first registration, which is no cause.
+    pub(crate) fn is_first_registration(&self) -> bool {
+        self.act.is_none() && self.version == Some(0)
+    }
+
+    /// A snapshot shows that a setting is on, but not when somebody switched it on.
+    fn may_be_older(&self) -> bool {
+        self.act.as_ref().is_some_and(|act| matches!(act.change, ActChange::SwitchedOn { is_exact: false, .. }))
+    }
+
+    fn is_restore(&self) -> bool {
+        self.act.as_ref().is_some_and(|act| act.change == ActChange::Restored)
+    }
+}
+
+/// Gives each problem an ID of its own. Of several descriptions of one problem, the last stands for all.
+pub(crate) fn assign_ids(problems: &mut Vec<Problem>) {
+    drop_stored_preludes(problems);
+    problems.iter_mut().filter(|problem| problem.id.is_empty()).for_each(|problem| problem.id = problem.own_id());
+    problems.sort_by_cached_key(|problem| {
+        (!problem.open, Reverse(problem.until.map(|until| until.index)), problem.since.index, problem.check.clone())
+    });
+    let mut taken = HashSet::new();
+    problems.retain_mut(|problem| {
+        if problem.open && taken.contains(&problem.id) {
+            problem.id = short_hash(&[&problem.id, &problem.check]);
+        }
+        taken.insert(problem.id.clone())
+    });
+}
+
+/// Ledgers before schema 11 store the first failure of a crash loop as a problem of its own, which was never listed.
+fn drop_stored_preludes(problems: &mut Vec<Problem>) {
+    let is_vague = |problem: &Problem| CheckId::named(&problem.check).is_some_and(|check| check.info().is_vague);
+    let mut starts: HashMap<JobKey, BTreeSet<Index>> = HashMap::new();
+    for problem in problems.iter().filter(|problem| !is_vague(problem)) {
+        starts.entry(problem.object_key()).or_default().insert(problem.since.index);
+    }
+    problems.retain(|problem| {
+        let next = || starts.get(&problem.object_key())?.range(problem.since.index..).next();
+        problem.links.facts.is_some()
+            || !is_vague(problem)
+            || problem.until.zip(next()).is_none_or(|(until, next)| *next > until.index)
+    });
+}
+
+/// Twelve hexadecimal digits.
+pub(crate) fn short_hash(parts: &[&str]) -> String {
+    Sha256::digest(parts.join("\0")).iter().take(6).map(|byte| format!("{byte:02x}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn problem(cause: Value, links: Value) -> Problem {
+        let problem = json!({
+            "check": "unplaceable", "severity": "error", "open": true, "namespace": "default", "object": "web",
+            "object_kind": "job", "since": {"index": 100, "time": null}, "until": null, "seconds": null, "outage": true,
+            "cause": cause, "next": "", "evidence": {}, "links": links,
+        });
+        serde_json::from_value(problem).unwrap()
+    }
+
+    /// The entry of the cause after a problem from an older ledger, which blames this version, is continued.
+    fn continued_cause(version: u64, found: Value) -> Option<u64> {
+        let old = json!({"index": 99, "time": null, "by": "ci", "accessor": null, "text": "", "version": version});
+        let later = problem(found, json!({"facts": {"subject": "web", "stages": [], "described": []}}));
+        problem(old, json!({})).continued(&later).cause.map(|cause| cause.index.0)
+    }
+
+    #[test]
+    fn the_cause_in_an_older_ledger_stays_only_for_lack_of_a_better_one() {
+        let holder = json!({"index": 80, "time": null, "by": "ops", "accessor": null, "text": "", "basis": "proven",
+            "act": {"object": {"kind": "cluster"}, "change": {"kind": "created"}}});
+        assert_eq!(continued_cause(4, holder), Some(80));
+        assert_eq!(continued_cause(4, Value::Null), Some(99));
+        assert_eq!(continued_cause(0, Value::Null), None);
+    }
+}

@@ -1,0 +1,47 @@
+//! What a problem can have in common with others, and the other facts that its JSON leaves out.
+//!
+//! Ledgers store these types, so a new field needs a default.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::facts::ProblemFacts;
+use super::repair::RepairBasis;
+use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::places::Place;
+use crate::doctor::checks::support::shared_error::SharedError;
+use crate::doctor::checks::support::terms::NeededObject;
+use crate::doctor::cluster::errors::ExternalSystem;
+use crate::health::capacity::LowestCapacity;
+use crate::types::Index;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct ProblemLinks {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) error: Option<SharedError>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) place: Option<Place>,
+    /// A broken object that the problem's own object needs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) needs: Option<NeededObject>,
+    /// The system outside Nomad that the error names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) external: Option<ExternalSystem>,
+    pub(crate) is_in_past_tense: bool,
+    /// The command that the check suggests. An older ledger has only its text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) next: Option<NextCommand>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) repair_basis: Option<RepairBasis>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) lowest: Option<LowestCapacity>,
+    /// `None` for a wrong count, and for a problem that an older release stored as text. Copies of a problem share the
+    /// facts, because a long log has many thousands of problems.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) facts: Option<Arc<ProblemFacts>>,
+    /// The entry at which the doctor knew that the problem had ended, if that is not the entry at which it ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) closed: Option<Index>,
+}

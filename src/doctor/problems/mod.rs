@@ -1,0 +1,13 @@
+//! A problem as a result: its facts, its ID and its sentences, as outputs and ledgers have them.
+
+pub mod facts;
+pub mod gaps;
+pub mod headline;
+pub mod identity;
+pub mod links;
+pub mod older;
+pub mod problem;
+pub mod repair;
+pub mod review;
+pub mod running_counts;
+pub mod wrong_count;

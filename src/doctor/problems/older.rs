@@ -1,0 +1,63 @@
+//! Migrates the open problems of 0.3.0 and earlier, which stored a sentence in place of facts.
+
+use std::sync::LazyLock;
+
+use regex_lite::Regex;
+
+use super::facts::{ProblemFacts, StageFacts};
+use super::problem::Problem;
+use crate::acts::job_name;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
+use crate::types::JobKey;
+
+/// The clauses at the end of a sentence that say how things stood at that moment.
+static MOMENTARY: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    let clause =
+        r"(at worst )?(\d+ of \d+ running|(runs|ran) on \d+ of )|in \d+ of \d+ alloc|the next attempt |the same goes ";
+    Regex::new(&format!("; ({clause}).*$")).ok()
+});
+
+static RUN_COUNT: LazyLock<Option<Regex>> = LazyLock::new(|| Regex::new(r"^failed in its last (\d+) runs").ok());
+
+impl OlderSymptom {
+    /// How many runs in a row the words of `runs_failing` speak of.
+    pub fn failed_runs(&self) -> usize {
+        let count = RUN_COUNT.as_ref().and_then(|pattern| pattern.captures(&self.words)?.get(1)?.as_str().parse().ok());
+        count.unwrap_or(1)
+    }
+}
+
+impl ProblemFacts {
+    /// Returns the facts of a problem that has only its sentence, or `None` for a check that the doctor does not run.
+    pub(crate) fn of_sentence(problem: &Problem) -> Option<Self> {
+        let check = CheckId::named(&problem.check)?;
+        let namespace = problem.namespace.as_deref().unwrap_or_default();
+        let child = problem.evidence.jobs.first().map(|child| job_name(&JobKey::new(namespace, &**child)));
+        let own = match problem.object_kind {
+            ProblemObject::Node => format!("node {}", problem.object),
+            ProblemObject::Servers => "the servers".to_owned(),
+            _ => problem.object_name(),
+        };
+        let subject = child.filter(|child| problem.text.starts_with(child)).unwrap_or(own);
+        let predicate = problem.text.strip_prefix(&subject).unwrap_or(&problem.text).trim_start();
+        let words = MOMENTARY.as_ref().map_or(predicate.into(), |pattern| pattern.replace(predicate, "")).into_owned();
+        let stage = StageFacts {
+            symptom: Symptom::Older(OlderSymptom { check, words }),
+            since: problem.since,
+            until: None,
+            cause: problem.cause.clone(),
+        };
+        Some(ProblemFacts {
+            subject,
+            is_outage: problem.is_outage(),
+            stages: vec![stage],
+            described: vec![0],
+            supply: None,
+            others: None,
+            is_collected: false,
+            older_check: Some(check),
+            job_collected: None,
+        })
+    }
+}

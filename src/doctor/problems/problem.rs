@@ -1,0 +1,159 @@
+//! A problem as outputs and ledgers have it.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize, Serializer};
+
+use super::links::ProblemLinks;
+use super::repair::ProblemRepair;
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
+use crate::doctor::cluster::errors::ExternalSystem;
+use crate::health::Mark;
+use crate::words::time_span;
+
+/// In nanoseconds.
+pub(crate) const SECOND: i64 = 1_000_000_000;
+
+/// `8 s`, `12 min`.
+pub(crate) fn seconds_in_words(seconds: i64) -> String {
+    time_span(seconds.saturating_mul(SECOND))
+}
+
+/// One thing that is wrong with one object, over one unbroken stretch of the log. An outage of a job is one problem,
+/// whatever its symptoms.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Problem {
+    /// The check that found the leading symptom.
+    pub check: String,
+    pub severity: ProblemSeverity,
+    pub open: bool,
+    pub namespace: Option<String>,
+    /// A job's ID, a node's name, `scheduler`, or the name of another object. A parent stands for its children.
+    pub object: String,
+    pub object_kind: ProblemObject,
+    pub since: Mark,
+    pub until: Option<Mark>,
+    /// Set if the problem ended in a gap of a ledger. It then ended between this moment and `until`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) earliest_end: Option<Mark>,
+    /// True if the state after that gap cannot show whether the problem ended. `until` is then not a bound.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) may_have_continued: bool,
+    /// How long it lasted, or has lasted by the end of the log.
+    pub seconds: Option<i64>,
+    /// A group of a service, or a whole system job, has no allocation that runs steadily.
+    pub outage: bool,
+    /// One sentence that names the object.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub text: String,
+    /// The cause of the leading symptom, or a suspect; `None` if neither is known.
+    pub cause: Option<ProblemCause>,
+    /// The evidence shows that the job had never worked when it had this problem.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_worked: bool,
+    /// The system that the error names, if no act explains the error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outside_log: Option<ExternalSystem>,
+    /// A command to type.
+    pub next: String,
+    /// The Nomad command that repairs an open problem, if the evidence supports one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repair: Option<ProblemRepair>,
+    /// Sentences that say why Nomad does not try again by itself, or that name a step and its cost.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hints: Vec<String>,
+    /// When Nomad will next try to run a failed task, if that is a minute or more after the failure.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub next_attempt: Option<Timestamp>,
+    pub evidence: ProblemEvidence,
+    /// Each symptom that the problem has had, in order. It is empty for a wrong count, and in an older ledger.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", skip_deserializing)]
+    pub stages: Vec<ProblemStage>,
+    /// Set for an outage of a service or a system job.
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub shortfall: Option<ProblemShortfall>,
+    /// It stays the same when the wording, the severity or the check changes. A [`DoctorReport`](crate::doctor::DoctorReport)
+    /// sets it for a problem that has none.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub id: String,
+    /// The ID of its incident. Only the problems of a report have one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub incident: String,
+    #[serde(default, skip_serializing)]
+    pub(crate) links: ProblemLinks,
+}
+
+/// One symptom of a problem. If the symptom goes and returns, its stage spans both times.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct ProblemStage {
+    pub check: String,
+    pub since: Mark,
+    /// `None` while the problem has this symptom.
+    pub until: Option<Mark>,
+    pub text: String,
+    /// `None` if it is unknown.
+    pub cause: Option<ProblemCause>,
+}
+
+/// The fewest allocations that worked during an outage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ProblemShortfall {
+    pub working: i64,
+    pub wanted: i64,
+    /// How long so few worked in all; `None` if the log has no times.
+    pub seconds: Option<i64>,
+    /// The evidence does not show the whole outage, so it may have been worse or longer.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub partial: bool,
+}
+
+impl Problem {
+    /// The `check` of the audit's faults.
+    pub const WRONG_COUNT: &str = "wrong_count";
+
+    pub fn is_open_error(&self) -> bool {
+        self.open && self.severity == ProblemSeverity::Error
+    }
+
+    /// `prod/web`, `web` in the default namespace, or the name of a node.
+    pub fn object_name(&self) -> String {
+        match self.namespace.as_deref() {
+            None | Some("default") => self.object.clone(),
+            Some(namespace) => format!("{namespace}/{}", self.object),
+        }
+    }
+
+    /// `8 s`, `12 min`.
+    pub fn duration(&self) -> Option<String> {
+        self.seconds.map(seconds_in_words)
+    }
+
+    /// As a ledger keeps it: with its facts, and with what groups it.
+    pub(crate) fn serialize_stored<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct StoredProblem<'p> {
+            #[serde(flatten)]
+            problem: &'p Problem,
+            links: &'p ProblemLinks,
+        }
+        StoredProblem { problem: self, links: &self.links }.serialize(serializer)
+    }
+
+    /// Sets the durations; an open problem lasts until `now`.
+    pub(crate) fn measure(&mut self, now: Mark) {
+        let end = self.until.unwrap_or(now);
+        self.seconds = end.since(self.since).map(|nanos| nanos.max(0) / SECOND);
+        self.shortfall = self.links.lowest.map(|lowest| ProblemShortfall {
+            working: lowest.capacity.working,
+            wanted: lowest.capacity.wanted,
+            // A start that fails at once becomes a problem a moment after the job began to lack the allocation.
+            seconds: self.seconds.map(|whole| whole.min(lowest.nanos_by(end) / SECOND)),
+            partial: lowest.is_partial,
+        });
+    }
+}

@@ -1,0 +1,57 @@
+//! A repair as outputs and ledgers have it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::Index;
+
+/// A Nomad command that repairs a problem.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ProblemRepair {
+    #[doc(hidden)]
+    pub kind: RepairKind,
+    /// The command line, quoted for a shell. It can be a pipeline.
+    pub command: String,
+    /// Sentences that say what else the command changes.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<String>,
+}
+
+/// What a repair rests on. A repair that 0.4.0 stored has no basis.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum RepairBasis {
+    State,
+    /// The repair is right only if the update at this entry is to blame.
+    Update(Index),
+}
+
+/// Declares [`RepairKind`] together with the list of its variants, so that the list cannot lack one.
+macro_rules! repair_kinds {
+    ($($kind:ident,)*) => {
+        /// What a repair does. `tests/live/repairs.rs` needs a case for each kind.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(rename_all = "snake_case")]
+        pub enum RepairKind {
+            $($kind,)*
+        }
+
+        impl RepairKind {
+            pub const ALL: &[RepairKind] = &[$(RepairKind::$kind,)*];
+        }
+    };
+}
+
+repair_kinds! {
+    Revert,
+    MakeEligible,
+    Evaluate,
+    Reschedule,
+    ReplaceAllocation,
+    ReplaceAllocations,
+    ResumeDeployment,
+    PromoteDeployment,
+    ResumeScheduler,
+    AcceptRegistrations,
+}

@@ -1,0 +1,56 @@
+//! A job's summary counts wrong. The audit finds that; here its faults become problems.
+
+use super::links::ProblemLinks;
+use super::problem::Problem;
+use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
+use crate::audit::words::{FaultWords, entry_clause};
+use crate::doctor::causes::cause::{CauseBasis, ProblemCause};
+use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
+use crate::health::Mark;
+
+pub fn problem(fault: &Fault) -> Problem {
+    let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first)?)));
+    let cause = known.map(|(cause, clause)| {
+        let by = cause.first.by.as_deref().map(str::to_owned);
+        let sender = by.as_ref().map(|by| format!(", sent by {by}")).unwrap_or_default();
+        let at = Mark { index: cause.first.at.index, time: cause.time.map(|at| at.time), or_earlier: false };
+        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender, CauseBasis::Proven) }
+    });
+    let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
+    Problem {
+        check: Problem::WRONG_COUNT.to_owned(),
+        severity: ProblemSeverity::Error,
+        open: fault.wrong_now,
+        namespace: Some(fault.namespace.to_string()),
+        object: fault.parent.to_string(),
+        object_kind: ProblemObject::Job,
+        since: mark(&fault.since),
+        until: fault.until.as_ref().map(|until| match until {
+            FaultEnd::Entry(entry) => mark(entry),
+            FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
+        }),
+        earliest_end: None,
+        may_have_continued: false,
+        seconds: None,
+        outage: false,
+        text: FaultWords::of(fault, None).headline,
+        cause,
+        never_worked: false,
+        outside_log: None,
+        next: next.line(),
+        repair: None,
+        hints: Vec::new(),
+        next_attempt: None,
+        evidence: ProblemEvidence::default(),
+        stages: Vec::new(),
+        shortfall: None,
+        id: String::new(),
+        incident: String::new(),
+        links: ProblemLinks { next: Some(next), ..ProblemLinks::default() },
+    }
+}
+
+fn mark(entry: &DatedEntry) -> Mark {
+    Mark { index: entry.at.index, time: entry.time.map(|at| at.time), or_earlier: *entry.at.entry == *"snapshot" }
+}

@@ -1,0 +1,224 @@
+//! What every output says of a cause. Only a proven cause is called the cause; a suspect is what came before.
+
+use jiff::Timestamp;
+
+use crate::doctor::causes::cause::{ChangedObject, ProblemCause};
+use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::errors::ExternalSystem;
+use crate::doctor::incidents::Incident;
+use crate::doctor::problems::problem::{Problem, ProblemStage};
+use crate::health::Mark;
+use crate::words::{capitalized, times};
+
+/// What is known of why a symptom, a problem or an incident came about.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct CauseAttribution<'p> {
+    finding: CauseFinding<'p>,
+    /// The stage that the finding belongs to. It is set only if the problem's stages differ in their causes.
+    stage: Option<&'p ProblemStage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum CauseFinding<'p> {
+    Act(&'p ProblemCause),
+    OutsideLog(ExternalSystem),
+    NeverWorked {
+        is_one_job: bool,
+        /// A job whose problem has ended may have worked since.
+        is_open: bool,
+    },
+    /// The problems of an incident have different causes.
+    NotShared,
+    Unknown,
+}
+
+/// An attribution in words. A list prints the label and the clause, and running text prints the sentence.
+pub struct AttributionWords {
+    /// `Cause`, or `What came before "crash loop" (since 12:00:03)`.
+    pub label: String,
+    pub clause: String,
+    /// The whole statement, without the time of the act and without a full stop.
+    pub sentence: String,
+    /// When the act happened, if the attribution names one.
+    pub at: Option<Mark>,
+}
+
+impl<'p> CauseAttribution<'p> {
+    fn of(finding: CauseFinding<'p>) -> Self {
+        CauseAttribution { finding, stage: None }
+    }
+
+    /// The act that the attribution names, whether it is proven or suspected.
+    pub fn act(&self) -> Option<&'p ProblemCause> {
+        if let CauseFinding::Act(cause) = self.finding { Some(cause) } else { None }
+    }
+
+    pub fn is_unknown(&self) -> bool {
+        self.finding == CauseFinding::Unknown
+    }
+
+    /// Returns true if the attribution says no more than that the cause is unknown, or that no cause is shared.
+    pub fn names_nothing(&self) -> bool {
+        matches!(self.finding, CauseFinding::Unknown | CauseFinding::NotShared)
+    }
+
+    /// Returns true if the act is only the node's own report of the problem, such as the missed heartbeat of a dead node.
+    pub(crate) fn restates(&self, problem: &Problem) -> bool {
+        self.act().is_some_and(|cause| {
+            let is_about_node = cause.act.as_ref().is_some_and(|act| matches!(act.object, ChangedObject::Node { .. }));
+            let is_own_report =
+                [CheckId::NodeDown, CheckId::DriverUnhealthy].iter().any(|check| check.name() == problem.check);
+            is_about_node
+                && is_own_report
+                && cause.by.is_none()
+                && cause.operation.is_none()
+                && cause.index == problem.since.index
+        })
+    }
+
+    /// Returns true if a heading that has printed the attributions `known` leaves something for this one to say.
+    pub fn adds_to(&self, known: &[CauseAttribution<'_>]) -> bool {
+        known.iter().all(|known| self.differs_from(known))
+    }
+
+    fn differs_from(&self, known: &CauseAttribution<'_>) -> bool {
+        match (self.finding, known.finding) {
+            _ if self.stage.is_some() => self != known,
+            (CauseFinding::Act(own), CauseFinding::Act(known)) => {
+                // One entry can turn on two settings of one object.
+                own.identity() != known.identity()
+                    || (own.operation.is_none() && own.act != known.act)
+                    || own.basis != known.basis
+                    || (own.through.is_some() && own.text != known.text)
+            }
+            (CauseFinding::Unknown, _) | (CauseFinding::NeverWorked { .. }, CauseFinding::NeverWorked { .. }) => false,
+            (own, known) => own != known,
+        }
+    }
+
+    /// Words the attribution. The times of a stage need no date if they have that of `today`.
+    pub fn words(&self, today: Option<Timestamp>) -> AttributionWords {
+        let moment = |at: Mark| {
+            let moment = at.time.map_or_else(|| format!("entry {}", at.index), |time| times::beside(time, today));
+            if at.or_earlier { format!("{moment} or earlier") } else { moment }
+        };
+        let symptom = self.stage.map(|stage| {
+            let period = match stage.until {
+                Some(until) => format!("from {} until {}", moment(stage.since), moment(until)),
+                None => format!("since {}", moment(stage.since)),
+            };
+            format!("\"{}\" ({period})", stage.check.replace('_', " "))
+        });
+        let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
+        let label = match self.finding {
+            CauseFinding::Act(cause) if !cause.is_proven() => {
+                format!("What came before{}", symptom.map(|symptom| format!(" {symptom}")).unwrap_or_default())
+            }
+            _ => format!("Cause{of_symptom}"),
+        };
+        let clause = match self.finding {
+            CauseFinding::Act(cause) => cause.text.clone(),
+            CauseFinding::OutsideLog(system) => format!("outside the log; the error names {}", system.noun()),
+            CauseFinding::NeverWorked { is_one_job, is_open } => match (is_one_job, is_open) {
+                (true, true) => "the job has never worked",
+                (false, true) => "these jobs have never worked",
+                (true, false) => "the job had not worked before",
+                (false, false) => "these jobs had not worked before",
+            }
+            .to_owned(),
+            CauseFinding::NotShared => "no common cause is known".to_owned(),
+            CauseFinding::Unknown => "unknown".to_owned(),
+        };
+        let (label, sentence) = match self.finding {
+            CauseFinding::Act(_) => (label.clone(), format!("{label}: {clause}")),
+            CauseFinding::OutsideLog(_) | CauseFinding::Unknown => {
+                (label, format!("The cause{of_symptom} is {clause}"))
+            }
+            CauseFinding::NeverWorked { .. } => ("Background".to_owned(), capitalized(&clause)),
+            CauseFinding::NotShared => (label, capitalized(&clause)),
+        };
+        AttributionWords { label, clause, sentence, at: self.act().map(ProblemCause::at) }
+    }
+}
+
+impl ExternalSystem {
+    fn noun(self) -> &'static str {
+        match self {
+            ExternalSystem::Vault => "Vault",
+            ExternalSystem::Consul => "Consul",
+            ExternalSystem::Registry => "a registry",
+        }
+    }
+}
+
+impl Problem {
+    /// Returns what is known of the problem's cause. The first item is about its leading symptom, and always exists.
+    #[doc(hidden)]
+    pub fn attributions(&self) -> Vec<CauseAttribution<'_>> {
+        let never_worked =
+            self.never_worked.then_some(CauseFinding::NeverWorked { is_one_job: true, is_open: self.open });
+        let known = self.cause.as_ref().map(CauseFinding::Act).or(self.outside_log.map(CauseFinding::OutsideLog));
+        let finding = known.or(never_worked).unwrap_or(CauseFinding::Unknown);
+        let has_cause = |stage: &&ProblemStage| has_same_act(stage.cause.as_ref(), self.cause.as_ref());
+        let leading = self.links.facts.as_ref().and_then(|facts| self.stages.get(*facts.described.first()?));
+        // A vague stage, such as the first failure of a crash loop, says nothing new unless the text begins with it.
+        let is_distinct = |stage: &&ProblemStage| {
+            stage.cause.is_some()
+                || Some(*stage) == leading
+                || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
+        };
+        let mut others = Vec::from_iter(self.stages.iter().filter(is_distinct).filter(|stage| !has_cause(stage)));
+        let owner = leading.into_iter().chain(self.stages.iter().filter(is_distinct)).find(has_cause);
+        let stage = owner.filter(|_| !others.is_empty() && Some(finding) != never_worked);
+        let mut all = vec![CauseAttribution { finding, stage }];
+        let second_suspect = self.cause.as_ref().and_then(|cause| cause.alternative.as_deref());
+        all.extend(second_suspect.map(|suspect| CauseAttribution { finding: CauseFinding::Act(suspect), stage }));
+        // Of two stages with one cause, the one that still lasts says more.
+        others.sort_by_key(|stage| stage.until.is_some());
+        for stage in others {
+            let Some(cause) = &stage.cause else { continue };
+            if !all.iter().any(|known| has_same_act(known.act(), Some(cause))) {
+                all.push(CauseAttribution { finding: CauseFinding::Act(cause), stage: Some(stage) });
+            }
+        }
+        all.extend(never_worked.filter(|_| known.is_some()).map(CauseAttribution::of));
+        all
+    }
+
+    /// The causes and suspects of all stages, that of the leading symptom first.
+    pub(crate) fn all_causes(&self) -> impl Iterator<Item = &ProblemCause> {
+        self.attributions().into_iter().filter_map(|attribution| attribution.act())
+    }
+}
+
+fn has_same_act(a: Option<&ProblemCause>, b: Option<&ProblemCause>) -> bool {
+    a.map(ProblemCause::identity) == b.map(ProblemCause::identity)
+}
+
+impl<'p> Incident<'p> {
+    /// Returns what is known of the cause that the incident's problems share. The first item always exists. An incident
+    /// of one object has the attributions of the problem that its text describes.
+    #[doc(hidden)]
+    pub fn attributions(&self) -> Vec<CauseAttribution<'p>> {
+        let has_cause = |problem: &&&Problem| self.cause.is_none() || has_same_act(problem.cause.as_ref(), self.cause);
+        let described = self.problems.iter().find(|problem| self.objects == 1 && self.quoted == Some(&problem.id));
+        described.filter(has_cause).map_or_else(|| vec![self.shared_attribution()], |problem| problem.attributions())
+    }
+
+    fn shared_attribution(&self) -> CauseAttribution<'p> {
+        let all = |test: &dyn Fn(&Problem) -> bool| self.problems.iter().all(|problem| test(problem));
+        let system = self.problems.iter().find_map(|problem| problem.outside_log);
+        CauseAttribution::of(match (self.cause, system) {
+            (Some(cause), _) => CauseFinding::Act(cause),
+            _ if !all(&|problem| problem.cause.is_none()) => CauseFinding::NotShared,
+            (_, Some(system)) if all(&|problem| problem.outside_log.is_none_or(|own| own == system)) => {
+                CauseFinding::OutsideLog(system)
+            }
+            (_, Some(_)) => CauseFinding::NotShared,
+            _ if all(&|problem| problem.never_worked) => {
+                CauseFinding::NeverWorked { is_one_job: self.objects <= 1, is_open: all(&|problem| problem.open) }
+            }
+            _ => CauseFinding::Unknown,
+        })
+    }
+}

@@ -1,0 +1,353 @@
+//! One view of an incident for every output that people read: the terminal, Markdown, HTML, alerts and the web UI.
+//!
+//! The view decides what is said, and with which counts and times. An output only lays it out, and escapes it.
+
+use foldhash::HashSet;
+use jiff::Timestamp;
+
+use super::attribution::CauseAttribution;
+use super::report::DoctorReport;
+use crate::doctor::checks::CheckId;
+use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::incidents::Incident;
+use crate::doctor::problems::headline::{Account, ViewHeadline};
+use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words};
+use crate::doctor::problems::repair::ProblemRepair;
+use crate::health::Mark;
+use crate::words::{counted, times};
+
+/// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
+const FEW_PROBLEMS: usize = 4;
+
+/// The moment from which a view looks at its incident.
+#[derive(Clone, Copy, Debug)]
+pub struct ViewClock {
+    /// Open problems last until this moment.
+    pub now: Mark,
+    /// Times of this day need no date and no zone, because the output gives those elsewhere.
+    pub today: Option<Timestamp>,
+}
+
+/// When a problem or an incident was open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ViewPeriod {
+    pub since: Mark,
+    /// `None` while it is open.
+    pub until: Option<Mark>,
+    /// Set if it ended in a gap, between this moment and `until`.
+    earliest_end: Option<Mark>,
+    may_have_continued: bool,
+    /// `None` if the log has no times.
+    pub seconds: Option<i64>,
+}
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ProblemView<'p> {
+    pub problem: &'p Problem,
+    pub headline: ViewHeadline,
+    /// A sentence without its full stop. `None` if the headline says it all.
+    pub reason: Option<String>,
+    pub period: ViewPeriod,
+    /// Only those that the view of the incident lacks.
+    pub attributions: Vec<CauseAttribution<'p>>,
+}
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct IncidentView<'p> {
+    pub id: &'p str,
+    /// The worst among the listed problems that are open, or among all of them if none is open.
+    pub severity: ProblemSeverity,
+    /// True if a listed problem is open.
+    pub is_open: bool,
+    pub headline: ViewHeadline,
+    /// A sentence without its full stop. `None` if the headline says it all.
+    pub reason: Option<String>,
+    /// The problem that the headline and the reason describe, if they describe one.
+    pub lead: Option<&'p Problem>,
+    pub period: ViewPeriod,
+    /// The start of the incident, if `period` is that of a problem which began later.
+    pub earlier_start: Option<Mark>,
+    /// It is empty if several objects have no known cause, since their headline says what they share.
+    pub attributions: Vec<CauseAttribution<'p>>,
+    /// When the cause happened, if the headline begins with it.
+    pub cause_in_headline: Option<Mark>,
+    /// The objects that the headline counts. It is empty if the view is about single problems.
+    pub names: &'p [String],
+    /// The headline of the whole incident, if the view is about a part of it.
+    pub part_of: Option<String>,
+    /// A command that shows more. It is never one of the repairs.
+    pub next: Option<&'p str>,
+    pub repairs: Vec<&'p ProblemRepair>,
+    pub hints: Vec<&'p str>,
+    /// The listed problems apart from `lead`. There can be thousands, so [`IncidentView::members`] words them on demand.
+    others: Vec<&'p Problem>,
+    clock: ViewClock,
+}
+
+/// The totals of a report's listed problems.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProblemTotals {
+    /// The incidents that have an open problem.
+    pub incidents: usize,
+    pub errors: usize,
+    pub warnings: usize,
+    pub ended: usize,
+}
+
+impl ProblemTotals {
+    pub fn open(self) -> usize {
+        self.errors + self.warnings
+    }
+
+    /// `3 errors and 1 warning`; `None` if no problem is open.
+    pub fn open_words(self) -> Option<String> {
+        let counts = [(self.errors, "error"), (self.warnings, "warning")].into_iter().filter(|(count, _)| *count > 0);
+        (self.open() > 0).then(|| Vec::from_iter(counts.map(|(count, noun)| counted(count, noun))).join(" and "))
+    }
+
+    /// `2 incidents with 3 errors and 1 warning`, or only the problems if each is an incident of its own.
+    pub fn open_words_with_incidents(self) -> Option<String> {
+        let (problems, incidents) = (self.open_words()?, counted(self.incidents, "incident"));
+        Some(if self.incidents < self.open() { format!("{incidents} with {problems}") } else { problems })
+    }
+
+    /// `2 earlier problems ended`; `None` if none did.
+    pub fn ended_words(self) -> Option<String> {
+        (self.ended > 0).then(|| format!("{} ended", counted(self.ended, "earlier problem")))
+    }
+}
+
+impl DoctorReport {
+    #[doc(hidden)]
+    pub fn totals(&self) -> ProblemTotals {
+        let open = self.problems.iter().filter(|problem| problem.open).count();
+        let errors = self.problems.iter().filter(|problem| problem.is_open_error()).count();
+        let (incidents, ended) = (self.incidents(true).len(), self.problems.len() - open);
+        ProblemTotals { incidents, errors, warnings: open - errors, ended }
+    }
+
+    /// Says what is open, or what may be concluded if nothing is. `unlisted` open problems are not in the report.
+    #[doc(hidden)]
+    pub fn outcome_words(&self, unlisted: usize) -> String {
+        match self.totals().open_words_with_incidents() {
+            Some(count) => count,
+            None if !self.complete => "Nothing was found".to_owned(),
+            None if unlisted > 0 => "No matching problem is open".to_owned(),
+            None => "No problem is open".to_owned(),
+        }
+    }
+
+    /// The sentence that follows the totals if the evidence is incomplete.
+    #[doc(hidden)]
+    pub fn doubt_words(&self) -> Option<&'static str> {
+        (!self.complete).then_some("Part of the evidence is missing or unreadable, so a problem could hide there.")
+    }
+
+    /// The clock for an output that gives the date and the zone of the moment that was diagnosed.
+    #[doc(hidden)]
+    pub fn clock(&self) -> ViewClock {
+        ViewClock { now: self.at, today: self.at.time }
+    }
+}
+
+impl Mark {
+    /// `11:09:21, entry 411 or earlier`. The date and the zone appear unless they are those of `today`.
+    #[doc(hidden)]
+    pub fn words(self, today: Option<Timestamp>) -> String {
+        let time = self.time.map(|time| format!("{}, ", times::beside(time, today))).unwrap_or_default();
+        format!("{time}entry {}{}", self.index, if self.or_earlier { " or earlier" } else { "" })
+    }
+}
+
+impl ViewPeriod {
+    fn new(since: Mark, until: Option<Mark>, clock: ViewClock) -> Self {
+        let seconds = until.unwrap_or(clock.now).since(since).map(|nanos| nanos.max(0) / SECOND);
+        ViewPeriod { since, until, earliest_end: None, may_have_continued: false, seconds }
+    }
+
+    fn of(problem: &Problem, clock: ViewClock) -> Self {
+        ViewPeriod {
+            earliest_end: problem.earliest_end,
+            may_have_continued: problem.may_have_continued,
+            ..ViewPeriod::new(problem.since, problem.until, clock)
+        }
+    }
+
+    /// Returns the two moments between which the period ended, if a gap hides its end.
+    pub fn ended_between(self) -> Option<[Mark; 2]> {
+        Some([self.earliest_end?, Mark { or_earlier: false, ..self.until? }])
+    }
+
+    /// Returns the clause that must follow those two moments.
+    pub fn doubt(self) -> &'static str {
+        if self.may_have_continued { ", unless it outlasted that gap" } else { "" }
+    }
+
+    /// `7 min`, `at least 7 min` or `2 min to 7 min`; `None` if the evidence does not show the length or any bound of it.
+    pub fn length(self) -> Option<String> {
+        let seconds = self.seconds?;
+        let least = self.earliest_end.and_then(|end| end.since(self.since)).filter(|nanos| *nanos >= SECOND);
+        if let Some(least) = least.map(|nanos| seconds_in_words(nanos / SECOND)) {
+            return Some(match seconds_in_words(seconds) {
+                _ if self.since.or_earlier || self.may_have_continued => format!("at least {least}"),
+                most if most == least => most,
+                most => format!("{least} to {most}"),
+            });
+        }
+        let bound = match (self.since.or_earlier, self.until.is_some_and(|until| until.or_earlier)) {
+            (false, false) => "",
+            (true, false) if seconds > 0 => "at least ",
+            (false, true) if seconds > 0 && !self.may_have_continued => "at most ",
+            _ => return None,
+        };
+        Some(format!("{bound}{}", seconds_in_words(seconds)))
+    }
+}
+
+fn is_maintenance(problem: &Problem) -> bool {
+    [CheckId::DrainUnfinished, CheckId::NodeIneligible].iter().any(|check| check.name() == problem.check)
+}
+
+impl<'p> Incident<'p> {
+    #[doc(hidden)]
+    pub fn view(&self, clock: ViewClock) -> IncidentView<'p> {
+        let is_open = self.problems.iter().any(|problem| problem.open);
+        let current = self.problems.iter().filter(|problem| problem.open == is_open);
+        let repairs = self.repairs();
+        let whole = IncidentView {
+            id: self.id,
+            severity: current.map(|problem| problem.severity).min().unwrap_or(self.severity),
+            is_open,
+            headline: ViewHeadline::of_clause(self.brief.map_or(self.text, |brief| &brief.headline).to_owned()),
+            reason: None,
+            lead: None,
+            period: self.period(is_open, clock),
+            earlier_start: None,
+            attributions: Vec::new(),
+            cause_in_headline: None,
+            names: &[],
+            part_of: None,
+            next: self.next_command().filter(|next| repairs.iter().all(|repair| repair.command != *next)),
+            repairs,
+            hints: self.hints(),
+            others: self.problems.clone(),
+            clock,
+        };
+        let Some(first) = self.problems.first() else { return whole };
+        let is_of_first = |other: &&Problem| (&other.namespace, &other.object) == (&first.namespace, &first.object);
+        let is_about_first = self.problems.iter().all(is_of_first)
+            || if self.is_whole { self.objects == 1 } else { self.problems.len() <= FEW_PROBLEMS };
+        if is_about_first { self.view_of_problem(first, whole) } else { self.view_of_several(whole) }
+    }
+
+    /// Returns true if nodes were drained, the drains have ended, and nothing else belongs to the incident.
+    pub(crate) fn is_routine_drain(&self) -> bool {
+        !self.open
+            && self.problems.iter().all(|problem| is_maintenance(problem))
+            && self.problems.iter().any(|problem| problem.check == CheckId::DrainUnfinished.name())
+    }
+
+    /// The problems apart from drains and ineligible nodes, or all of them if the incident has no others.
+    pub(crate) fn notable_problems(&self) -> Vec<&'p Problem> {
+        let others = Vec::from_iter(self.problems.iter().copied().filter(|problem| !is_maintenance(problem)));
+        if others.is_empty() { self.problems.clone() } else { others }
+    }
+
+    fn period(&self, is_open: bool, clock: ViewClock) -> ViewPeriod {
+        if is_open {
+            return ViewPeriod::new(self.since, None, clock);
+        }
+        let since = self.problems.iter().map(|problem| problem.since).min_by_key(|since| since.index);
+        let until = self.problems.iter().filter_map(|problem| problem.until).max_by_key(|until| until.index);
+        let earliest_ends = self.problems.iter().filter_map(|problem| problem.earliest_end.or(problem.until));
+        let earliest_end =
+            earliest_ends.max_by_key(|end| end.index).filter(|end| !end.or_earlier && Some(*end) != until);
+        let may_have_continued = self.problems.iter().any(|problem| problem.may_have_continued);
+        ViewPeriod { earliest_end, may_have_continued, ..ViewPeriod::new(since.unwrap_or(self.since), until, clock) }
+    }
+
+    fn view_of_problem(&self, first: &'p Problem, whole: IncidentView<'p>) -> IncidentView<'p> {
+        let is_all_of_it = self.is_whole && self.objects == 1;
+        let is_part = !self.is_whole && self.objects > 1 && first.open;
+        let mut view = IncidentView {
+            period: ViewPeriod::of(first, whole.clock),
+            earlier_start: Some(self.since).filter(|since| is_all_of_it && since.index < first.since.index),
+            attributions: first.attributions(),
+            part_of: is_part.then(|| whole.headline.to_string()),
+            ..whole
+        };
+        view.lead_with(first);
+        if let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()).filter(|_| is_all_of_it) {
+            let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");
+            view.reason = Some(format!("{start} {note}"));
+        }
+        view
+    }
+
+    fn view_of_several(&self, whole: IncidentView<'p>) -> IncidentView<'p> {
+        let mut view = IncidentView { names: self.names, attributions: self.attributions(), ..whole };
+        view.attributions.retain(|attribution| !attribution.names_nothing());
+        if self.open && !view.is_open {
+            view.headline.subject.insert_str(0, "Earlier problems of an open incident: ");
+            view.names = &[];
+        }
+        let Some(brief) = self.brief else { return view };
+        view.cause_in_headline = self.cause.filter(|_| brief.names_cause).map(|cause| cause.at());
+        match self.problems.iter().find(|problem| self.quoted == Some(&problem.id)) {
+            Some(quoted) => {
+                view.lead_with(quoted);
+                view.headline.harm += &brief.harm_to_others;
+            }
+            None if self.open == view.is_open => view.reason.clone_from(&brief.reason),
+            None => {}
+        }
+        view
+    }
+}
+
+impl<'p> IncidentView<'p> {
+    fn lead_with(&mut self, lead: &'p Problem) {
+        let Account { headline, reason } = lead.account(self.clock.today);
+        (self.headline, self.reason, self.lead) = (headline, reason, Some(lead));
+        self.others.retain(|other| !std::ptr::eq(*other, lead));
+    }
+
+    /// The listed problems apart from `lead`. The one that says most is first.
+    pub fn members(&self) -> impl ExactSizeIterator<Item = ProblemView<'p>> {
+        self.others.iter().map(|&problem| {
+            let Account { mut headline, reason } = problem.account(self.clock.today);
+            // Each output gives the period of a member right after its headline.
+            headline.lasted = None;
+            let mut attributions = problem.attributions();
+            attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
+            let period = ViewPeriod::of(problem, self.clock);
+            ProblemView { problem, headline, reason, period, attributions }
+        })
+    }
+
+    /// The attributions that add something to the headline.
+    pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
+        let is_restated = |one: &CauseAttribution<'_>| self.lead.is_some_and(|lead| one.restates(lead));
+        self.attributions.iter().filter(move |one| !one.names_nothing() && !is_restated(one))
+    }
+}
+
+impl<'p> Incident<'p> {
+    /// Returns the repairs of the incident's problems, each command once.
+    pub(crate) fn repairs(&self) -> Vec<&'p ProblemRepair> {
+        let mut seen = HashSet::default();
+        let repairs = self.problems.iter().filter_map(|problem| problem.repair.as_ref());
+        repairs.filter(|repair| seen.insert(&repair.command)).collect()
+    }
+
+    /// Returns the hints of the incident's problems, each once.
+    pub(crate) fn hints(&self) -> Vec<&'p str> {
+        let mut seen = HashSet::default();
+        let hints = self.problems.iter().flat_map(|problem| &problem.hints);
+        hints.map(String::as_str).filter(|hint| seen.insert(*hint)).collect()
+    }
+}

@@ -1,0 +1,294 @@
+//! The problems that somebody asked for, in the order in which to read them.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde::{Serialize, Serializer};
+
+use super::next::{EvidenceUse, operation_history};
+use super::verdict::JobCondition;
+use crate::acts::Subject;
+use crate::acts::object::ObjectKind;
+use crate::audit::fault::Fault;
+use crate::doctor::advice::withdraw_repairs;
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::incidents::{self, Incident, IncidentSummary};
+use crate::doctor::problems::identity::assign_ids;
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::review::review;
+use crate::doctor::problems::wrong_count;
+use crate::evidence::{Evidence, EvidenceError};
+use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
+use crate::health::Mark;
+use crate::replay::Replay;
+use crate::shell;
+use crate::types::{JobKey, Term};
+
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct DoctorReport {
+    /// No problem can hide in missing or unreadable entries.
+    pub complete: bool,
+    /// The moment that was diagnosed.
+    pub at: Mark,
+    /// Open ones first: outages, other errors, errors of jobs that have never worked, and warnings. Within each of these
+    /// classes, the problems are in the order of their incidents.
+    pub problems: Vec<Problem>,
+    /// What is true of the job or node that was asked about, if it has no open problem.
+    #[doc(hidden)]
+    pub summary: Option<String>,
+    /// The state of the job that was asked about.
+    #[doc(hidden)]
+    pub condition: Option<JobCondition>,
+    /// The state that the job would have without its open problems and its recent failures.
+    #[doc(hidden)]
+    pub standing: Option<JobCondition>,
+    /// Since when the job or node that was asked about has been healthy.
+    #[doc(hidden)]
+    pub healthy_since: Option<Mark>,
+    /// False if no check looks at the object that was asked about, so that the lack of problems says nothing.
+    #[doc(hidden)]
+    pub is_examined: bool,
+    /// Those of all problems, also of the ones that were removed since.
+    incidents: Vec<IncidentSummary>,
+    /// The path of the evidence as the suggested commands have it, and the options for backups that follow it.
+    local_arguments: [String; 2],
+}
+
+impl Serialize for DoctorReport {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct Document<'r, I> {
+            complete: bool,
+            at: Mark,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            summary: Option<&'r str>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            condition: Option<JobCondition>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            standing: Option<JobCondition>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            healthy_since: Option<Mark>,
+            problems: &'r [Problem],
+            incidents: I,
+        }
+        let DoctorReport { complete, at, condition, standing, healthy_since, ref problems, .. } = *self;
+        let (summary, incidents) = (self.summary.as_deref(), self.listed_incidents());
+        Document { complete, at, summary, condition, standing, healthy_since, problems, incidents }
+            .serialize(serializer)
+    }
+}
+
+impl DoctorReport {
+    /// `faults` are those of the audit. Suggested commands get `path`.
+    pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
+        problems.extend(faults.iter().map(wrong_count::problem));
+        assign_ids(&mut problems);
+        let cleared = review(&mut problems);
+        withdraw_repairs(&mut problems, &cleared);
+        let path = path.to_string_lossy();
+        for problem in &mut problems {
+            problem.measure(at);
+            problem.suggest_commands(&path);
+        }
+        let mut incidents = incidents::find(&mut problems);
+        for incident in &mut incidents {
+            incident.operation_history = incident.cause.as_ref().and_then(|cause| operation_history(cause, &path));
+        }
+        let (summary, condition, standing, healthy_since) = (None, None, None, None);
+        DoctorReport {
+            complete,
+            at,
+            problems,
+            summary,
+            condition,
+            standing,
+            healthy_since,
+            is_examined: true,
+            incidents,
+            local_arguments: [format!(" {}", shell::quote(&path)), String::new()],
+        }
+    }
+
+    /// Adds the backups of this evidence to the suggested commands that replay it.
+    #[doc(hidden)]
+    pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
+        let options = shell::backup_options(evidence);
+        for problem in &mut self.problems {
+            if problem.evidence_use() == EvidenceUse::Replays {
+                problem.next += &options;
+            }
+        }
+        for command in self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut()) {
+            *command += &options;
+        }
+        self.local_arguments[1] += &options;
+        self
+    }
+
+    /// Puts a ledger in place of the log and its backups, in the suggested commands that a ledger can answer.
+    /// `knows_id` says whether the ledger has an event of an allocation or another object.
+    pub(crate) fn suggest_ledger(&mut self, ledger: &Path, knows_id: impl Fn(&str) -> bool) {
+        let (log, ledger) = (self.local_arguments.concat(), ledger.to_string_lossy());
+        let problems = self.problems.iter_mut().filter(|problem| match &problem.links.next {
+            Some(NextCommand::History(_)) => true,
+            Some(NextCommand::Why(id)) => knows_id(id),
+            _ => false,
+        });
+        let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
+        for command in problems.map(|problem| &mut problem.next).chain(histories) {
+            if let Some(start) = command.strip_suffix(&log) {
+                *command = format!("{start} {}", shell::quote(&ledger));
+            }
+        }
+    }
+
+    /// Puts `PATH` in place of the evidence and its backups in the suggested commands, for readers on other machines.
+    pub(crate) fn hide_local_paths(&mut self) {
+        let [path, backups] = std::mem::replace(&mut self.local_arguments, [" PATH".to_owned(), String::new()]);
+        let problems = self.problems.iter_mut().filter(|problem| problem.evidence_use() != EvidenceUse::Nothing);
+        let histories = self.incidents.iter_mut().filter_map(|incident| incident.operation_history.as_mut());
+        for command in problems.map(|problem| &mut problem.next).chain(histories) {
+            if let Some(start) = command.strip_suffix(&backups).unwrap_or(command).strip_suffix(&path) {
+                *command = format!("{start} PATH");
+            }
+        }
+    }
+
+    /// The open problems, or the resolved ones, by incident. Open incidents are ranked by loss.
+    pub fn incidents(&self, open: bool) -> Vec<Incident<'_>> {
+        let mut members = self.by_incident(|problem| problem.open == open);
+        let mut incidents =
+            Vec::from_iter(self.incidents.iter().filter_map(|one| Some(one.with(members.remove(&*one.id)?))));
+        incidents.extend(members.into_values().flatten().map(Incident::alone));
+        if !open {
+            incidents.sort_by_cached_key(|incident| incident.problems.iter().map(|problem| problem.since.index).min());
+        }
+        incidents
+    }
+
+    /// Each incident once, with all its listed problems: the open incidents by rank, then the others by start.
+    pub(crate) fn whole_incidents(&self) -> Vec<Incident<'_>> {
+        let mut members = self.by_incident(|_| true);
+        let whole = self.incidents.iter().filter_map(|summary| {
+            let mut incident = summary.with(members.remove(&*summary.id)?);
+            incident.problems.sort_by_key(|problem| !problem.open);
+            Some(incident)
+        });
+        whole.collect()
+    }
+
+    /// The `incidents` of the JSON document: each that has a listed problem.
+    #[doc(hidden)]
+    pub fn listed_incidents(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct ListedIncident<'r> {
+            #[serde(flatten)]
+            summary: &'r IncidentSummary,
+            problems: Vec<&'r str>,
+        }
+        let members = self.by_incident(|_| true);
+        let ids = |id: &str| Some(members.get(id)?.iter().map(|problem| &*problem.id).collect());
+        Vec::from_iter(
+            self.incidents.iter().filter_map(|summary| Some(ListedIncident { summary, problems: ids(&summary.id)? })),
+        )
+    }
+
+    fn by_incident(&self, is_wanted: impl Fn(&Problem) -> bool) -> BTreeMap<&str, Vec<&Problem>> {
+        let mut members: BTreeMap<&str, Vec<&Problem>> = BTreeMap::new();
+        self.problems
+            .iter()
+            .filter(|problem| is_wanted(problem))
+            .for_each(|problem| members.entry(&problem.incident).or_default().push(problem));
+        members
+    }
+
+    /// Keeps the problems that match. `index`, `term` and `type` are those of a problem's first entry, and `by` is the
+    /// sender of its cause. Without a replay, terms, types and statuses are unknown.
+    pub fn filter(&mut self, filter: &Filter, replay: Option<&Replay>) -> Result<(), EvidenceError> {
+        if filter.is_empty() {
+            return Ok(());
+        }
+        for problem in std::mem::take(&mut self.problems) {
+            if let Some(ProblemCause { by: Some(name), accessor, .. }) = &problem.cause {
+                filter.learn_sender(name, accessor.as_deref());
+            }
+            let (facts, last) = (facts(&problem, replay)?, replay.map_or(self.at.index, Replay::last));
+            let is_subject = filter.subject().is_some_and(|subject| is_about(&problem, subject));
+            if filter.matches(&facts, last) || is_subject {
+                self.problems.push(problem);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The kind of the problems that an object of this kind can have.
+fn problem_kind(kind: ObjectKind) -> Option<ProblemObject> {
+    Some(match kind {
+        ObjectKind::CsiVolume | ObjectKind::HostVolume => ProblemObject::Volume,
+        ObjectKind::CsiPlugin => ProblemObject::Plugin,
+        ObjectKind::Service => ProblemObject::Service,
+        ObjectKind::Variable => ProblemObject::Variable,
+        ObjectKind::Token => ProblemObject::Token,
+        ObjectKind::SchedulerConfig => ProblemObject::Scheduler,
+        _ => return None,
+    })
+}
+
+/// Whether a check looks at objects of this kind, or at what they contain.
+pub(crate) fn is_examined(kind: ObjectKind) -> bool {
+    kind == ObjectKind::Namespace || problem_kind(kind).is_some()
+}
+
+/// Whether it is a problem of this token, volume or the like. A filter knows those of jobs and nodes.
+fn is_about(problem: &Problem, subject: &Subject) -> bool {
+    match subject {
+        Subject::Token(accessor, name) => {
+            problem.object_kind == ProblemObject::Token && [accessor, name].contains(&&problem.object)
+        }
+        Subject::Object(object) if object.kind == ObjectKind::Namespace => {
+            problem.namespace.as_deref() == Some(&*object.key.id)
+        }
+        Subject::Object(object) if object.kind == ObjectKind::SchedulerConfig => {
+            problem.object_kind == ProblemObject::Scheduler
+        }
+        Subject::Object(object) => {
+            Some(problem.object_kind) == problem_kind(object.kind)
+                && problem.namespace.as_deref().unwrap_or_default() == &*object.key.namespace
+                && [&*object.name, &*object.key.id].contains(&&*problem.object)
+        }
+        _ => false,
+    }
+}
+
+fn facts<'p>(problem: &'p Problem, replay: Option<&'p Replay>) -> Result<Facts<'p>, EvidenceError> {
+    let index = problem.since.index;
+    let mut facts = Facts::of(index, Term(0), EntryType::Snapshot);
+    if let Some(replay) = replay.filter(|replay| replay.evidence.log.bounds().is_some_and(|log| log.0 <= index)) {
+        replay.evidence.log.entries(index..=index, &mut |record| {
+            (facts.term, facts.kind) = (record.term, carried::facts(&record).0.kind);
+        })?;
+    }
+    let (ids, evidence) = (|ids: &'p [String]| ids.iter().map(Into::into).collect(), &problem.evidence);
+    (facts.allocs, facts.evals) = (ids(&evidence.allocations), ids(&evidence.evaluations));
+    (facts.nodes, facts.deployments) = (ids(&evidence.nodes), ids(&evidence.deployments));
+    facts.sender =
+        problem.cause.as_ref().and_then(|cause| cause.accessor.as_ref().or(cause.by.as_ref())).map(Into::into);
+    let Some(namespace) = problem.namespace.as_deref() else { return Ok(facts) };
+    let in_namespace = JobFact { namespace: Some(namespace.into()), ..JobFact::default() };
+    if problem.object_kind != ProblemObject::Job {
+        facts.add_job(in_namespace);
+        return Ok(facts);
+    }
+    let is_about_children = !evidence.jobs.is_empty() || problem.check == Problem::WRONG_COUNT;
+    let parent = if is_about_children { &*problem.object } else { "" };
+    for id in evidence.jobs.iter().chain([&problem.object]) {
+        let job = replay.and_then(|replay| replay.state().job(&JobKey::new(namespace, &**id)));
+        let status = job.map(|job| job.status.as_str().into());
+        facts.add_job(JobFact { job: Some(id.into()), parent: Some(parent.into()), status, ..in_namespace.clone() });
+    }
+    Ok(facts)
+}

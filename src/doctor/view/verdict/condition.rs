@@ -1,0 +1,88 @@
+//! The state of a job in one word, from its standing and its open problems.
+
+use serde::Serialize;
+
+use super::{HealthStanding, IdleReason, VersionTrial};
+use crate::doctor::checks::CheckId;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::problems::problem::Problem;
+use crate::doctor::view::report::DoctorReport;
+use crate::health::runs::RunOutcome;
+
+/// The state of one job in a word, for programs such as the gate of a deploy pipeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum JobCondition {
+    Healthy,
+    /// The servers have put an older version back, and it works. Nobody has submitted the job since.
+    RolledBack,
+    Deploying,
+    Starting,
+    Finished,
+    /// The job was stopped, purged or scaled to 0, or no node is meant to run it.
+    Idle,
+    Warning,
+    Error,
+    /// The evidence has no finished run of the current version of a periodic or parameterized job.
+    Untried,
+}
+
+impl HealthStanding {
+    /// The condition of the job in a report that has its problems. `None` if a problem could hide in missing evidence.
+    pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
+        let own = report.problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
+        let (older, current): (Vec<_>, Vec<_>) = own.partition(|problem| self.may_repair(problem));
+        Some(match (self, current.into_iter().map(Problem::is_open_error).max()) {
+            (HealthStanding::Idle(idle), has_error)
+                if idle.reason != IdleReason::WithoutNodes || has_error != Some(true) =>
+            {
+                JobCondition::Idle
+            }
+            (_, Some(true)) => JobCondition::Error,
+            (_, Some(false)) => JobCondition::Warning,
+            _ if !report.complete => return None,
+            (HealthStanding::Working(working), _) if !working.is_steady(report.at) => JobCondition::Warning,
+            (HealthStanding::Parent(_), _) if older.is_empty() => JobCondition::Healthy,
+            _ => self.condition_without_problems()?,
+        })
+    }
+
+    /// What the job's allocations, deployments and runs show now, whatever went wrong before.
+    pub(super) fn condition_without_problems(&self) -> Option<JobCondition> {
+        Some(match self {
+            HealthStanding::Idle(_) => JobCondition::Idle,
+            HealthStanding::Working(working) if working.rollback.is_some() && !working.is_resubmitted => {
+                JobCondition::RolledBack
+            }
+            HealthStanding::Parent(parent) if parent.trial.is_some() => JobCondition::Untried,
+            HealthStanding::Working(_) | HealthStanding::Running { .. } | HealthStanding::Parent(_) => {
+                JobCondition::Healthy
+            }
+            HealthStanding::Deploying { .. } => JobCondition::Deploying,
+            HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => JobCondition::Starting,
+            HealthStanding::Degraded { .. } => JobCondition::Warning,
+            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => JobCondition::Finished,
+            HealthStanding::Ended(Some(_)) => JobCondition::Error,
+            _ => return None,
+        })
+    }
+
+    /// Whether the problem is older than a version that has yet to show whether it works.
+    fn may_repair(&self, problem: &Problem) -> bool {
+        match self {
+            &HealthStanding::Deploying { version, submitted, .. } => {
+                let mut causes = problem.stages.iter().map(|stage| &stage.cause).chain([&problem.cause]).flatten();
+                causes.all(|cause| cause.version != Some(version))
+                    && (problem.since.index < submitted || problem.since.or_earlier)
+            }
+            HealthStanding::Parent(parent) => match (parent.trial, CheckId::named(&problem.check)) {
+                (Some(_), Some(CheckId::RunsFailing)) => true,
+                // Only runs have allocations, and all of them are older than the version.
+                (Some(VersionTrial::NotLaunched), Some(check)) => check.info().role.is_about_allocations(),
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+}

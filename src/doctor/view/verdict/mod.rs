@@ -1,0 +1,414 @@
+//! What to say of a job, a node or a volume apart from its problems.
+//!
+//! A [`HealthStanding`] is a function of the record of health. The doctor notes it whenever it changes, and a ledger stores
+//! these notes, so a log and its ledger give the same verdict. `standing.rs` derives it, `words.rs` words it, and
+//! `condition.rs` reduces it to one word.
+
+mod condition;
+mod standing;
+mod words;
+
+use std::collections::BTreeSet;
+
+use foldhash::HashMap;
+use serde::{Deserialize, Serialize};
+
+use super::report::DoctorReport;
+use crate::acts::Subject;
+use crate::doctor::checks::deployment_reverted::DeploymentReverted;
+use crate::doctor::checks::support::name_list::NameList;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::tracker::storage::VolumeHolder;
+use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::fsm::state::State;
+use crate::health::capacity::Capacity;
+use crate::health::restart_history::RestartTrigger;
+use crate::health::runs::{RunEnd, RunOutcome};
+use crate::health::supply::Supply;
+use crate::health::{HealthRecord, Mark};
+use crate::types::Index;
+pub use condition::JobCondition;
+
+/// How an object stands. Ledgers store this type, so a new field needs a default.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum HealthStanding {
+    /// Everything that a service or a system job wants works.
+    Working(Box<Working>),
+    Deploying {
+        version: u64,
+        submitted: Index,
+        supply: Option<Supply>,
+    },
+    /// The job lacks allocations that it has only just asked for, and nothing has gone wrong with them.
+    Starting(Option<Supply>),
+    /// The job lacks allocations because its tasks have exited with 0, and wait for their next run.
+    BetweenRuns(Option<Supply>),
+    /// The job lacks allocations for another reason. A batch job waits for another attempt.
+    Degraded {
+        since: Mark,
+        supply: Option<Supply>,
+    },
+    /// A batch job is under way.
+    Running {
+        since: Mark,
+    },
+    /// A batch job has ended. The end is `None` if its allocations are gone.
+    Ended(Option<Box<RunEnd>>),
+    Parent(Box<ParentStanding>),
+    Idle(Box<Idle>),
+    ReadyNode {
+        since: Mark,
+    },
+    UnreadyNode {
+        status: String,
+        is_retired: bool,
+    },
+    /// A ledger of an older schema shows only that the object has had no problem since then.
+    Unrecorded {
+        since: Mark,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Working {
+    since: Mark,
+    /// When the tasks will have run long enough since they last failed, if they have failed.
+    steady: Option<Mark>,
+    supply: Option<Supply>,
+    rollback: Option<DeploymentReverted>,
+    /// Somebody has submitted the version that the rollback restored, so it is the wanted one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_resubmitted: bool,
+    restart: Option<LastRestart>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct LastRestart {
+    task: String,
+    alloc: String,
+    /// Nomad's count for this task in this allocation.
+    restarts: u64,
+    trigger: RestartTrigger,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ParentStanding {
+    since: Mark,
+    live_runs: usize,
+    schedules: NameList,
+    has_succeeded: bool,
+    /// The newest run that did not succeed.
+    failed: Option<FailedChild>,
+    /// How many seconds after its time the last launch came, if it was late.
+    late_by: Option<i64>,
+    /// `None` if a run of the current version has ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    trial: Option<VersionTrial>,
+}
+
+/// How far the current version of a parent is from its first finished run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum VersionTrial {
+    NotLaunched,
+    Launched,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct FailedChild {
+    id: String,
+    end: RunEnd,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Idle {
+    pub reason: IdleReason,
+    /// `None` if the entry that did it is not in the evidence.
+    pub act: Option<IdleAct>,
+    /// How many allocations run on although they were told to stop.
+    pub stopping: usize,
+    /// How many children of a stopped parent have not ended.
+    pub live_children: usize,
+    /// How a batch job had ended before it was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub end: Option<Box<RunEnd>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct IdleAct {
+    pub at: Mark,
+    pub by: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum IdleReason {
+    Stopped,
+    RegisteredWithZero,
+    ScaledToZero,
+    /// The evidence shows that every count is 0, but not whether one has ever been higher.
+    HasZero,
+    /// An older ledger shows that one group was scaled to 0, but not the counts of the others.
+    GroupScaledToZero,
+    /// No ready and eligible node is known to fit a system job.
+    WithoutNodes,
+    Purged,
+    Collected,
+    /// The job was purged, collected or removed by a restore; the evidence does not show which.
+    Gone,
+}
+
+/// The standing that a job or a node has had since an entry.
+pub(crate) struct StandingChange {
+    pub at: Mark,
+    pub object: Subject,
+    pub standing: HealthStanding,
+    pub capacity: Option<Capacity>,
+}
+
+/// Notes the standing of jobs and nodes whenever it changes.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct StandingLog {
+    /// The one object to follow; `None` for all.
+    only: Option<CheckTarget>,
+    #[serde(with = "crate::acts::pairs")]
+    latest: HashMap<CheckTarget, (HealthStanding, Option<Capacity>)>,
+    #[serde(skip)]
+    pub changes: Vec<StandingChange>,
+    /// The entries before the last snapshot were not seen.
+    pub is_after_gap: bool,
+}
+
+/// What is true of the object that somebody asked about.
+pub(crate) struct Verdict {
+    subject: Subject,
+    finding: VerdictFinding,
+}
+
+enum VerdictFinding {
+    /// A log also shows how many allocations a node has.
+    HealthStanding {
+        standing: HealthStanding,
+        allocs: Option<usize>,
+    },
+    Volume(Vec<VolumeHolder>),
+    Token,
+    /// The job or node does not exist at this moment.
+    Absent,
+    /// No check looks at objects of this kind.
+    NotExamined,
+}
+
+impl HealthStanding {
+    pub fn idle(reason: IdleReason, act: Option<IdleAct>) -> Self {
+        HealthStanding::Idle(Box::new(Idle { reason, act, stopping: 0, live_children: 0, end: None }))
+    }
+
+    pub fn is_idle(&self) -> bool {
+        matches!(self, HealthStanding::Idle(_))
+    }
+
+    /// The word for the column `condition` of a ledger.
+    pub fn name(&self) -> &'static str {
+        match self {
+            HealthStanding::Working(_) => "working",
+            HealthStanding::Deploying { .. } => "deploying",
+            HealthStanding::Starting(_) | HealthStanding::BetweenRuns(_) => "starting",
+            HealthStanding::Degraded { .. } => "degraded",
+            HealthStanding::Running { .. } => "running",
+            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => "succeeded",
+            HealthStanding::Ended(Some(_)) => "failed",
+            HealthStanding::Ended(None) => "ended",
+            HealthStanding::Parent(_) => "parent",
+            HealthStanding::Idle(_) => "idle",
+            HealthStanding::ReadyNode { .. } => "ready",
+            HealthStanding::UnreadyNode { .. } => "unready",
+            HealthStanding::Unrecorded { .. } => "unrecorded",
+        }
+    }
+
+    /// Adds what an earlier standing of the same object knew, and what garbage collection or a snapshot has lost since.
+    /// `is_unbroken` is false if entries between the two are missing.
+    pub fn after(self, earlier: &HealthStanding, is_unbroken: bool) -> HealthStanding {
+        let older = |own: Mark, earlier: Mark| if own.or_earlier && earlier.index <= own.index { earlier } else { own };
+        match (self, earlier) {
+            (HealthStanding::Idle(own), HealthStanding::Idle(known)) if own.reason.follows(known.reason) => {
+                let entry = |idle: &Idle| idle.act.as_ref().map(|act| act.at.index);
+                if !is_unbroken && entry(&own) != entry(known) {
+                    return HealthStanding::Idle(own);
+                }
+                let act = known.act.clone().or(own.act.filter(|_| own.reason == known.reason));
+                HealthStanding::Idle(Box::new(Idle { reason: known.reason, act, end: known.end.clone(), ..*own }))
+            }
+            (own, _) if !is_unbroken => own,
+            (HealthStanding::Idle(own), HealthStanding::Ended(end)) => {
+                HealthStanding::Idle(Box::new(Idle { end: end.clone(), ..*own }))
+            }
+            (HealthStanding::Ended(None), HealthStanding::Ended(Some(_))) => earlier.clone(),
+            (HealthStanding::Working(own), HealthStanding::Working(known)) => {
+                HealthStanding::Working(Box::new(Working { since: older(own.since, known.since), ..*own }))
+            }
+            (HealthStanding::Parent(own), HealthStanding::Parent(known)) => {
+                HealthStanding::Parent(Box::new(ParentStanding {
+                    since: older(own.since, known.since),
+                    has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
+                    ..*own
+                }))
+            }
+            (HealthStanding::Running { .. }, HealthStanding::Running { .. }) => earlier.clone(),
+            (own, _) => own,
+        }
+    }
+
+    /// Whether [`HealthStanding::after`] can learn anything from an earlier standing.
+    pub fn may_continue(&self) -> bool {
+        match self {
+            HealthStanding::Working(own) => own.since.or_earlier,
+            HealthStanding::Parent(own) => own.since.or_earlier,
+            other => {
+                matches!(other, HealthStanding::Ended(None) | HealthStanding::Idle(_) | HealthStanding::Running { .. })
+            }
+        }
+    }
+}
+
+impl IdleReason {
+    /// Whether this reason adds nothing to an earlier one. Who stopped a job says more than that it was collected later.
+    fn follows(self, earlier: IdleReason) -> bool {
+        use IdleReason::{Collected, Gone, HasZero, Purged, RegisteredWithZero, ScaledToZero, Stopped};
+        self == earlier
+            || matches!(
+                (self, earlier),
+                (Collected | Gone, Stopped) | (Gone, Purged | Collected) | (HasZero, ScaledToZero | RegisteredWithZero)
+            )
+    }
+}
+
+impl StandingLog {
+    pub fn of(only: CheckTarget) -> Self {
+        StandingLog { only: Some(only), ..StandingLog::default() }
+    }
+
+    /// At a snapshot, this also repeats a standing that has not changed, because a ledger may lack the time before it.
+    pub fn note(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let is_snapshot = matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
+        let (object, standing, capacity) = match target {
+            _ if self.only.as_ref().is_some_and(|only| only != target) => return,
+            CheckTarget::Job(key) => {
+                let row = cluster.state.job(key);
+                let capacity = row.and_then(|job| Capacity::of(job, &cluster.health.job(key).allocs.groups));
+                (Subject::Job(key.clone()), standing::of_job(key, cluster), capacity)
+            }
+            CheckTarget::Node(id) => (Subject::Node(id.clone(), String::new()), standing::of_node(id, cluster), None),
+            _ => return,
+        };
+        let exists = exists(target, cluster.state);
+        let earlier = self.latest.remove(target);
+        // The evaluations of a job can outlive it.
+        if !exists && earlier.is_none() && !is_snapshot {
+            return;
+        }
+        let standing =
+            earlier.iter().fold(standing, |own, (earlier, _)| own.after(earlier, !(is_snapshot && self.is_after_gap)));
+        if is_snapshot || earlier.is_none_or(|earlier| (&earlier.0, earlier.1) != (&standing, capacity)) {
+            if self.only.is_some() {
+                self.changes.clear();
+            }
+            self.changes.push(StandingChange { at: cluster.now, object, standing: standing.clone(), capacity });
+        }
+        self.latest.extend(exists.then(|| (target.clone(), (standing, capacity))));
+    }
+
+    /// The jobs and nodes that the record or this log knows, and that the state of a snapshot lacks.
+    pub fn removed_targets(&self, state: &State, health: &HealthRecord) -> BTreeSet<CheckTarget> {
+        let known = self.latest.keys().cloned().chain(health.acts.jobs().cloned().map(CheckTarget::Job));
+        known.filter(|target| !exists(target, state)).collect()
+    }
+}
+
+fn exists(target: &CheckTarget, state: &State) -> bool {
+    match target {
+        CheckTarget::Job(key) => state.job(key).is_some(),
+        CheckTarget::Node(id) => state.node(id).is_some(),
+        _ => false,
+    }
+}
+
+impl Verdict {
+    /// `standing` is `None` if the object has never been in the state. `None` if the subject has no verdict of its own.
+    pub(crate) fn new(subject: Subject, standing: Option<HealthStanding>) -> Option<Self> {
+        let finding = match (&subject, standing) {
+            (_, Some(standing)) => VerdictFinding::HealthStanding { standing, allocs: None },
+            (Subject::Job(_) | Subject::Node(..), None) => VerdictFinding::Absent,
+            (Subject::Token(..), None) => VerdictFinding::Token,
+            (Subject::Object(object), None) if !super::report::is_examined(object.kind) => VerdictFinding::NotExamined,
+            _ => return None,
+        };
+        Some(Verdict { subject, finding })
+    }
+
+    /// Adds what only a replay knows: the holders of a volume, and the allocations of a node.
+    pub(crate) fn in_cluster(
+        subject: Subject,
+        standing: Option<HealthStanding>,
+        cluster: &ClusterView<'_>,
+    ) -> Option<Self> {
+        let finding = match (&subject, standing) {
+            (Subject::Node(id, _), Some(standing)) => {
+                VerdictFinding::HealthStanding { standing, allocs: Some(cluster.health.allocs_on(id).count()) }
+            }
+            (Subject::Object(object), _) if let Some(holders) = standing::holders(object, cluster) => {
+                VerdictFinding::Volume(holders)
+            }
+            (_, standing) => return Verdict::new(subject, standing),
+        };
+        Some(Verdict { subject, finding })
+    }
+
+    fn standing(&self) -> Option<&HealthStanding> {
+        if let VerdictFinding::HealthStanding { standing, .. } = &self.finding { Some(standing) } else { None }
+    }
+
+    /// Adds the verdict to a report that has the problems of this object alone. `has_all_problems` is false if a filter
+    /// may have hidden some of them.
+    pub(crate) fn add_to(&self, report: &mut DoctorReport, has_all_problems: bool) {
+        let is_idle = self.standing().is_some_and(HealthStanding::is_idle);
+        report.is_examined = !matches!(self.finding, VerdictFinding::NotExamined);
+        if !is_idle && !has_all_problems && report.is_examined {
+            return;
+        }
+        // An all-clear needs complete evidence.
+        let is_clear = report.complete && report.problems.iter().all(|problem| !problem.open);
+        let of_job = self.standing().filter(|_| matches!(self.subject, Subject::Job(_)));
+        report.condition = of_job.and_then(|standing| standing.condition(report));
+        report.standing = of_job.filter(|_| report.complete).and_then(HealthStanding::condition_without_problems);
+        if is_clear || is_idle || !report.is_examined {
+            let since = self.healthy_since(report);
+            report.summary = Some(self.sentence(since, report.at));
+            report.healthy_since =
+                since.filter(|_| !matches!(self.standing(), Some(HealthStanding::Unrecorded { .. })));
+        }
+    }
+
+    /// The end of the object's last outage or problem, if it is healthy now or an older ledger shows no problem.
+    fn healthy_since(&self, report: &DoctorReport) -> Option<Mark> {
+        let since = match self.standing()? {
+            HealthStanding::Working(working) if working.is_steady(report.at) => working.since,
+            HealthStanding::Parent(parent) if parent.has_succeeded => parent.since,
+            HealthStanding::ReadyNode { since } => *since,
+            HealthStanding::Unrecorded { since } => *since,
+            _ => return None,
+        };
+        let kind = if let Subject::Job(_) = self.subject { ProblemObject::Job } else { ProblemObject::Node };
+        let own = report.problems.iter().filter(|problem| problem.object_kind == kind);
+        Some(own.filter_map(|problem| problem.until).fold(since, Mark::max_by_entry))
+    }
+}
+
+impl Working {
+    fn is_steady(&self, now: Mark) -> bool {
+        self.steady.and_then(|steady| now.elapsed(steady)).is_none_or(|elapsed| !elapsed.is_negative())
+    }
+}

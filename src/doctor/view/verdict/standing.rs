@@ -1,0 +1,219 @@
+//! Derives the standing of a job, a node or a volume from the record of health.
+
+use super::{
+    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working,
+};
+use crate::acts::object::{ClusterObject, ObjectKind};
+use crate::acts::short;
+use crate::acts::versions::KeptVersion;
+use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
+use crate::doctor::checks::support::name_list::NameList;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::tracker::storage::VolumeHolder;
+use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::fsm::id::Id;
+use crate::fsm::row::Job;
+use crate::health::Mark;
+use crate::health::acts::{ActReason, ActTarget, RecentAct};
+use crate::health::capacity::Capacity;
+use crate::health::supply::{Supply, SupplyMeasure};
+use crate::types::{Index, JobKey};
+
+pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
+    let Some(row) = cluster.state.job(key) else { return of_removed_job(key, cluster) };
+    if row.stop || has_only_zeros(row) {
+        return of_idle_job(row, cluster);
+    }
+    let tracked = cluster.health.job(key);
+    if row.is_parent() {
+        return of_parent(row, cluster);
+    }
+    match Capacity::of(row, &tracked.allocs.groups) {
+        Some(capacity) => of_long_running_job(row, capacity, cluster),
+        None => of_batch_job(row, cluster),
+    }
+}
+
+fn has_only_zeros(job: &Job) -> bool {
+    job.groups.iter().all(|group| group.count == 0)
+}
+
+fn idle_act(act: &RecentAct) -> IdleAct {
+    IdleAct { at: act.at, by: act.by.as_ref().map(ToString::to_string) }
+}
+
+fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
+    let target = ActTarget::Job(key.clone());
+    let last = cluster.health.acts.on(&target).last();
+    match cluster.health.acts.deletion(&target) {
+        _ if cluster.occasion == Occasion::Restore => HealthStanding::idle(IdleReason::Gone, None),
+        Some(purge) => HealthStanding::idle(IdleReason::Purged, Some(idle_act(purge))),
+        None if last.is_some_and(|act| matches!(act.reason, Some(ActReason::JobStopped))) => {
+            HealthStanding::idle(IdleReason::Stopped, last.map(idle_act))
+        }
+        None if cluster.occasion == Occasion::Snapshot => HealthStanding::idle(IdleReason::Gone, None),
+        None => HealthStanding::idle(IdleReason::Collected, Some(IdleAct { at: cluster.now, by: None })),
+    }
+}
+
+/// The act is the one that made the first of the job's last versions that all run nothing for the same reason.
+fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
+    let is_alike = |job: &Job| job.stop == row.stop && (row.stop || has_only_zeros(job));
+    let mut older = KeptVersion::all(&row.key, cluster.state, cluster.stored);
+    let idle = older.split_off(older.iter().rposition(|version| !is_alike(&version.job)).map_or(0, |last| last + 1));
+    let first = idle.first().filter(|first| first.job.version == 0 || first.previous(&older).is_some());
+    let reason = match first {
+        _ if row.stop => IdleReason::Stopped,
+        Some(first) if first.job.version == 0 => IdleReason::RegisteredWithZero,
+        Some(first) if first.previous(&older).is_some_and(|previous| !has_only_zeros(&previous.job)) => {
+            IdleReason::ScaledToZero
+        }
+        _ => IdleReason::HasZero,
+    };
+    let act = first.filter(|_| reason != IdleReason::HasZero).map(|first| {
+        let index = first.job.job_modify_index;
+        let from_version = || IdleAct {
+            at: Mark::at(index, first.time(&older).unwrap_or(0)),
+            by: first.submitter(&older).map(|accessor| cluster.senders.of_accessor(accessor).to_string()),
+        };
+        cluster.health.acts.at(&ActTarget::Job(row.key.clone()), index).map_or_else(from_version, idle_act)
+    });
+    let (stopping, runs) = (cluster.health.stopping(&row.key).count(), cluster.health.job(&row.key).runs());
+    let live_children = runs.live + runs.schedules.len();
+    HealthStanding::Idle(Box::new(Idle { reason, act, stopping, live_children, end: None }))
+}
+
+fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
+    let (tracked, replayed_from) = (cluster.health.job(&row.key), cluster.health.replayed_from);
+    let runs = tracked.runs();
+    // A snapshot does not show the runs that were collected.
+    let is_older = tracked.submitted.index <= replayed_from.index;
+    let submitted = if is_older { replayed_from.at_the_latest() } else { tracked.submitted };
+    let failed =
+        runs.last_failed.as_ref().map(|run| FailedChild { id: run.child.id.to_string(), end: run.end.clone() });
+    let last_ended = runs.last_failed.iter().map(|run| run.launch).fold(runs.last_success, Index::max);
+    let trial =
+        if runs.last_launch > row.job_modify_index { VersionTrial::Launched } else { VersionTrial::NotLaunched };
+    HealthStanding::Parent(Box::new(ParentStanding {
+        since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
+        live_runs: runs.live,
+        schedules: NameList::of(runs.schedules.iter().map(|child| child.id.to_string())),
+        has_succeeded: runs.last_success > Index(0),
+        failed,
+        late_by: runs.late_by,
+        trial: (last_ended < row.job_modify_index).then_some(trial),
+    }))
+}
+
+fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
+    let tracked = cluster.health.job(&row.key);
+    let supply = Supply::of(row, &tracked.allocs, SupplyMeasure::Running);
+    // A new version has no deployment until the scheduler has seen it. Without deployments, an evaluation waits for each
+    // step of a rolling update.
+    let is_unanswered = || {
+        let mut pending = cluster.state.evals_of(&row.key).filter(|eval| eval.status == "pending");
+        pending.any(|eval| eval.triggered_by == "job-register" || eval.triggered_by == "rolling-update")
+    };
+    if cluster.state.deployments_of(&row.key).any(|deployment| deployment.is_active()) || is_unanswered() {
+        return HealthStanding::Deploying { version: row.version, submitted: row.job_modify_index, supply };
+    }
+    let (job, outage) = (CheckedJob::new(cluster, row), tracked.allocs.outage.as_deref());
+    if let Some(outage) = outage.filter(|_| capacity.is_short()) {
+        let is_placed = job.unplaced_group().is_none();
+        let is_untroubled = job.failing_tasks().is_empty() && (is_placed || job.pending_evals().next().is_some());
+        let mut starting = job.starting().peekable();
+        let is_routine = is_placed && starting.peek().is_some() && starting.all(|alloc| alloc.is_between_runs());
+        return match is_untroubled {
+            true if is_routine => HealthStanding::BetweenRuns(supply),
+            true if !outage.began_with_loss && !job.unsettled.iter().any(|alloc| job.is_left_failed(*alloc)) => {
+                HealthStanding::Starting(supply)
+            }
+            _ => HealthStanding::Degraded { since: outage.since, supply },
+        };
+    }
+    // A system job wants no node that is ineligible, but it can still run there.
+    if capacity.wanted == 0 && tracked.allocs.groups.iter().all(|group| group.count.running == 0) {
+        return HealthStanding::idle(IdleReason::WithoutNodes, None);
+    }
+    let recovery = outage.and_then(|outage| outage.recovery).filter(|recovery| recovery.probation.is_positive());
+    let rollback = deployment_reverted::rolled_back(&job).map(|failed| DeploymentReverted::of(&job, failed));
+    HealthStanding::Working(Box::new(Working {
+        since: tracked.allocs.whole_since.unwrap_or(cluster.now.at_the_latest()),
+        steady: recovery.map(|recovery| recovery.at.after(recovery.probation.unsigned_abs())),
+        supply,
+        is_resubmitted: rollback.is_some() && tracked.rollout.resubmitted > row.job_modify_index,
+        rollback,
+        restart: last_restart(&job),
+    }))
+}
+
+fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
+    let alloc =
+        job.cluster.alloc(job.tracked.allocs.last_restarted.as_ref()?).filter(|alloc| !alloc.row.is_terminal())?;
+    let restarted = alloc.tracked.tasks.iter().filter_map(|task| Some((task, &task.restart_history.as_ref()?.last)));
+    let (task, last) = restarted.max_by_key(|(_, last)| last.started.time)?;
+    let (name, restarts) = (task.name.to_string(), task.restarts);
+    Some(LastRestart { task: name, alloc: short(&alloc.row.id), restarts, trigger: last.trigger.clone() })
+}
+
+fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
+    let is_stopping = || cluster.health.stopping(&row.key).next().is_some();
+    if row.status == "dead" && !is_stopping() {
+        let known = cluster.health.job(&row.key).ended.clone();
+        return HealthStanding::Ended(known.or_else(|| cluster.health.run_end(row, cluster.state).map(Box::new)));
+    }
+    let job = CheckedJob::new(cluster, row);
+    let groups = &job.tracked.allocs.groups;
+    let failed = job
+        .failing_tasks()
+        .iter()
+        .find(|failing| failing.task.running_since.is_none())
+        .map(|failing| failing.run.first);
+    let last_change = || job.rows().map(|alloc| cluster.health.alloc(&alloc.id).changed).max_by_key(|at| at.index);
+    if failed.is_none() && groups.iter().any(|group| group.count.running > 0) {
+        let running = job.rows().filter(|alloc| alloc.client_status == "running");
+        let since = running.map(|alloc| cluster.health.alloc(&alloc.id).changed).min_by_key(|at| at.index);
+        return HealthStanding::Running { since: since.unwrap_or(cluster.now) };
+    }
+    let has_lost_one = job
+        .rows()
+        .any(|alloc| alloc.is_terminal() && (alloc.client_status != "complete" || alloc.is_server_terminal()));
+    match failed.or_else(|| last_change().filter(|_| has_lost_one)) {
+        Some(since) => HealthStanding::Degraded { since, supply: None },
+        None => HealthStanding::Starting(None),
+    }
+}
+
+pub(super) fn of_node(id: &Id, cluster: &ClusterView<'_>) -> HealthStanding {
+    let Some(node) = cluster.node(id) else {
+        let removal = cluster.health.acts.deletion(&ActTarget::Node(id.clone())).map(idle_act);
+        let is_seen = !matches!(cluster.occasion, Occasion::Snapshot | Occasion::Restore);
+        let act = removal.or(is_seen.then_some(IdleAct { at: cluster.now, by: None }));
+        return HealthStanding::idle(IdleReason::Gone, act.filter(|_| cluster.occasion != Occasion::Restore));
+    };
+    match node.row.status.as_str() {
+        "ready" => {
+            let arrival = node.tracked.last_arrival().map(|turn| turn.at);
+            HealthStanding::ReadyNode { since: arrival.unwrap_or(cluster.health.replayed_from.at_the_latest()) }
+        }
+        status => HealthStanding::UnreadyNode { status: status.to_owned(), is_retired: node.is_down() },
+    }
+}
+
+/// The allocations that use a volume; `None` if the object is not a volume that exists.
+pub(super) fn holders(volume: &ClusterObject, cluster: &ClusterView<'_>) -> Option<Vec<VolumeHolder>> {
+    let row = cluster.state.row(volume.kind.table(), &volume.key)?;
+    let mut holders = match volume.kind {
+        ObjectKind::CsiVolume => {
+            Vec::from_iter(cluster.tracker.storage.claims(&volume.key).map(|(id, claim)| claim.holder(id, cluster)))
+        }
+        ObjectKind::HostVolume => {
+            let own = row.host_volume()?;
+            let allocs = cluster.health.allocs_on(&own.node_id).filter_map(|id| cluster.state.alloc(id));
+            allocs.filter_map(|alloc| cluster.host_volume_holder(alloc, &own.name)).collect()
+        }
+        _ => return None,
+    };
+    holders.sort();
+    Some(holders)
+}

@@ -1,0 +1,160 @@
+//! The sentence of a verdict.
+
+use super::{HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict, VerdictFinding, Working};
+use crate::acts::{Subject, job_name, short};
+use crate::doctor::checks::Symptom;
+use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::health::Mark;
+use crate::health::runs::RunOutcome;
+use crate::health::supply::Supply;
+use crate::words::{Tense, counted, first_few, time_span};
+
+impl Verdict {
+    /// `healthy_since` is `None` unless the object is healthy `now`.
+    pub(super) fn sentence(&self, healthy_since: Option<Mark>, now: Mark) -> String {
+        let name = match &self.subject {
+            Subject::Job(key) => job_name(key),
+            Subject::Node(id, name) => format!("node {}", if name.is_empty() { short(id) } else { name.clone() }),
+            Subject::Token(_, name) => format!("ACL token {name}"),
+            Subject::Object(volume) if matches!(self.finding, VerdictFinding::Volume(_)) => {
+                format!("volume {}", volume.name)
+            }
+            other => other.to_string(),
+        };
+        let rest = match &self.finding {
+            VerdictFinding::HealthStanding { standing, allocs } => standing.words(healthy_since, *allocs),
+            VerdictFinding::Volume(holders) if holders.is_empty() => "is not in use".to_owned(),
+            VerdictFinding::Volume(holders) => {
+                format!("is held by {}", first_few(&Vec::from_iter(holders.iter().map(ToString::to_string))))
+            }
+            VerdictFinding::Token => "has no problem; --by shows the problems that it caused".to_owned(),
+            VerdictFinding::Absent => format!("does not exist at entry {}", now.index),
+            VerdictFinding::NotExamined => {
+                "was not examined, because no check looks at such objects; `raftscope history` shows what happened to it"
+                    .to_owned()
+            }
+        };
+        format!("{name} {rest}")
+    }
+}
+
+fn moment(mark: Mark) -> String {
+    mark.words(None)
+}
+
+fn with_supply(words: &str, supply: Option<&Supply>) -> String {
+    supply.map_or_else(|| words.to_owned(), |supply| format!("{words}: {}", supply.words(Tense::Present)))
+}
+
+impl HealthStanding {
+    fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>) -> String {
+        let healthy = healthy_since.map(|since| format!("has been healthy since {}", moment(since)));
+        match self {
+            HealthStanding::Working(working) => working.words(healthy),
+            HealthStanding::Deploying { supply, .. } => with_supply("is being deployed", supply.as_ref()),
+            HealthStanding::Starting(supply) => with_supply("is starting", supply.as_ref()),
+            HealthStanding::BetweenRuns(supply) => {
+                with_supply("waits for the restart of a task that exited with 0", supply.as_ref())
+            }
+            HealthStanding::Degraded { since, supply: None } => {
+                format!("has not completed: it was interrupted at {}, and has not run again", moment(*since))
+            }
+            HealthStanding::Degraded { since, supply } => {
+                with_supply(&format!("has lacked working allocations since {}", moment(*since)), supply.as_ref())
+            }
+            HealthStanding::Running { since } => {
+                format!("has been running since {}, and has not finished", moment(*since))
+            }
+            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => {
+                format!("has finished: it succeeded at {}", moment(end.at))
+            }
+            HealthStanding::Ended(Some(end)) => {
+                format!("did not complete, and will not run again: at {}, it {}", moment(end.at), end.outcome.words())
+            }
+            HealthStanding::Ended(None) => "has ended, but no allocation shows whether it did its work".to_owned(),
+            HealthStanding::Parent(parent) => parent.words(healthy),
+            HealthStanding::Idle(idle) => idle.words(),
+            HealthStanding::ReadyNode { .. } => {
+                let allocs = allocs.map(|count| format!(": it has {}", counted(count, "allocation")));
+                healthy.unwrap_or_default() + &allocs.unwrap_or_default()
+            }
+            HealthStanding::UnreadyNode { status, is_retired: true } => format!("was drained, and is {status}"),
+            HealthStanding::UnreadyNode { status, .. } => format!("is {status}"),
+            HealthStanding::Unrecorded { since } => {
+                let since = moment(healthy_since.unwrap_or(*since));
+                format!("is of unknown health, which this ledger did not record; it has had no problem since {since}")
+            }
+        }
+    }
+}
+
+impl Working {
+    fn words(&self, healthy: Option<String>) -> String {
+        let unsteady = || format!("has worked again since {}, but not yet steadily", moment(self.since));
+        let mut text = with_supply(&healthy.unwrap_or_else(unsteady), self.supply.as_ref());
+        if let Some(rollback) = &self.rollback {
+            let wording = Wording { tense: Tense::Past, audience: Audience::Program };
+            text += &format!("; it {}", Symptom::from(rollback.clone()).phrase(wording).words());
+        }
+        if let Some(LastRestart { task, alloc, restarts, trigger }) = &self.restart {
+            let often = if *restarts > 1 { format!(" {restarts} times, the last time") } else { String::new() };
+            let (at, reason) = (moment(trigger.at), trigger.words());
+            text += &format!("; task {task} of allocation {alloc} was restarted{often} at {at}, because {reason}");
+        }
+        text
+    }
+}
+
+impl ParentStanding {
+    fn words(&self, healthy: Option<String>) -> String {
+        let untried = || "has no problem, but the evidence has no run of it that succeeded".to_owned();
+        let mut text = match self.schedules.len() {
+            0 => format!("{}: {} under way", healthy.unwrap_or_else(untried), counted(self.live_runs, "run")),
+            1 => format!("has no problem; its child {} has a schedule, and has not been stopped", self.schedules),
+            _ => format!("has no problem; its children {} have schedules, and have not been stopped", self.schedules),
+        };
+        if let Some(failed) = &self.failed {
+            text += &format!("; at {}, its run {} {}", moment(failed.end.at), failed.id, failed.end.outcome.words());
+        }
+        if let Some(seconds) = self.late_by {
+            text +=
+                &format!("; its last scheduled launch was {} late", time_span(seconds.saturating_mul(1_000_000_000)));
+        }
+        text
+    }
+}
+
+impl Idle {
+    fn words(&self) -> String {
+        let mut text = match self.reason {
+            IdleReason::Stopped => "was stopped",
+            IdleReason::RegisteredWithZero => "was registered with a count of 0",
+            IdleReason::ScaledToZero => "was scaled to 0",
+            IdleReason::HasZero => "has a count of 0",
+            IdleReason::GroupScaledToZero => "had a group scaled to 0",
+            IdleReason::WithoutNodes => {
+                return "runs nowhere: no ready and eligible node is known to fit it".to_owned();
+            }
+            IdleReason::Purged => "was purged",
+            IdleReason::Collected => "was garbage-collected",
+            IdleReason::Gone => "was removed",
+        }
+        .to_owned();
+        text += &match &self.act {
+            Some(IdleAct { at, by: Some(sender) }) => format!(" by {sender} at {}", moment(*at)),
+            Some(IdleAct { at, by: None }) => format!(" at {}", moment(*at)),
+            None => "; the entry that did it is not in the evidence".to_owned(),
+        };
+        if let Some(end) = &self.end {
+            text += &format!("; at {}, it {}", moment(end.at), end.outcome.words());
+        }
+        let verb = |count| if count == 1 { "has" } else { "have" };
+        if self.stopping > 0 {
+            text += &format!("; {} {} not ended yet", counted(self.stopping, "allocation"), verb(self.stopping));
+        }
+        if self.live_children > 0 {
+            text += &format!("; {} of its children {} not ended", self.live_children, verb(self.live_children));
+        }
+        text
+    }
+}
