@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::results::Description;
+use super::description::Description;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
@@ -97,7 +97,7 @@ impl Stage {
     /// The stage that says most about a problem as a whole sorts first.
     fn rank(&self) -> impl Ord + use<> {
         let info = self.check().info();
-        (info.role == CheckRole::LastResort, info.is_vague, self.worst.problem.severity, self.check())
+        (info.role == CheckRole::LastResort, info.is_vague, self.worst.severity, self.check())
     }
 }
 
@@ -117,8 +117,8 @@ impl Episode {
         is_outage: bool,
         outage: Option<&Outage>,
     ) -> Option<Self> {
-        let first = found.iter().min_by_key(|one| (one.problem.since.index, one.symptom.check()))?;
-        let since = outage.map_or(first.problem.since, |outage| start_of(outage, first.problem.since));
+        let first = found.iter().min_by_key(|one| (one.since.index, one.symptom.check()))?;
+        let since = outage.map_or(first.since, |outage| start_of(outage, first.since));
         let mut episode = Episode { since, ..Episode::unseen(target.clone(), &first.subject, is_outage) };
         episode.update(found, since);
         episode.id = episode.open_problem()?.own_id();
@@ -131,11 +131,11 @@ impl Episode {
     }
 
     pub fn was_error(&self) -> bool {
-        self.stages.iter().any(|stage| stage.worst.problem.severity == ProblemSeverity::Error)
+        self.stages.iter().any(|stage| stage.worst.severity == ProblemSeverity::Error)
     }
 
     pub fn is_warning(&self) -> bool {
-        self.current().all(|stage| stage.latest.problem.severity == ProblemSeverity::Warning)
+        self.current().all(|stage| stage.latest.severity == ProblemSeverity::Warning)
     }
 
     fn current(&self) -> impl Iterator<Item = &Stage> {
@@ -144,7 +144,7 @@ impl Episode {
 
     /// Whether the problem says how many nodes have a trait.
     pub fn counts_nodes(&self) -> bool {
-        let mut places = self.current().filter_map(|stage| stage.latest.problem.links.place.as_ref());
+        let mut places = self.current().filter_map(|stage| stage.latest.place.as_ref());
         places.any(|place| !place.traits.is_empty())
     }
 
@@ -159,7 +159,7 @@ impl Episode {
         self.stages
             .iter()
             .find(|stage| stage.check() == check && !stage.is_after(recovered))
-            .map(|stage| stage.latest.problem.since.index)
+            .map(|stage| stage.latest.since.index)
     }
 
     /// Takes all the symptoms that the problem has `now`. The other stages end.
@@ -170,8 +170,8 @@ impl Episode {
             }
         }
         for mut description in found {
-            self.was_down |= description.problem.outage;
-            let since = description.problem.since;
+            self.was_down |= description.is_down;
+            let since = description.since;
             self.settle_cause(&mut description);
             let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
                 // The job was short before, but the wait for a retry or for the repair begins only now.
@@ -188,11 +188,11 @@ impl Episode {
                 continue;
             };
             let has_facts = |one: &Description| !matches!(one.symptom, Symptom::Older(_));
-            let badness = |one: &Description| (one.problem.is_open_error(), one.extent, has_facts(one));
+            let badness = |one: &Description| (one.is_error(), one.extent, has_facts(one));
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
             } else if !description.cause_scope.has_other_reason(&stage.worst.cause_scope) {
-                stage.worst.problem.cause.clone_from(&description.problem.cause);
+                stage.worst.cause.clone_from(&description.cause);
             }
             (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }
@@ -202,7 +202,7 @@ impl Episode {
     pub fn reword(&mut self, mut description: Description) {
         let check = description.symptom.check();
         if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
-            description.problem.cause = stage.latest.problem.cause.take();
+            description.cause = stage.latest.cause.take();
             stage.latest = description;
         }
     }
@@ -229,7 +229,7 @@ impl Episode {
 
     pub fn open_problem(&self) -> Option<Problem> {
         let mut described = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
-        described.sort_by_key(|(_, stage)| (stage.latest.problem.severity, stage.check()));
+        described.sort_by_key(|(_, stage)| (stage.latest.severity, stage.check()));
         let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
         let (position, lead) = described.first().copied().unwrap_or(most_telling);
         let described = if described.is_empty() {
@@ -240,18 +240,19 @@ impl Episode {
         let mut problem = self.problem(&lead.latest, described, self.supply.clone());
         if lead.check().info().role == CheckRole::LastResort {
             // While the job only waits for its next attempt, the problem is still known by what went wrong.
-            let known = &most_telling.1.worst.problem;
-            (problem.check, problem.links.error) = (known.check.clone(), known.links.error.clone());
-            problem.links.place.clone_from(&known.links.place);
+            let known = &most_telling.1.worst;
+            problem.check = known.symptom.check().name().to_owned();
+            problem.links.error.clone_from(&known.error);
+            problem.links.place.clone_from(&known.place);
             if lead.latest.cause_scope.reason.is_none() {
-                (problem.cause, problem.links.external) = (known.cause.clone(), known.links.external);
-                problem.outside_log = known.links.external.filter(|_| known.cause.is_none());
+                problem.links.external = known.external;
+                problem.set_cause(known.cause.clone());
             }
         }
         if self.outages.is_some() && self.was_error() {
             problem.severity = ProblemSeverity::Error;
         }
-        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.problem.since.index);
+        let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.since.index);
         let own_start =
             Some(start).filter(|_| are_runs && lead.latest.subject != self.first_subject && start > self.since.index);
         let others = OtherTargets { count: self.targets.len().saturating_sub(1), are_runs, own_start };
@@ -302,19 +303,18 @@ impl Episode {
 
     /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
     fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
-        let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.problem.clone() };
-        problem.outside_log = problem.links.external.filter(|_| problem.cause.is_none());
+        let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.to_problem() };
         let mut wants_counts = lead.wants_counts;
         for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(Stage::shown) {
-            problem.evidence.add(other.problem.evidence.clone());
-            problem.links.needs = problem.links.needs.or_else(|| other.problem.links.needs.clone());
+            problem.evidence.add(other.evidence.clone());
+            problem.links.needs = problem.links.needs.or_else(|| other.needs.clone());
             wants_counts |= other.wants_counts;
         }
         let stages = self.stages.iter().map(|stage| StageFacts {
             symptom: stage.shown().symptom.clone(),
             since: stage.since,
             until: stage.until,
-            cause: stage.shown().problem.cause.clone(),
+            cause: stage.shown().cause.clone(),
         });
         problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
         problem.links.facts = Some(Arc::new(ProblemFacts {

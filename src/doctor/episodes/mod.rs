@@ -4,7 +4,8 @@
 //! problem stays open for as long as the record of health has an outage of that job, whichever symptoms come and go.
 
 mod adoption;
-mod descriptions;
+mod answers;
+mod description;
 mod episode;
 mod recall;
 mod results;
@@ -34,9 +35,10 @@ use crate::health::supply::{Supply, SupplyMeasure};
 use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
 use crate::types::Index;
 pub(crate) use adoption::RecordedProblems;
-pub(crate) use descriptions::DescriptionSource;
+pub(crate) use answers::DescriptionSource;
+use description::Description;
 use episode::Episode;
-use results::{CheckResult, Description, run_checks};
+use results::{CheckResult, run_checks};
 use revisions::Revisions;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -228,9 +230,9 @@ impl Episodes {
         let mut outage = outage_of(target, cluster).filter(|outage| is_outage && !outage.is_over(cluster.now));
         if cluster.occasion == Occasion::Restore {
             outage = None;
-            for Description { problem, .. } in &mut found {
-                problem.since = cluster.now;
-                problem.cause = Some(cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored));
+            for description in &mut found {
+                description.since = cluster.now;
+                description.cause = Some(cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored));
             }
         }
         if let Some(episode) = Episode::new(target, found, is_outage, outage) {
@@ -242,7 +244,7 @@ impl Episodes {
     /// Opens the job's last outage again if one of the new symptoms began during it.
     fn resume(&mut self, key: &EpisodeKey, found: &[Description]) {
         let Some(EndedEpisode { episode, until }) = self.recent.remove(&key.object) else { return };
-        if found.iter().any(|one| (episode.since.index..until.index).contains(&one.problem.since.index)) {
+        if found.iter().any(|one| (episode.since.index..until.index).contains(&one.since.index)) {
             self.withdraw_ending(&episode);
             self.open.insert(key.clone(), episode);
         }

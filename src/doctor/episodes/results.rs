@@ -1,24 +1,20 @@
-//! Runs the checks on a target, and turns a symptom into a problem.
+//! Runs the checks on a target, and describes each symptom that they find.
 
 use std::sync::LazyLock;
 
-use serde::{Deserialize, Serialize};
-
+use super::description::Description;
 use crate::acts::{job_name, short};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{CauseScope, Diagnosis, LazyDiagnosis, SCHEDULER};
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::track_record::has_never_worked;
 use crate::doctor::cluster::view::{CheckedObject, ClusterView};
 use crate::doctor::problems::identity::ProblemTopic;
-use crate::doctor::problems::links::ProblemLinks;
-use crate::doctor::problems::problem::Problem;
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
-use crate::health::Mark;
 
 /// One check's symptom in one target.
 pub(crate) struct CheckResult<'e> {
@@ -29,20 +25,6 @@ pub(crate) struct CheckResult<'e> {
     cluster: &'e ClusterView<'e>,
     job: Option<&'e CheckedJob<'e>>,
     diagnosis: LazyDiagnosis<'e>,
-}
-
-/// One symptom, and the problem that it would be on its own. That problem has no facts and no text.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Description {
-    #[serde(serialize_with = "Problem::serialize_stored")]
-    pub problem: Problem,
-    /// `web`, `node birch`.
-    pub subject: String,
-    pub symptom: Symptom,
-    pub cause_scope: CauseScope,
-    pub last_seen: Option<Mark>,
-    pub extent: usize,
-    pub wants_counts: bool,
 }
 
 pub(crate) fn run_checks(
@@ -184,35 +166,28 @@ impl CheckResult<'_> {
         let never_worked = is_about_work && self.job.is_some_and(has_never_worked);
         // A job that has never worked may ask for something that never existed.
         let external = external.filter(|error| error.is_unavailable || !never_worked).map(|error| error.system);
-        let problem = Problem {
-            check: self.check.name().to_owned(),
-            severity: if is_overdue { ProblemSeverity::Error } else { severity },
-            open: true,
-            namespace: Some(object.namespace.to_string()).filter(|namespace| !namespace.is_empty()),
-            object: object.id.to_string(),
+        Description {
+            object,
             object_kind,
+            subject,
+            symptom,
+            severity: if is_overdue { ProblemSeverity::Error } else { severity },
             since,
-            until: None,
-            earliest_end: None,
-            may_have_continued: false,
-            seconds: None,
-            outage: job.is_some_and(CheckedJob::is_down),
-            text: String::new(),
-            cause: needs_cause(&cause_scope).then(cause).flatten(),
+            is_down: job.is_some_and(CheckedJob::is_down),
             never_worked,
-            outside_log: None,
-            next: next.line(),
-            repair: None,
-            hints: Vec::new(),
-            next_attempt: None,
+            cause: needs_cause(&cause_scope).then(cause).flatten(),
             evidence,
-            stages: Vec::new(),
-            shortfall: None,
-            id: String::new(),
-            incident: String::new(),
-            links: ProblemLinks { error, place, needs, external, next: Some(next), ..ProblemLinks::default() },
-        };
-        Description { problem, subject, symptom, cause_scope, last_seen, extent, wants_counts }
+            error,
+            place,
+            needs,
+            external,
+            next_line: next.line(),
+            next: Some(next),
+            cause_scope,
+            last_seen,
+            extent,
+            wants_counts,
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use super::repair::ProblemRepair;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
+use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::words::time_span;
 
@@ -115,6 +116,44 @@ pub struct ProblemShortfall {
 impl Problem {
     /// The `check` of the audit's faults.
     pub const WRONG_COUNT: &str = "wrong_count";
+
+    /// Returns an open error of which nothing else is known yet.
+    pub(crate) fn new(check: &str, object_kind: ProblemObject, object: &RowKey, since: Mark) -> Self {
+        Problem {
+            check: check.to_owned(),
+            severity: ProblemSeverity::Error,
+            open: true,
+            namespace: Some(object.namespace.to_string()).filter(|namespace| !namespace.is_empty()),
+            object: object.id.to_string(),
+            object_kind,
+            since,
+            until: None,
+            earliest_end: None,
+            may_have_continued: false,
+            seconds: None,
+            outage: false,
+            text: String::new(),
+            cause: None,
+            never_worked: false,
+            outside_log: None,
+            next: String::new(),
+            repair: None,
+            hints: Vec::new(),
+            next_attempt: None,
+            evidence: ProblemEvidence::default(),
+            stages: Vec::new(),
+            shortfall: None,
+            id: String::new(),
+            incident: String::new(),
+            links: ProblemLinks::default(),
+        }
+    }
+
+    /// Sets the cause. Only a problem without one points to the outside system that its error names.
+    pub(crate) fn set_cause(&mut self, cause: Option<ProblemCause>) {
+        self.outside_log = if cause.is_none() { self.links.external } else { None };
+        self.cause = cause;
+    }
 
     pub fn is_open_error(&self) -> bool {
         self.open && self.severity == ProblemSeverity::Error

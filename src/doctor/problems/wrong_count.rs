@@ -6,7 +6,8 @@ use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::words::{FaultWords, entry_clause};
 use crate::doctor::causes::cause::{CauseBasis, ProblemCause};
 use crate::doctor::checks::support::commands::NextCommand;
-use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::fsm::table::RowKey;
 use crate::health::Mark;
 
 pub fn problem(fault: &Fault) -> Problem {
@@ -18,36 +19,19 @@ pub fn problem(fault: &Fault) -> Problem {
         ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender, CauseBasis::Proven) }
     });
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
+    let job = RowKey::new(fault.namespace.to_string(), fault.parent.to_string());
     Problem {
-        check: Problem::WRONG_COUNT.to_owned(),
-        severity: ProblemSeverity::Error,
         open: fault.wrong_now,
         namespace: Some(fault.namespace.to_string()),
-        object: fault.parent.to_string(),
-        object_kind: ProblemObject::Job,
-        since: mark(&fault.since),
         until: fault.until.as_ref().map(|until| match until {
             FaultEnd::Entry(entry) => mark(entry),
             FaultEnd::Between { .. } => Mark::at(until.index(), 0).at_the_latest(),
         }),
-        earliest_end: None,
-        may_have_continued: false,
-        seconds: None,
-        outage: false,
         text: FaultWords::of(fault, None).headline,
         cause,
-        never_worked: false,
-        outside_log: None,
         next: next.line(),
-        repair: None,
-        hints: Vec::new(),
-        next_attempt: None,
-        evidence: ProblemEvidence::default(),
-        stages: Vec::new(),
-        shortfall: None,
-        id: String::new(),
-        incident: String::new(),
         links: ProblemLinks { next: Some(next), ..ProblemLinks::default() },
+        ..Problem::new(Problem::WRONG_COUNT, ProblemObject::Job, &job, mark(&fault.since))
     }
 }
 

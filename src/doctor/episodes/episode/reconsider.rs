@@ -7,16 +7,16 @@ use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::diagnosis::CauseScope;
 use crate::doctor::checks::{CheckId, CheckRole};
-use crate::doctor::episodes::results::Description;
+use crate::doctor::episodes::description::Description;
 use crate::types::Index;
 
 impl Episode {
     pub fn causes(&self) -> impl Iterator<Item = &ProblemCause> {
-        self.stages.iter().filter_map(|stage| stage.shown().problem.cause.as_ref())
+        self.stages.iter().filter_map(|stage| stage.shown().cause.as_ref())
     }
 
     pub(super) fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
-        self.stages.iter_mut().flat_map(|stage| [&mut stage.latest.problem.cause, &mut stage.worst.problem.cause])
+        self.stages.iter_mut().flat_map(|stage| [&mut stage.latest.cause, &mut stage.worst.cause])
     }
 
     /// Whether the symptom is new, has come back, or has changed so much that its cause may no longer explain it.
@@ -45,11 +45,11 @@ impl Episode {
         };
         let earlier = own.or_else(|| of_tasks().filter(|_| check.info().role == CheckRole::Deployment));
         let Some(earlier) = earlier.filter(|earlier| !scope.has_other_reason(&earlier.cause_scope)) else { return };
-        let (known, found) = (earlier.problem.cause.clone(), description.problem.cause.take());
+        let (known, found) = (earlier.cause.clone(), description.cause.take());
         let has_spread = scope.has_older_version(&earlier.cause_scope);
         scope.reason = scope.reason.take().or_else(|| earlier.cause_scope.reason.clone());
         scope.oldest_version = scope.oldest_version.into_iter().chain(earlier.cause_scope.oldest_version).min();
-        description.problem.cause = match (known, found) {
+        description.cause = match (known, found) {
             (Some(update), found) if has_spread && update.version.is_some() => {
                 let blamed =
                     self.causes_mut().filter(|cause| cause.as_ref().is_some_and(|own| own.index == update.index));
@@ -69,7 +69,7 @@ impl Episode {
             stage.until.is_none()
                 && stage.check() == CheckId::Unplaceable
                 && (stage.known_operation.next()..=stage.since.index).contains(&operation.id())
-                && stage.latest.problem.cause.as_ref().is_none_or(|cause| cause.operation.is_none())
+                && stage.latest.cause.as_ref().is_none_or(|cause| cause.operation.is_none())
         });
         let Some(stage) = shortage else { return false };
         (stage.known_operation, stage.is_cause_outdated) = (operation.id(), true);

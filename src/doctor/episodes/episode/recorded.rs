@@ -10,7 +10,7 @@ use super::{CoveredOutages, Episode, Stage};
 use crate::doctor::checks::support::diagnosis::CauseScope;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
-use crate::doctor::episodes::results::Description;
+use crate::doctor::episodes::description::Description;
 use crate::doctor::problems::facts::{ProblemFacts, StageFacts};
 use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
@@ -50,35 +50,31 @@ impl ProblemAlias {
 impl Stage {
     /// The stage as it was at the entry `at`. The record can also show what happened later.
     fn of_recorded(stage: &StageFacts, recorded: &Problem, subject: &str, at: Index) -> Self {
-        let check = stage.symptom.check();
-        let ProblemLinks { error, place, needs, external, next, .. } = recorded.links.clone();
-        let links = match check.name() == recorded.check {
-            true => ProblemLinks { error, place, needs, external, next, ..ProblemLinks::default() },
-            false => ProblemLinks { next, ..ProblemLinks::default() },
-        };
+        // The record has the error and the place of its leading symptom only.
+        let is_leading = stage.symptom.check().name() == recorded.check;
+        let links = if is_leading { recorded.links.clone() } else { ProblemLinks::default() };
         let reason = links.error.as_ref().map(|error| error.pattern.clone());
-        let problem = Problem {
-            check: check.name().to_owned(),
-            open: true,
-            since: stage.since,
-            until: None,
-            text: String::new(),
-            cause: stage.cause.clone().filter(|cause| cause.index <= at && !cause.is_first_registration()),
-            repair: None,
-            hints: Vec::new(),
-            next_attempt: None,
-            incident: String::new(),
-            links,
-            ..recorded.clone()
-        };
         let description = Description {
-            problem,
+            object: recorded.object_key(),
+            object_kind: recorded.object_kind,
             subject: subject.to_owned(),
             symptom: stage.symptom.clone(),
-            cause_scope: CauseScope { reason, oldest_version: None },
+            severity: recorded.severity,
+            since: stage.since,
             last_seen: None,
             extent: 0,
             wants_counts: false,
+            is_down: recorded.outage,
+            never_worked: recorded.never_worked,
+            cause: stage.cause.clone().filter(|cause| cause.index <= at && !cause.is_first_registration()),
+            cause_scope: CauseScope { reason, oldest_version: None },
+            evidence: recorded.evidence.clone(),
+            error: links.error,
+            place: links.place,
+            needs: links.needs,
+            external: links.external,
+            next: recorded.links.next.clone(),
+            next_line: recorded.next.clone(),
         };
         Stage {
             since: stage.since,
@@ -139,7 +135,7 @@ impl Episode {
         self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
         for stage in facts.stages.iter().filter(|stage| stage.since.index <= at) {
             let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
-            let mut problem = known.latest.problem.clone();
+            let mut problem = known.latest.to_problem();
             // Today's rules have judged an act that lies in this replay, and an older release only guessed.
             problem.cause.take_if(|cause| cause.act.is_none() && cause.index > replayed_from);
             // A task that fails once more has the same cause, although a replay that began late sees no loop.
@@ -149,13 +145,13 @@ impl Episode {
                     && own.latest.cause_scope.reason == known.latest.cause_scope.reason
             };
             for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
-                own.latest.problem.cause = problem.lasting_cause(&own.latest.problem);
-                own.worst.problem.cause.clone_from(&own.latest.problem.cause);
+                own.latest.cause = problem.lasting_cause(&own.latest.to_problem());
+                own.worst.cause.clone_from(&own.latest.cause);
             }
             match self.stages.iter_mut().find(|own| own.check() == known.check()) {
                 Some(own) => {
                     own.since = known.since;
-                    own.worst.problem.severity = own.worst.problem.severity.min(recorded.severity);
+                    own.worst.severity = own.worst.severity.min(recorded.severity);
                 }
                 None => self.stages.push(known),
             }
