@@ -28,6 +28,7 @@ pub(crate) mod pairs;
 pub(crate) mod placement;
 mod read;
 pub(crate) mod released;
+pub(crate) mod resource;
 pub(crate) mod schedule;
 pub(crate) mod secrets;
 pub(crate) mod senders;

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::message::message;
+use super::resource::Resource;
 use crate::entry::redact::{Redactor, suggests_credential};
 use crate::rows::Row;
 
@@ -19,6 +20,7 @@ pub(crate) enum NodeChange {
     Value { field: NodeField, from: NodeValue, to: NodeValue },
     Driver { name: String, state: DriverState },
     HostVolume { name: String, is_added: bool },
+    Capacity { resource: Resource, from: i64, to: i64 },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -71,7 +73,7 @@ impl NodeChange {
             // Each release of Nomad has its own defaults for these.
             NodeChange::Value { field: NodeField::Meta(key), .. } => !key.starts_with("connect."),
             NodeChange::Value { field, .. } => !matches!(field, NodeField::Attribute(_)),
-            NodeChange::Driver { .. } | NodeChange::HostVolume { .. } => false,
+            NodeChange::Driver { .. } | NodeChange::HostVolume { .. } | NodeChange::Capacity { .. } => false,
         }
     }
 }
@@ -131,6 +133,7 @@ pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
             changes.push(NodeChange::HostVolume { name: name.to_owned(), is_added: new.is_some() });
         }
     }
+    changes.extend(capacity_changes(before, after));
     let is_told_by_driver = |key: &str| {
         let is_of = |driver: &str| key.strip_prefix("driver.").is_some_and(|key| key.split('.').next() == Some(driver));
         changes.iter().any(|change| matches!(change, NodeChange::Driver { name, .. } if is_of(name)))
@@ -140,6 +143,25 @@ pub(super) fn changes(before: &Row, after: &Row) -> Vec<NodeChange> {
     for (key, values) in attributes {
         let [from, to] = values.map(|value| attribute_value(key, value));
         changes.push(NodeChange::Value { field: NodeField::Attribute(key.to_owned()), from, to });
+    }
+    changes
+}
+
+/// Compares what a node offers to allocations. A client measures that anew at each start, so a small change is ignored.
+fn capacity_changes(before: &Row, after: &Row) -> Vec<NodeChange> {
+    const SMALLEST_PART: u64 = 20;
+    let mut changes = Vec::new();
+    for (resource, part, field) in [
+        (Resource::Memory, "Memory", "MemoryMB"),
+        (Resource::Cpu, "Cpu", "CpuShares"),
+        (Resource::Disk, "Disk", "DiskMB"),
+    ] {
+        let [from, to] = [before, after].map(|node| {
+            node["NodeResources"][part].int(field).saturating_sub(node["ReservedResources"][part].int(field))
+        });
+        if from > 0 && to > 0 && from.abs_diff(to) > from.unsigned_abs() / SMALLEST_PART {
+            changes.push(NodeChange::Capacity { resource, from, to });
+        }
     }
     changes
 }

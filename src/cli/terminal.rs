@@ -176,6 +176,10 @@ impl Reporter {
         Ok(())
     }
 
+    pub fn is_verbose(&self) -> bool {
+        self.verbose
+    }
+
     /// Printed only with `--verbose`.
     pub fn detail(&self, text: &str) {
         if self.verbose && !self.is_quiet() {

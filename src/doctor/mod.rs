@@ -46,7 +46,7 @@ use crate::replay::clock::{self, EntryTime};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
 use crate::rows::Bodies;
 use crate::types::{Index, JobKey, Term};
-pub(crate) use advice::withdraw_refuted_repairs;
+pub(crate) use advice::cross_check;
 pub use causes::cause::{CauseBasis, ProblemCause};
 pub use checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 pub use cluster::errors::ExternalSystem;
@@ -65,6 +65,8 @@ pub(crate) use problems::gaps::{ProofOfEnd, StateGap};
 pub use problems::headline::ViewHeadline;
 pub(crate) use problems::identity::ProblemKey;
 pub use problems::problem::{Problem, ProblemShortfall, ProblemStage};
+#[doc(hidden)]
+pub use problems::reasoning::JudgedCandidate;
 pub use problems::repair::ProblemRepair;
 #[doc(hidden)]
 pub use problems::repair::RepairKind;
@@ -132,11 +134,13 @@ impl<'b> Doctor<'b> {
 
     /// The resolved problems and the open ones. `state` is that of the replay.
     pub fn problems(&self, state: &State) -> Vec<Problem> {
-        self.problems_after(Duration::ZERO, state, DescriptionSource::Checks)
+        let mut problems = self.problems_after(Duration::ZERO, state, DescriptionSource::Checks);
+        cross_check(&mut problems);
+        problems
     }
 
-    /// The same if no entry comes for some time. It changes nothing, so what the doctor says of an entry never depends
-    /// on when that was read.
+    /// Returns the problems as they would be after `quiet` passes without a new entry, before they are cross-checked.
+    /// It changes nothing, so what the doctor says of an entry never depends on when that was read.
     pub(crate) fn problems_after(&self, quiet: Duration, state: &State, source: DescriptionSource) -> Vec<Problem> {
         let now = self.now.after(quiet);
         let cluster = ClusterView::new(state, &self.tracker, &self.stored, &self.reader.senders, now, Occasion::Entry);

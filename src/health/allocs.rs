@@ -211,6 +211,18 @@ impl HealthRecord {
         }
     }
 
+    fn continue_failures(&mut self, id: &Id, previous: &Id) {
+        if self.alloc(previous).status != "failed" {
+            return;
+        }
+        let earlier = self.alloc(previous).tasks.clone();
+        for task in self.allocs.get_mut(id).into_iter().flat_map(|alloc| &mut alloc.tasks) {
+            if let Some(predecessor) = earlier.iter().find(|other| other.name == task.name) {
+                task.continue_failures(predecessor);
+            }
+        }
+    }
+
     /// The plan that stops an allocation does not name the drain, so the drain's mark is remembered.
     pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>) {
         let is_drain = transitions.evals.iter().any(|eval| eval.triggered_by == "node-drain");
@@ -323,6 +335,7 @@ impl HealthRecord {
             tracked.healthy = tracked.healthy.or(healthy);
             tracked.read(value.read(), changed, stored);
             self.doubt_first_failures(&alloc.id, &details.reschedules);
+            self.continue_failures(&alloc.id, &alloc.previous);
         }
         self.allocs.retain(|id, _| state.alloc(id).is_some());
     }

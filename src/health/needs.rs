@@ -191,6 +191,11 @@ impl GroupNeeds {
             && self.has_known_constraints(node)
     }
 
+    /// Returns true if the group has the constraint that the scheduler writes as `text`.
+    pub fn has_constraint(&self, text: &str) -> bool {
+        self.constraints.iter().any(|constraint| constraint.to_string() == text.trim())
+    }
+
     /// False if only Nomad can judge one of them.
     pub fn has_known_constraints(&self, node: &TrackedNode) -> bool {
         self.constraints.iter().all(|c| c.admits(|name| node.property(name)).is_some())
@@ -214,7 +219,7 @@ impl GroupNeeds {
             NodeChange::HostVolume { name, is_added } => {
                 *is_added && self.host_volumes.iter().any(|need| need.is_met_by(name))
             }
-            NodeChange::Value { from: NodeValue::Hidden, .. } => false,
+            NodeChange::Value { from: NodeValue::Hidden, .. } | NodeChange::Capacity { .. } => false,
             NodeChange::Value { field, from, .. } => {
                 let (changed, old) =
                     (property_name(field), if let NodeValue::Text(text) = from { Some(&**text) } else { None });

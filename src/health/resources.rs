@@ -2,18 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::acts::resource::Resource;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::{Reader, Result};
 use crate::rows::Row;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Resource {
-    Memory,
-    Cpu,
-    Cores,
-    Disk,
-}
 
 /// Memory and disk are in MB, and CPU is in MHz.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -22,30 +14,6 @@ pub struct ResourceAmounts {
     cpu: i64,
     cores: i64,
     disk: i64,
-}
-
-impl Resource {
-    pub const ALL: [Resource; 4] = [Resource::Memory, Resource::Cpu, Resource::Cores, Resource::Disk];
-
-    /// Reads the name that the scheduler gives an exhausted resource.
-    pub fn named(name: &str) -> Option<Self> {
-        Some(match name {
-            "memory" => Resource::Memory,
-            "cpu" => Resource::Cpu,
-            "cores" => Resource::Cores,
-            "disk" => Resource::Disk,
-            _ => return None,
-        })
-    }
-
-    pub fn noun(self) -> &'static str {
-        match self {
-            Resource::Memory => "memory",
-            Resource::Cpu => "CPU",
-            Resource::Cores => "cores",
-            Resource::Disk => "disk space",
-        }
-    }
 }
 
 impl ResourceAmounts {
@@ -67,7 +35,7 @@ impl ResourceAmounts {
     }
 }
 
-/// The resources in a stored node. An amount that the node does not report is 0.
+/// The resources of a stored node, less those that it reserves. An amount that the node does not report is 0.
 #[derive(Default)]
 pub struct NodeCapacity(pub ResourceAmounts);
 
@@ -75,9 +43,11 @@ impl<'a> Wire<'a> for NodeCapacity {
     fn read(reader: &mut Reader<'a>) -> Result<Self> {
         let mut amounts = ResourceAmounts::default();
         reader.fields(|key, reader| {
-            if key != b"NodeResources" {
-                return reader.skip();
-            }
+            let sign = match key {
+                b"NodeResources" => 1,
+                b"ReservedResources" => -1,
+                _ => return reader.skip(),
+            };
             let parts = reader.fields(|part, reader| {
                 if ![&b"Memory"[..], b"Cpu", b"Disk"].contains(&part) {
                     return reader.skip();
@@ -90,7 +60,7 @@ impl<'a> Wire<'a> for NodeCapacity {
                         b"DiskMB" => &mut amounts.disk,
                         _ => return reader.skip(),
                     };
-                    *amount = reader.int()?;
+                    *amount = amount.saturating_add(i64::saturating_mul(reader.int()?, sign));
                     Ok(())
                 });
                 fields.map(drop)

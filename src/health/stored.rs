@@ -27,17 +27,17 @@ pub struct StoredValues<'b> {
 }
 
 /// A cache that forgets everything when it is full.
-struct Cache<K, V> {
+pub struct Cache<K, V> {
     values: RefCell<HashMap<K, V>>,
     capacity: usize,
 }
 
 impl<K: Eq + Hash, V: Clone> Cache<K, V> {
-    fn new(capacity: usize) -> Self {
+    pub fn new(capacity: usize) -> Self {
         Cache { values: RefCell::default(), capacity }
     }
 
-    fn get(&self, key: K, read: impl FnOnce() -> V) -> V {
+    pub fn get(&self, key: K, read: impl FnOnce() -> V) -> V {
         let mut values = self.values.borrow_mut();
         if values.len() >= self.capacity && !values.contains_key(&key) {
             values.clear();

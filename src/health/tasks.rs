@@ -125,6 +125,13 @@ impl FailureRun {
         FailedTaskFacts { task: task.to_owned(), trouble: self.trouble.clone() }
     }
 
+    /// Returns true if a failure after a run of this length, in this version of the job, is one more of these failures.
+    fn goes_on(&self, failure: &TaskFailure, lasted: SignedDuration, version: u64) -> bool {
+        let is_same = failure.is_like(&self.failure);
+        let recovery = if self.count == 1 && is_same { UNRELATED_FAILURES } else { self.steady_after() };
+        lasted < recovery && failure.is_at_start() == self.failure.is_at_start() && (is_same || self.version == version)
+    }
+
     /// Whether the task had run steadily before the first of these failures.
     pub fn follows_steady_run(&self) -> bool {
         self.first_attempt.is_some_and(|first| first.lasted > Some(self.steady_after()))
@@ -316,13 +323,7 @@ impl TrackedTask {
 
     fn fail(&mut self, failure: TaskFailure, time: i64, attempt: Option<TaskRun>, context: &EventContext<'_>) {
         let lasted = attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
-        let goes_on = |run: &FailureRun| {
-            let is_same = failure.is_like(&run.failure);
-            lasted < if run.count == 1 && is_same { UNRELATED_FAILURES } else { run.steady_after() }
-                && failure.is_at_start() == run.failure.is_at_start()
-                && (is_same || run.version == context.version)
-        };
-        let earlier = self.run.take().filter(|run| goes_on(run));
+        let earlier = self.run.take().filter(|run| run.goes_on(&failure, lasted, context.version));
         let is_reworded = earlier.as_ref().is_none_or(|run| run.failure != failure || run.message().is_none());
         let (version, latest) = (
             context.version,
@@ -350,6 +351,21 @@ impl TrackedTask {
         }
         self.run = Some(Box::new(run));
         (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);
+    }
+
+    /// Joins the task's failures to those of its predecessor, if the entries showed them before a snapshot showed that one.
+    pub(super) fn continue_failures(&mut self, predecessor: &TrackedTask) {
+        let (Some(run), Some(earlier)) = (self.run.as_deref_mut(), predecessor.run.as_deref()) else { return };
+        let lasted = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        if run.first.or_earlier
+            && run.first.is_after(earlier.first)
+            && earlier.goes_on(&run.failure, lasted, run.version)
+        {
+            run.first = earlier.first;
+            run.first_attempt = earlier.first_attempt;
+            run.signalled = earlier.signalled;
+            run.reloaded = earlier.reloaded;
+        }
     }
 
     /// What the task of a replacement starts with. `placed` and `stopped` are of the allocation that is replaced.

@@ -92,6 +92,7 @@ pub(crate) fn node_changes(changes: &[NodeChange]) -> Vec<String> {
             DriverState::Unhealthy(Some(why)) => format!("driver {name} unhealthy ({why})"),
             DriverState::Undetected => format!("driver {name} no longer detected"),
         },
+        NodeChange::Capacity { resource, from, to } => format!("{} {from} → {}", resource.noun(), resource.amount(*to)),
         NodeChange::HostVolume { name, is_added } => format!("host volume {name} {}", added(*is_added)),
     };
     changes.iter().map(phrase).collect()

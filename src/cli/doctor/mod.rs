@@ -38,6 +38,7 @@ const COLUMNS: &str = "check severity open namespace object since until seconds 
     before_help = "Examples:
   raftscope doctor server/raft                       shows what is wrong now
   raftscope doctor --all report server/raft          shows every problem that the job `report` had
+  raftscope doctor -v report server/raft             shows why each act was blamed or cleared
   raftscope doctor --until 14:05 server/raft         shows what was wrong at that time
   raftscope doctor --format prometheus server/raft   prints metrics for alerts",
     after_help = "`doctor` exits with 1 if an error is open, unless it prints metrics."
@@ -179,6 +180,9 @@ impl ProblemListing {
         let is_in_range = |problem: &Problem| problem.until.is_none_or(|until| Some(until.index) >= since);
         report.problems.retain(|problem| problem.open || ((self.all || is_table) && is_in_range(problem)));
         report.problems.truncate(self.limit.unwrap_or(usize::MAX));
+        if reporter.is_verbose() {
+            report.problems.iter_mut().for_each(Problem::add_reasoning);
+        }
         match output.style.format {
             Format::Table if !report.is_examined || (reporter.is_quiet() && verdict == AuditVerdict::Clean) => {}
             Format::Table => {
@@ -186,6 +190,9 @@ impl ProblemListing {
                 words.open(self.all);
                 if self.all {
                     words.resolved();
+                }
+                if reporter.is_verbose() {
+                    words.reasoning(self.all);
                 }
                 words.totals(all_open - open(&report), self.all);
                 output.ready_text(&words.text)?;

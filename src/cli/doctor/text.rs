@@ -157,7 +157,9 @@ impl<'t> ProblemText<'t> {
             times += &format!(": {}", words::first_of(names, NAMES));
         }
         self.line(2, &times);
-        for attribution in view.attributions.iter().filter(|_| view.cause_in_headline.is_none()) {
+        for attribution in
+            view.attributions.iter().filter(|one| view.cause_in_headline.is_none() || one.act().is_none())
+        {
             self.attribution(2, attribution);
         }
     }
@@ -175,6 +177,33 @@ impl<'t> ProblemText<'t> {
         let words = attribution.words(self.clock.today);
         let at = words.at.map(|at| format!(" ({})", self.mark(at))).unwrap_or_default();
         self.line(indent, &format!("{}{at}.", words.sentence));
+    }
+
+    /// Prints the candidates of each listed problem. Stages that have the same candidates share one list.
+    pub fn reasoning(&mut self, all: bool) {
+        for problem in self.report.problems.iter().filter(|problem| all || problem.open) {
+            for stages in problem.stages.chunk_by(|a, b| a.candidates == b.candidates) {
+                let Some(first) = stages.first() else { continue };
+                let symptoms = Vec::from_iter(stages.iter().map(|stage| stage.check.replace('_', " "))).join(", ");
+                self.line(
+                    0,
+                    &format!("Reasoning for {} ({symptoms}; since {}):", problem.object_name(), self.mark(first.since)),
+                );
+                if first.candidates.is_empty() {
+                    self.line(2, "No candidate is known.");
+                }
+                for candidate in &first.candidates {
+                    self.line(2, &format!("{}: {} ({}).", candidate.label(), candidate.text, self.mark(candidate.at)));
+                    for clause in &candidate.evidence_for {
+                        self.line(4, &format!("For: {clause}."));
+                    }
+                    for clause in &candidate.evidence_against {
+                        self.line(4, &format!("Against: {clause}."));
+                    }
+                }
+                self.text.push('\n');
+            }
+        }
     }
 
     /// Prints the suggested command of an incident, and the repairs and hints of its problems.

@@ -4,10 +4,11 @@ use super::AdviceInputs;
 use super::room::Footprint;
 use super::symptoms::JobSymptoms;
 use crate::acts::{message, short};
-use crate::doctor::causes::cause::{ActChange, CauseAct, ChangedObject, ProblemCause};
-use crate::doctor::causes::nodes::ineligibility;
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::nodes::ineligibility;
 use crate::doctor::cluster::view::CheckedNode;
 use crate::entry::wire::{Pairs, WireText};
 use crate::fsm::id::Id;
@@ -39,7 +40,7 @@ impl IneligibleNode {
             return None;
         }
         let act = ineligibility(node)?;
-        let was_drained = matches!(act.act.as_ref()?.change, ActChange::DrainStarted { .. });
+        let was_drained = matches!(act.what.change, ActChange::DrainStarted { .. });
         let drain_message = if was_drained { drain_message(node) } else { None };
         Some(IneligibleNode {
             short_id: short(&id),
@@ -86,7 +87,7 @@ fn has_room<'e>(job: &'e CheckedJob<'e>, node: CheckedNode<'_>) -> bool {
 
 /// Another node belongs to the same maintenance if it shares the pool or the operation of `act`, or if the same
 /// token drained it with the same message.
-fn is_in_wave(node: CheckedNode<'_>, act: &ProblemCause) -> bool {
+fn is_in_wave(node: CheckedNode<'_>, act: &KnownAct) -> bool {
     let cluster = node.cluster;
     let mut last_steps = Vec::from_iter(act.operation.as_ref().map(|operation| operation.last));
     for other in cluster.known_nodes().filter(|other| *other.id != node.row.id) {

@@ -33,8 +33,7 @@ use decision::Advice;
 use situation::JobSituation;
 use steps::{CommandScope, RepairStep};
 use symptoms::JobSymptoms;
-pub(crate) use withdrawal::withdraw_refuted_repairs;
-pub(super) use withdrawal::withdraw_repairs;
+pub(crate) use withdrawal::cross_check;
 
 /// What the advice for a job depends on, apart from the job itself and the scheduler's settings.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]

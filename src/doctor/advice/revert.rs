@@ -11,12 +11,18 @@ use super::versions::{KeptVersions, changes_without_counts};
 use crate::acts::job_changes::JobChange;
 use crate::acts::trouble::Trouble;
 use crate::acts::versions::is_same;
-use crate::doctor::causes::cause::{ActChange, CauseLink, ProblemCause};
+use crate::doctor::causes::cause::{CauseLink, ProblemCause};
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::naming::{evidence_in_error, has_changed_login};
 use crate::doctor::checks::{CheckId, Symptom};
-use crate::doctor::cluster::aspects::{Aspect, ChangedField, EXECUTION, NODE_CHOICE, changed_fields};
-use crate::doctor::cluster::errors::{ExternalError, ExternalSystem, OutsideFault, names_new_address};
+use crate::doctor::cluster::acts::ActChange;
+use crate::doctor::cluster::aspects::{
+    Aspect, ChangedField, EXECUTION, IDENTITY, PLACEMENT, changed_fields, task_fields,
+};
+use crate::doctor::cluster::errors::FailureReason;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::problems::facts::StageFacts;
 use crate::fsm::row::Job;
 use crate::health::counts::AllocPhase;
 use crate::health::resources::{Resource, ResourceAmounts};
@@ -26,20 +32,6 @@ use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
 use crate::rows::Row;
 use crate::types::Index;
-
-/// These fields decide whether an allocation finds a node.
-const PLACEMENT: Aspect = Aspect {
-    group: &["Constraints", "Networks", "Volumes", "EphemeralDisk"],
-    task: &["Driver", "Constraints", "Resources"],
-    ..NODE_CHOICE
-};
-
-/// Nomad may replace an allocation if one of these fields changes, or one of [`EXECUTION`] or [`PLACEMENT`].
-const IDENTITY: Aspect = Aspect { job: &[], group: &["Consul"], task: &["Vault", "Consul", "Identity", "Identities"] };
-
-const fn task_fields(task: &'static [&'static str]) -> Aspect {
-    Aspect { job: &[], group: &[], task }
-}
 
 /// What a revert would do.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -114,7 +106,7 @@ impl RevertCandidate {
             return None;
         }
         let earlier = symptoms.stages().filter(|stage| stage.symptom.check() != CheckId::AwaitingPromotion);
-        let updates = earlier.filter_map(|stage| stage.cause.as_ref()).filter(is_update);
+        let updates = earlier.filter_map(StageFacts::cause).filter(is_update);
         let first_blamed = updates.chain([blamed]).min_by_key(|cause| cause.index)?;
         let good = versions.last_that_worked(first_blamed.index)?;
         let old = &*versions.spec(good.version)?;
@@ -133,7 +125,7 @@ impl RevertCandidate {
             crashed_soon_after_risky_change: first_crash.is_some_and(|after| after < SOON_AFTER_DEPLOY)
                 && comparison.has_risky_change(),
             runs_between_crashes: job.failing_tasks().iter().any(|failing| runs_as_long_as_before(failing.run)),
-            has_other_suspect: blamed.alternative.is_some(),
+            has_other_suspect: blamed.alternative.as_ref().is_some_and(|other| other.version.is_none()),
             has_old_failed: comparison.has_old_failed(symptoms),
             would_old_fail_too: comparison.has_outside_fault() || !comparison.would_old_be_placed(inputs),
             forbids_current_count: comparison.forbids_current_count(),
@@ -244,24 +236,21 @@ impl Comparison<'_, '_> {
             || job.failing_tasks().first().is_some_and(|failing| was_rescheduled_before(&failing.alloc))
     }
 
+    /// Returns true if an error names a fault of a node or of an outside system, and the old version would meet it too.
     fn has_outside_fault(&self) -> bool {
         let of_tasks = self.job.failing_tasks().iter().filter_map(|failing| failing.run.message());
         let messages = self.failures.iter().filter_map(|failure| failure.trouble.message()).chain(of_tasks);
-        BTreeSet::from_iter(messages).into_iter().any(|message| match OutsideFault::of(message) {
-            None => false,
-            Some(OutsideFault::Node) => true,
-            Some(OutsideFault::LoginRefused) if self.has_changed_login(message) => false,
-            Some(fault) => !names_new_address(message, fault, &self.changed(EXECUTION)),
+        BTreeSet::from_iter(messages).into_iter().any(|message| {
+            let error = self.job.cluster.error(message);
+            error.kind.is_outside_fault()
+                && self.job.row.groups.iter().all(|group| {
+                    let (old, new) = (self.old, &*self.versions.current);
+                    let has_new_login = error.kind.reason == FailureReason::Denied
+                        && has_changed_login(error.kind, old, new, &group.name);
+                    !has_new_login
+                        && evidence_in_error(&error, old, new, &group.name) != Some(CauseEvidence::NamedInError)
+                })
         })
-    }
-
-    /// Returns true if the login has changed for the system that the error names.
-    fn has_changed_login(&self, message: &str) -> bool {
-        match ExternalError::of(message).map(|error| error.system) {
-            Some(ExternalSystem::Registry) => self.has_changed_config(&["auth"]),
-            Some(ExternalSystem::Vault | ExternalSystem::Consul) => !self.changed(IDENTITY).is_empty(),
-            None => false,
-        }
     }
 
     /// If the trouble is a lack of room, the old version must fit in full. Otherwise it must fit as well as the new one.

@@ -11,7 +11,6 @@ use super::symptoms::JobSymptoms;
 use super::versions::{KeptVersions, VersionHealth};
 use crate::acts::short;
 use crate::doctor::checks::{CheckId, Symptom};
-use crate::doctor::cluster::errors::OutsideFault;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::row::Deployment;
 use crate::health::Mark;
@@ -127,7 +126,9 @@ fn may_replacements_fail(job: &CheckedJob<'_>) -> bool {
 /// Returns true if a template waits, or if the allocation had a recent failure that may not have been the job's fault.
 fn shows_outside_trouble(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
     let is_recent = |at: Mark| !job.cluster.has_passed(UNRELATED_FAILURES, at);
-    let mut faults = alloc.failures().filter(|failing| failing.run.message().and_then(OutsideFault::of).is_some());
+    let mut faults = alloc
+        .failures()
+        .filter(|failing| failing.error(job.cluster).is_some_and(|error| error.kind.is_outside_fault()));
     (!alloc.row.is_terminal() && alloc.tracked.tasks.iter().any(|task| task.waiting.is_some()))
         || faults.any(|failing| is_recent(failing.run.latest))
         || (job.replaces_collected_failure(alloc) && is_recent(alloc.tracked.placed))

@@ -48,7 +48,7 @@ impl<'p> JobSymptoms<'p> {
         let faults = self.problems.iter().filter(|problem| problem.check != CheckId::AwaitingPromotion.name());
         faults.flat_map(|problem| {
             let current = problem.stage_facts().filter(|stage| stage.until.is_none());
-            problem.cause.iter().chain(current.filter_map(|stage| stage.cause.as_ref()))
+            problem.cause.iter().chain(current.filter_map(StageFacts::cause))
         })
     }
 

@@ -15,8 +15,18 @@ const UNCHECKED_KINDS: [RepairKind; 4] =
 const UNCONFIRMED: &str = "An earlier release stored a repair without checking that it does no harm. \
                            To get advice, diagnose the server's log, or add newer entries to this ledger.";
 
-/// `cleared` has the entries of the updates that the problems of other jobs have shown to be innocent.
-pub fn withdraw_repairs(problems: &mut [Problem], cleared: &HashSet<Index>) {
+/// Weighs the problems against each other, and withdraws the repairs that this refutes. Every answer passes through
+/// here: a report, the rows of a ledger, and the list that the library returns.
+pub fn cross_check(problems: &mut [Problem]) {
+    review(problems);
+    let mut cleared = HashSet::default();
+    for problem in problems.iter().filter(|problem| problem.open) {
+        if let Some(RepairBasis::Update(entry)) = problem.links.repair_basis
+            && is_cleared(problem, entry)
+        {
+            cleared.insert(entry);
+        }
+    }
     for problem in problems.iter_mut() {
         // A ledger closes a problem that ended in a gap without describing it again.
         if !problem.open {
@@ -49,11 +59,9 @@ fn keep_one_for_each_job(problems: &mut [Problem]) {
     }
 }
 
-/// Leaves the problems that a ledger is about to store with the repairs that a report would print. Their causes stay.
-pub fn withdraw_refuted_repairs(problems: &mut [Problem]) {
-    let mut cleared = HashSet::default();
-    if problems.iter().any(|problem| matches!(problem.links.repair_basis, Some(RepairBasis::Update(_)))) {
-        cleared = review(&mut problems.to_vec());
-    }
-    withdraw_repairs(problems, &cleared);
+fn is_cleared(problem: &Problem, update: Index) -> bool {
+    problem
+        .stage_facts()
+        .any(|stage| stage.explanation.candidates().iter().any(|one| one.act.index == update && one.is_cleared()))
+        && problem.cause.as_ref().is_none_or(|cause| cause.index != update)
 }

@@ -8,12 +8,11 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::acts::job_changes::JobChange;
-use crate::acts::node_changes::NodeChange;
 use crate::acts::operations::Operation;
-use crate::fsm::table::RowKey;
+use crate::doctor::cluster::acts::{ActChange, CauseAct, CauseIdentity};
 use crate::health::Mark;
 use crate::health::resources::Resource;
-use crate::types::{Index, JobKey};
+use crate::types::Index;
 
 /// The act or event that led to a problem, or that may have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +43,7 @@ pub struct ProblemCause {
     /// The operation that the act is part of, as far as it had come when the doctor last saw the problem open.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) operation: Option<Arc<Operation>>,
-    /// A second suspect. It takes the place of an update if the problems of other jobs show that to be innocent.
+    /// A second suspect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) alternative: Option<Arc<ProblemCause>>,
 }
@@ -61,120 +60,20 @@ pub enum CauseBasis {
     Proven,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct CauseAct {
-    pub object: ChangedObject,
-    pub change: ActChange,
-}
-
-/// The object that the act of a cause changed.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
-pub(crate) enum ChangedObject {
-    Job(JobKey),
-    Deployment {
-        id: String,
-    },
-    Node {
-        id: String,
-        name: String,
-    },
-    Variable(RowKey),
-    Policy {
-        name: String,
-    },
-    /// A host volume or a CSI volume, by the name that jobs ask for.
-    Volume {
-        namespace: String,
-        name: String,
-        is_csi: bool,
-    },
-    RootKey {
-        id: String,
-    },
-    SchedulerConfig,
-    Cluster,
-}
-
-/// What the act of a cause did to its object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "kind", rename_all = "snake_case")]
-pub(crate) enum ActChange {
-    Created,
-    Changed,
-    /// A job or a node was purged, a root key was removed, or another object was deleted.
-    Deleted,
-    /// The changes are empty if the version before is no longer known.
-    Updated {
-        version: u64,
-        changes: Vec<JobChange>,
-    },
-    Reverted {
-        to: u64,
-        changes: Vec<JobChange>,
-    },
-    Scaled {
-        changes: Vec<JobChange>,
-    },
-    Stopped,
-    /// The job failed for an unknown reason.
-    Failed,
-    Signalled {
-        task: String,
-    },
-    /// Somebody dispatched a run of the job.
-    Dispatched,
-    /// The scheduler placed an allocation of the job, although nobody had just asked for one.
-    Placed,
-    /// So many runs of the job have allocations.
-    RunsPlaced {
-        count: usize,
-    },
-    /// So many runs of the job have lasted far longer than the longest of those that succeeded.
-    RunsOverdue {
-        count: usize,
-        first: String,
-        usual_nanos: i64,
-    },
-    Paused,
-    MarkedFailed,
-    /// `restore` is the entry that brought the node back, if the node has not reconnected since.
-    MissedHeartbeat {
-        restore: Option<Index>,
-    },
-    MarkedDown,
-    DrainStarted {
-        message: Option<String>,
-    },
-    MadeIneligible {
-        were_plans_rejected: bool,
-    },
-    Reregistered {
-        changes: Vec<NodeChange>,
-    },
-    /// The node has these versions, such as `kernel.version = 6.14`, and the nodes on which the job worked have others.
-    Joined {
-        versions: Vec<String>,
-    },
-    /// If `is_exact` is false, the setting may have been on before.
-    SwitchedOn {
-        setting: String,
-        is_exact: bool,
-    },
-    Restored,
-}
-
 /// One step from the act of a cause to the symptom.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub(crate) enum CauseLink {
     /// The error or the scheduler's reason names what the act changed.
     NamedInError,
-    /// The allocations of the new version fail while those of the old version work beside them.
+    /// The new version keeps failing, although a task of the old version has started since and works.
     OldVersionWorks,
     /// The new version worked at first, and failed this long after the act.
     FailedSoonAfter {
         nanos: i64,
+        /// The evidence does not show whether the version worked, so it may have failed earlier.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_bound: bool,
     },
     /// The job has not worked on any node that has the versions of this one.
     NewOnNode,
@@ -196,7 +95,7 @@ pub(crate) enum CauseLink {
     VolumesOnNode {
         volumes: Vec<String>,
     },
-    /// So many other nodes that fit the job went down at the same time.
+    /// So many other nodes that fit the job went down, or lost capacity, at the same time.
     NodesLostTogether {
         others: usize,
     },
@@ -217,25 +116,10 @@ pub(crate) enum CauseLink {
     },
 }
 
-/// Two causes with the same identity are one act, or parts of one operation.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum CauseIdentity {
-    /// An operation is known by its first entry.
-    Operation(Index),
-    /// One entry can change several objects.
-    Act(Index, Option<ChangedObject>),
-}
-
-impl ChangedObject {
-    pub(crate) fn host_volume(namespace: &str, name: &str) -> Self {
-        ChangedObject::Volume { namespace: namespace.to_owned(), name: name.to_owned(), is_csi: false }
-    }
-}
-
 impl CauseLink {
     /// Returns how long after its act a version that worked at first began to fail.
     pub fn time_to_failure(&self) -> Option<SignedDuration> {
-        let CauseLink::FailedSoonAfter { nanos } = self else { return None };
+        let CauseLink::FailedSoonAfter { nanos, .. } = self else { return None };
         Some(SignedDuration::from_nanos(*nanos))
     }
 
@@ -254,15 +138,15 @@ impl ProblemCause {
         self.basis == CauseBasis::Proven
     }
 
-    /// A cause without typed facts, such as the audit's explanation of a wrong count.
-    pub(crate) fn of_text(at: Mark, text: String, basis: CauseBasis) -> Self {
+    /// Returns a suspect without typed facts, such as the audit's explanation of a wrong count.
+    pub(crate) fn of_text(at: Mark, text: String) -> Self {
         ProblemCause {
             index: at.index,
             time: at.time,
             by: None,
             accessor: None,
             text,
-            basis,
+            basis: CauseBasis::default(),
             version: None,
             through: None,
             act: None,
@@ -284,45 +168,11 @@ impl ProblemCause {
         CauseIdentity::Act(self.index, self.act.as_ref().map(|act| act.object.clone()))
     }
 
-    /// Makes the cause proven if the condition holds, and a suspect if it does not.
-    pub(crate) fn proven_if(self, is_proven: bool) -> Self {
-        ProblemCause { basis: if is_proven { CauseBasis::Proven } else { CauseBasis::Suspected }, ..self }
-    }
-
-    pub(crate) fn proven(self) -> Self {
-        self.proven_if(true)
-    }
-
-    pub(crate) fn suspected(self) -> Self {
-        self.proven_if(false)
-    }
-
     /// Names the sender of an operation as the sender of this cause.
     pub(crate) fn with_sender_of(self, operation: &Operation) -> Self {
         let sender = operation.sender.as_ref();
         let accessor = sender.and_then(|sender| sender.accessor.clone());
         ProblemCause { by: sender.map(|sender| sender.name.clone()), accessor, ..self }
-    }
-
-    /// Adds the next step towards the symptom.
-    pub(crate) fn linked(mut self, link: CauseLink) -> Self {
-        self.text += &link.words();
-        self.links.push(link);
-        self.word_as_operation();
-        self
-    }
-
-    /// Takes what is now known of the operation that the act is part of.
-    pub(crate) fn set_operation(&mut self, operation: Arc<Operation>) {
-        self.operation = Some(operation);
-        self.word_as_operation();
-    }
-
-    fn word_as_operation(&mut self) {
-        if let Some(operation) = self.operation.as_ref().filter(|_| self.links.iter().any(CauseLink::is_from_operation))
-        {
-            self.text = operation.words() + &String::from_iter(self.links.iter().map(CauseLink::words));
-        }
     }
 
     /// The changes to a job that the act made.

@@ -1,7 +1,9 @@
 //! The clause that says what a cause is.
 
-use super::cause::{ActChange, CauseAct, CauseLink, ChangedObject};
+use super::candidate::Candidate;
+use super::cause::CauseLink;
 use crate::acts::{job_name, short};
+use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::fsm::id::Id;
 use crate::words::{counted, first_few, job_changes, node_changes, time_span};
 
@@ -99,7 +101,10 @@ impl CauseLink {
             | CauseLink::OldVersionWorks
             | CauseLink::TemplateRestart
             | CauseLink::NewOnNode => String::new(),
-            CauseLink::FailedSoonAfter { nanos } => {
+            CauseLink::FailedSoonAfter { nanos, is_bound: true } => {
+                format!("; that version failed within {}", time_span(*nanos))
+            }
+            CauseLink::FailedSoonAfter { nanos, .. } => {
                 format!("; that version worked at first, and failed after {}", time_span(*nanos))
             }
             CauseLink::WorkloadPolicy { job } => format!(", which was bound to {job}"),
@@ -117,5 +122,31 @@ impl CauseLink {
             CauseLink::PortHeld { port, node } => format!(", and its allocation took port {port} on node {node}"),
             CauseLink::Preemption { by } => format!(", so {by} preempted other allocations"),
         }
+    }
+}
+
+impl Candidate {
+    /// Returns the act, or the whole operation if that had the effect, and the steps to the symptom.
+    pub fn words(&self) -> String {
+        let act = match &self.act.operation {
+            Some(operation) if self.links.iter().any(CauseLink::is_from_operation) => operation.words(),
+            _ => self.act.what.words(self.act.label.as_deref().or(self.act.by.as_deref())),
+        };
+        act + &String::from_iter(self.links.iter().map(CauseLink::words))
+    }
+}
+
+impl CauseAct {
+    /// Returns a noun for an act that made a job start again. It leaves out the sender, who is not to blame.
+    pub fn noun(&self) -> String {
+        let noun = match self.change {
+            ActChange::Updated { .. } => "a deploy",
+            ActChange::Reverted { .. } => "a revert",
+            ActChange::Scaled { .. } => "a scaling",
+            ActChange::DrainStarted { .. } => "a drain",
+            ActChange::MissedHeartbeat { .. } | ActChange::MarkedDown | ActChange::Deleted => "the loss",
+            _ => "a change",
+        };
+        format!("{noun} of {}", self.object.words())
     }
 }

@@ -33,7 +33,7 @@ impl Check for AllocsLost {
             Diagnosis::error(first.tracked.changed, symptom)
                 .extent(lost.len())
                 .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
-                .because(move || causes::nodes::loss(job.cluster, first.row, first.tracked.changed.index))
+                .set_by(move || nodes::loss(job.cluster, first.row, first.tracked.changed.index))
                 .for_reason(first.row.node_id.to_string())
                 .needing(ProblemObject::Node, Some(job.cluster.host_of(first.row)))
                 .in_allocs(lost.iter().map(|alloc| alloc.row))

@@ -27,7 +27,7 @@ impl Check for AwaitingPromotion {
             let since = canaries.iter().filter_map(|alloc| alloc.tracked.healthy).max_by_key(|at| at.index);
             let symptom = AwaitingPromotion { version: last.job_version, canaries: canaries.len() };
             Diagnosis::warning(since.unwrap_or(job.cluster.by_now()), symptom)
-                .because(|| Some(causes::versions::deployed(job.cluster, last)?.proven()))
+                .about(job, JobInquiry::Promotion(last))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))
                 .in_deployment(last)
         })

@@ -1,5 +1,6 @@
 //! An allocation has ended, but its claim on a CSI volume is not released.
 
+use super::support::inquiry::Inquiry;
 use super::*;
 use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
 use crate::fsm::table::global;
@@ -38,9 +39,8 @@ impl Check for ClaimStuck {
         found(move || {
             let status = cluster.state.alloc(id).map(|alloc| alloc.client_status.to_string());
             let symptom = ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases };
-            let mut diagnosis = Diagnosis::error(since, symptom)
-                .extent(claim.releases)
-                .because(move || causes::storage::of_claim(cluster, id, claim));
+            let mut diagnosis = Diagnosis::error(since, symptom).extent(claim.releases);
+            diagnosis.inquiry = Inquiry::Claim(id, claim);
             diagnosis.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis
                 .evidence

@@ -128,17 +128,16 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
     let (cluster, failing) = (job.cluster, first_failure(job, failed));
     let is_marked = failed.description.starts_with("Deployment marked");
     let status = cluster.status_change(failed);
-    Diagnosis::error(status.at, symptom)
+    let diagnosis = Diagnosis::error(status.at, symptom)
         .with_counts()
         .with_error(failing.map(|failing| job.error_of(failing)))
-        .with_message(failing.and_then(|failing| failing.run.message()))
-        .because(move || match is_marked {
-            true => {
-                let object = ChangedObject::Deployment { id: failed.id.to_string() };
-                Some(cluster.act(status.at, status.by.as_ref(), object, ActChange::MarkedFailed))
-            }
-            false => causes::deployments::of_failure(job, failed, failing, status.at),
-        })
+        .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
         .in_allocs(failing.map(|failing| failing.alloc.row))
-        .in_deployment(failed)
+        .in_deployment(failed);
+    if is_marked {
+        let object = ChangedObject::Deployment { id: failed.id.to_string() };
+        return diagnosis
+            .set_by(move || Some(cluster.act(status.at, status.by.as_ref(), object, ActChange::MarkedFailed)));
+    }
+    diagnosis.about(job, failing.map_or(JobInquiry::FailedDeployment(failed), JobInquiry::TaskFailure))
 }

@@ -15,10 +15,10 @@ impl Check for DeploymentPaused {
         found(move || {
             let status = job.cluster.status_change(paused);
             let object = ChangedObject::Deployment { id: paused.id.to_string() };
-            let cause = (!status.at.or_earlier)
+            let act = (!status.at.or_earlier)
                 .then(|| job.cluster.act(status.at, status.by.as_ref(), object, ActChange::Paused));
             Diagnosis::warning(status.at, DeploymentPaused { version: paused.job_version })
-                .because(|| cause)
+                .set_by(|| act)
                 .in_deployment(paused)
         })
     }

@@ -57,7 +57,7 @@ impl Check for DeploymentStalled {
             Diagnosis::error(since, symptom)
                 .warning_if(is_mild)
                 .extent(usize::from(!is_new))
-                .because(move || causes::deployments::of_stall(job, oldest, since))
+                .about(job, oldest.map_or(JobInquiry::Placement, JobInquiry::Delay))
                 .at(job.place(&allocs.iter().map(|alloc| &alloc.row.node_id).collect()))
                 .in_allocs(allocs.iter().map(|alloc| alloc.row))
                 .needing_scheduler(is_queued)

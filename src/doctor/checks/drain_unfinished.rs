@@ -38,10 +38,10 @@ impl Check for DrainUnfinished {
             let holders = NameList::of(left.iter().map(|alloc| holder(cluster, alloc)));
             let deadline = cluster.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
             let deadline = Mark::of_go_time(cluster.now.index, deadline).time;
-            let cause = causes::nodes::drain(node);
+            let act = nodes::drain(node);
             let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
-            let since = cause.as_ref().map_or_else(unknown, |cause| cause.at());
-            Diagnosis::warning(since, DrainUnfinished { deadline, holders }).because(|| cause).in_allocs(left)
+            let since = act.as_ref().map_or_else(unknown, |act| act.at());
+            Diagnosis::warning(since, DrainUnfinished { deadline, holders }).set_by(|| act).in_allocs(left)
         })
     }
 

@@ -42,31 +42,32 @@ impl Check for DriverUnhealthy {
             node.tracked.drivers.iter().filter(|driver| !node.is_down() && !node.tracked.can_run(&driver.name));
         // A client lists every driver that it has looked for.
         let was_there =
-            |driver: &&NodeDriver| driver.is_detected || causes::nodes::driver_failure(node, &driver.name).is_some();
+            |driver: &&NodeDriver| driver.is_detected || nodes::driver_failure(node, &driver.name).is_some();
         let broken = Vec::from_iter(broken.filter(was_there));
         let has_none = node.row.status == "ready" && node.tracked.lacks_every_driver();
         if broken.is_empty() && !has_none {
             return None;
         }
         found(move || {
-            let cause = broken
+            let act = broken
                 .iter()
-                .filter_map(|driver| causes::nodes::driver_failure(node, &driver.name))
-                .min_by_key(|cause| cause.index);
+                .filter_map(|driver| nodes::driver_failure(node, &driver.name))
+                .min_by_key(|act| act.index);
             let drivers = if broken.is_empty() { Vec::from_iter(&node.tracked.drivers) } else { broken };
             let reported =
                 drivers.iter().map(|driver| driver.updated).filter(|at| at.time.is_some()).max_by_key(|at| at.time);
-            let since = cause.as_ref().map_or(reported.unwrap_or(node.cluster.now).at_the_latest(), |cause| cause.at());
+            let since = act.as_ref().map_or(reported.unwrap_or(node.cluster.now).at_the_latest(), |act| act.at());
             let states = NameList::of(drivers.iter().map(|driver| BrokenDriver {
                 name: driver.name.clone(),
                 is_detected: driver.is_detected,
                 description: driver.description.clone(),
             }));
-            let error = SharedError::reported(&states.to_string(), &[&node.tracked.name]);
+            let text = states.to_string();
+            let error = SharedError::reported(&text, &node.cluster.error(&text), &[&node.tracked.name]);
             Diagnosis::error(since, DriverUnhealthy { drivers: states, has_none })
                 .warning_if(!has_none && !drivers.iter().any(|driver| is_in_use(node, &driver.name)))
                 .with_error(error)
-                .because(|| cause)
+                .set_by(|| act)
         })
     }
 

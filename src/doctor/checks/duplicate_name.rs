@@ -53,9 +53,13 @@ impl Check for DuplicateName {
                 unused: unused.map(|number| format!("{}.{}[{number}]", job.row.key.id, newer.row.task_group)),
             };
             Diagnosis::error(newer.tracked.placed, symptom)
-                .because(move || {
-                    causes::versions::deployed(job.cluster, job.cluster.state.deployment(&newer.row.deployment_id)?)
-                })
+                .about(
+                    job,
+                    job.cluster
+                        .state
+                        .deployment(&newer.row.deployment_id)
+                        .map(|deployment| JobInquiry::Rollout(deployment)),
+                )
                 .in_allocs([older.row, newer.row])
                 .next_why(&newer.row.id)
         })

@@ -50,7 +50,7 @@ impl Check for EvalFlood {
         found(move || {
             Diagnosis::error(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
                 .extent(scheduler.pending_evals)
-                .because(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
+                .set_by(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
                 .next(NextCommand::EntryTypes)
         })
     }

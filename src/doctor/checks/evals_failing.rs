@@ -31,7 +31,9 @@ impl Check for EvalsFailing {
         found(move || {
             let value = job.cluster.stored.value(eval.origin);
             let reason = message(eval.description.as_deref().unwrap_or(&value.read::<EvalDetails<'_>>().description));
-            let error = reason.as_ref().map(|reason| SharedError::reported(reason, &[&job.row.key.id]));
+            let error = reason
+                .as_ref()
+                .map(|reason| SharedError::reported(reason, &job.cluster.error(reason), &[&job.row.key.id]));
             Diagnosis::error(failed.since, EvalsFailing { count: failed.count, reason })
                 .warning_if(failed.count <= TOLERATED || !job.cluster.has_passed(FAIL_AFTER, failed.since))
                 .extent(failed.count)

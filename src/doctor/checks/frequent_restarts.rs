@@ -2,8 +2,6 @@
 
 use super::*;
 use crate::acts::tasks::RestartReason;
-use crate::acts::templates::variables_that_restart;
-use crate::doctor::causes::cause::CauseLink;
 use crate::health::restart_history::{RestartTally, RestartTrigger};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -48,23 +46,12 @@ impl Check for FrequentRestarts {
                 last: newest.last.clone(),
                 has_one_reason: reason.is_some(),
             };
-            let write_before = move |restart: Mark| {
-                let read =
-                    variables_that_restart(&job.row.key, &*job.spec_of(alloc)?, &alloc.row.task_group, &task.name);
-                let is_just_before = |write: Mark| restart.is_after(write) && restart.is_within(REPORT_DELAY, write);
-                let mut writes = causes::variables::writes(job.cluster, &read, is_just_before);
-                let last = writes.pop()?;
-                let is_only_writer =
-                    writes.iter().all(|other| other.accessor == last.accessor && other.act == last.act);
-                Some(last.proven_if(is_only_writer).linked(CauseLink::TemplateRestart))
-            };
+            let restarts = JobInquiry::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
             let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
             Diagnosis::warning(first, symptom)
                 .extent(count)
                 .last_seen(newest.series.last)
-                .because(move || {
-                    is_by_template.then(|| write_before(first).or_else(|| write_before(newest.series.last)))?
-                })
+                .about(job, is_by_template.then_some(restarts))
                 .in_allocs(all.iter().map(|(alloc, ..)| alloc.row))
                 .next_why(&alloc.row.id)
         })

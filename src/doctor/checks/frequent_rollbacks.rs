@@ -31,12 +31,12 @@ impl Check for FrequentRollbacks {
         }
         found(move || {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
-            Diagnosis::warning(series.first, symptom).extent(series.count).last_seen(series.last).because(move || {
-                let mut deployments = job.deployments().into_iter();
-                let first =
-                    deployments.find(|one| one.status == "failed" && one.indexes.modify >= series.first.index)?;
-                causes::versions::deployed(job.cluster, first).filter(|cause| cause.index < series.first.index)
-            })
+            let mut deployments = job.deployments().into_iter();
+            let first = deployments.find(|one| one.status == "failed" && one.indexes.modify >= series.first.index);
+            Diagnosis::warning(series.first, symptom)
+                .extent(series.count)
+                .last_seen(series.last)
+                .about(job, first.map(JobInquiry::Rollout))
         })
     }
 

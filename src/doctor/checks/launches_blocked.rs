@@ -3,8 +3,6 @@
 //! A skipped launch writes no entry, so the schedule has to show it.
 
 use super::*;
-use crate::doctor::causes::updates::untried_parent;
-use crate::doctor::cluster::aspects::SCHEDULE;
 use crate::fsm::row::Job;
 use crate::rows::Row;
 
@@ -54,18 +52,15 @@ impl Check for LaunchesBlocked {
                 .paused
                 .as_ref()
                 .filter(|_| cluster.state.allocs_of(&child.key).next().is_none());
-            Diagnosis::error(since, symptom)
+            let diagnosis = Diagnosis::error(since, symptom)
                 .extent(count)
                 .warning_if(count <= TOLERATED)
-                .because(move || match pause {
-                    Some(pause) => Some(cluster.switch(pause, scheduler_paused::SETTING)),
-                    None if cluster.health.job(&child.key).unplaced.is_some() => {
-                        causes::placement::of_job(&CheckedJob::new(cluster, child))
-                    }
-                    None => untried_parent(cluster, key, &job.row.groups.first()?.name, SCHEDULE, since.index),
-                })
                 .in_child(&child.key)
-                .next_nomad("job status", &key.namespace, &child.key.id)
+                .next_nomad("job status", &key.namespace, &child.key.id);
+            match pause {
+                Some(pause) => diagnosis.set_by(|| Some(cluster.switch(pause, scheduler_paused::SETTING))),
+                None => diagnosis.about(job, JobInquiry::BlockingRun(child)),
+            }
         })
     }
 

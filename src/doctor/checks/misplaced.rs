@@ -2,8 +2,6 @@
 
 use super::support::unfit_node::UnfitNode;
 use super::*;
-use crate::doctor::causes::versions::VersionHistory;
-use crate::doctor::cluster::aspects::NODE_CHOICE;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Misplaced {
@@ -36,17 +34,7 @@ impl Check for Misplaced {
                 Misplaced { count: misplaced.len(), unfit: UnfitNode::of(node.tracked, objection) },
             )
             .extent(misplaced.len())
-            .because(move || {
-                let changed =
-                    causes::nodes::last_change(node, |change| needs.is_due_to(objection, change, node.tracked));
-                let is_placed_so = since.index == first.indexes.create && !since.or_earlier;
-                changed.or_else(|| {
-                    let history = VersionHistory::of(cluster, &job.row.key);
-                    let version = history.changes(&first.task_group, NODE_CHOICE, since.index).next()?;
-                    let is_later = version.at().index > first.indexes.create;
-                    Some(version.suspect().filter(|_| is_later || is_placed_so)?.proven_if(is_later))
-                })
-            })
+            .about(job, JobInquiry::Misplacement(first))
             .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
             .next_why(id)
         })

@@ -26,10 +26,10 @@ impl Check for MissingKey {
         found(move || {
             let key = short(&id);
             let object = &format!("the root key {key}");
-            let cause = cluster.deletion(&ActTarget::RootKey(id.clone()), ChangedObject::RootKey { id });
-            let since = cause.as_ref().map_or(cluster.by_now(), |cause| cause.at());
+            let act = cluster.deletion(&ActTarget::RootKey(id.clone()), ChangedObject::RootKey { id });
+            let since = act.as_ref().map_or(cluster.by_now(), |act| act.at());
             let error = SharedError::exact(&format!("{object} is not in the keyring"));
-            Diagnosis::error(since, MissingKey { key }).with_error(error).because(|| cause)
+            Diagnosis::error(since, MissingKey { key }).with_error(error).set_by(|| act)
         })
     }
 

@@ -42,12 +42,12 @@ impl Check for MissingVolume {
         }
         found(move || {
             let object = ChangedObject::host_volume(&key.namespace, &claim.volume_name);
-            let cause = cluster.deletion(&ActTarget::Volume(volume), object);
+            let act = cluster.deletion(&ActTarget::Volume(volume), object);
             let (job, group) = (claim.job_id.to_string(), claim.task_group.to_string());
             let symptom = MissingVolume { volume: short(&claim.volume_id), job, group, may_be_deleted };
-            Diagnosis::error(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), symptom)
+            Diagnosis::error(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom)
                 .warning_if(may_be_deleted)
-                .because(|| cause)
+                .set_by(|| act)
                 .next_nomad("volume claim list", &key.namespace, "")
         })
     }

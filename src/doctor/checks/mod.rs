@@ -52,9 +52,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::short;
-use crate::doctor::causes;
-use crate::doctor::causes::cause::{ActChange, ChangedObject};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::fsm::table::{RowKey, TableRow};
@@ -68,6 +68,7 @@ pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRul
 pub(crate) use scheduler_paused::SchedulerPaused;
 use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
 use support::failures::FailureScope;
+use support::inquiry::JobInquiry;
 use support::name_list::NameList;
 use support::shared_error::SharedError;
 use support::terms::ProblemObject;

@@ -1,7 +1,7 @@
 //! A node sends no heartbeats.
 
 use super::*;
-use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::cluster::acts::KnownAct;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
 
 /// A node was a large part of its pool unless this many others are up.
@@ -36,8 +36,8 @@ impl Check for NodeDown {
             return None;
         }
         found(move || {
-            let cause = causes::nodes::silence(node, node.cluster.now.index);
-            let since = down_since(node, cause.as_ref());
+            let act = nodes::silence(node, node.cluster.now.index);
+            let since = down_since(node, act.as_ref());
             let is_successor = |other: CheckedNode<'_>| {
                 other.tracked.name == node.tracked.name
                     && !other.is_down()
@@ -47,7 +47,7 @@ impl Check for NodeDown {
             let is_harmless = !has_successor && is_harmless(node);
             Diagnosis::error(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
                 .warning_if(has_successor || is_harmless)
-                .because(|| cause)
+                .set_by(|| act)
         })
     }
 
@@ -63,16 +63,16 @@ impl Check for NodeDown {
     }
 }
 
-fn down_since(node: CheckedNode<'_>, silence: Option<&ProblemCause>) -> Mark {
+fn down_since(node: CheckedNode<'_>, silence: Option<&KnownAct>) -> Mark {
     let updated = node.row.status_updated_at.saturating_mul(1_000_000_000);
-    silence.map_or_else(|| node.cluster.onset(node.row.indexes.modify, updated), ProblemCause::at)
+    silence.map_or_else(|| node.cluster.onset(node.row.indexes.modify, updated), KnownAct::at)
 }
 
 /// To drain a node and then shut it down is how one retires it, so such a node has not failed.
 fn has_failed(node: CheckedNode<'_>) -> bool {
     let is_retired = || {
         let drained = node.tracked.last(&[DrainFinished, MadeEligible]).filter(|turn| turn.kind == DrainFinished);
-        let since = || down_since(node, causes::nodes::silence(node, node.cluster.now.index).as_ref());
+        let since = || down_since(node, nodes::silence(node, node.cluster.now.index).as_ref());
         node.row.eligibility == "ineligible" && drained.is_some_and(|turn| turn.at.index < since().index)
     };
     node.is_down() && !is_retired()

@@ -30,7 +30,7 @@ impl Check for NodeFlapping {
         found(move || {
             Diagnosis::error(series.first, NodeFlapping { count: series.count, nanos: series.span() })
                 .extent(series.count)
-                .because(move || causes::nodes::silence(node, series.first.index))
+                .set_by(move || nodes::silence(node, series.first.index))
         })
     }
 

@@ -31,7 +31,7 @@ impl Check for NodeIneligible {
                 since,
                 NodeIneligible { was_drained: turn.is_some_and(|turn| turn.kind != MadeIneligible) },
             )
-            .because(move || causes::nodes::ineligibility(node))
+            .set_by(move || nodes::ineligibility(node))
         })
     }
 

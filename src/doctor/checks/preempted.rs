@@ -36,7 +36,7 @@ impl Check for Preempted {
             )
             .extent(evicted.len())
             .warning_if(evicted.iter().all(|alloc| job.is_replaced(*alloc)))
-            .because(move || causes::placement::displacement(job.cluster, first, job.cluster.now.index))
+            .about(job, JobInquiry::Displacement(first, job.cluster.now.index))
             .in_allocs(evicted.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
         })

@@ -12,7 +12,7 @@ impl Check for RegistrationRejected {
         let switch = cluster.tracker.scheduler.rejecting.as_ref()?;
         found(move || {
             Diagnosis::warning(switch.at, RegistrationRejected)
-                .because(|| Some(cluster.switch(switch, "RejectJobRegistration")))
+                .set_by(|| Some(cluster.switch(switch, "RejectJobRegistration")))
         })
     }
 

@@ -28,8 +28,8 @@ impl Check for ReschedulesExhausted {
                 ReschedulesExhausted { attempts, failure: failing.map(|failing| failing.facts()) },
             )
             .with_error(failing.map(|failing| job.error_of(failing)))
-            .with_message(failing.and_then(|failing| failing.run.message()))
-            .because(move || causes::tasks::of_failure(job, failing?))
+            .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
+            .about(job, failing.map(JobInquiry::TaskFailure))
             .in_allocs([alloc.row])
             .next_why(&alloc.row.id)
         })

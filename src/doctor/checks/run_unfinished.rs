@@ -1,7 +1,6 @@
 //! A batch job was killed or timed out, and nothing will run it again. Nomad calls its allocation complete.
 
 use super::*;
-use crate::doctor::causes::cause::ProblemCause;
 use crate::health::runs::{RunEnd, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -27,7 +26,7 @@ impl Check for RunUnfinished {
             let alloc = job.cluster.alloc(&end.alloc);
             Diagnosis::error(end.at, RunUnfinished { outcome: end.outcome.clone() })
                 .warning_if(job.is_on_every_node())
-                .because(move || killer(job.cluster, end))
+                .about(job, kill_of(job.cluster, end))
                 .in_allocs(alloc.map(|alloc| alloc.row))
                 .next_why(&end.alloc)
         })
@@ -43,8 +42,8 @@ impl Check for RunUnfinished {
     }
 }
 
-/// The drain, preemption or node failure that ended a run.
-pub fn killer<'e>(cluster: &'e ClusterView<'e>, end: &RunEnd) -> Option<ProblemCause> {
-    let alloc = cluster.alloc(&end.alloc).filter(|_| matches!(end.outcome, RunOutcome::Killed(_)))?;
-    causes::placement::displacement(cluster, alloc, end.at.index)
+/// Asks for the drain, preemption or node failure that ended a run, if the run was killed.
+pub fn kill_of<'e>(cluster: &'e ClusterView<'e>, end: &RunEnd) -> Option<JobInquiry<'e>> {
+    let RunOutcome::Killed(_) = end.outcome else { return None };
+    Some(JobInquiry::Displacement(cluster.alloc(&end.alloc)?, end.at.index))
 }

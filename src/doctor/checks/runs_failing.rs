@@ -25,19 +25,22 @@ impl Check for RunsFailing {
             let task = failure.map_or("", |failure| &failure.task);
             let message = failure.and_then(|failure| failure.trouble.message());
             let symptom = RunsFailing { count: runs.count, outcome: last.end.outcome.clone() };
-            let mut diagnosis = Diagnosis::error(runs.since, symptom)
-                .with_error(message.map(|text| SharedError::reported(text, &[&key.id, &last.group, task])))
-                .with_message(message)
-                .extent(runs.count)
-                .warning_if(runs.count == 1)
-                .in_child(&last.child);
+            let mut diagnosis =
+                Diagnosis::error(runs.since, symptom)
+                    .with_error(message.map(|text| {
+                        SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task])
+                    }))
+                    .with_client_error(message.map(|text| job.cluster.error(text)))
+                    .extent(runs.count)
+                    .warning_if(runs.count == 1)
+                    .in_child(&last.child);
             diagnosis.evidence.allocations.push(last.end.alloc.to_string());
-            diagnosis.because(move || {
-                if let RunOutcome::Killed(_) = last.end.outcome {
-                    return run_unfinished::killer(job.cluster, &last.end).filter(|_| runs.count == 1);
-                }
-                causes::tasks::of_runs(job, runs, failure)
-            })
+            let inquiry = match last.end.outcome {
+                RunOutcome::Killed(_) if runs.count > 1 => None,
+                RunOutcome::Killed(_) => run_unfinished::kill_of(job.cluster, &last.end),
+                _ => Some(JobInquiry::FailedRuns(runs)),
+            };
+            diagnosis.about(job, inquiry)
         })
     }
 

@@ -21,7 +21,7 @@ impl Check for SchedulerPaused {
             let pending_evals = cluster.tracker.scheduler.pending_evals;
             Diagnosis::warning(pause.at, SchedulerPaused { pending_evals })
                 .extent(pending_evals)
-                .because(|| Some(cluster.switch(pause, SETTING)))
+                .set_by(|| Some(cluster.switch(pause, SETTING)))
         })
     }
 

@@ -39,7 +39,7 @@ impl Check for StaleService {
             let mut diagnosis =
                 Diagnosis::error(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());
-            diagnosis.warning_if(purge.is_some() && !cluster.has_passed(TIME_TO_DEREGISTER, since)).because(move || {
+            diagnosis.warning_if(purge.is_some() && !cluster.has_passed(TIME_TO_DEREGISTER, since)).set_by(move || {
                 purge.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job), ActChange::Deleted))
             })
         })

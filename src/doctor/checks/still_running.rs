@@ -86,7 +86,7 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         };
         Diagnosis::warning(since, symptom)
             .extent(allocs.len())
-            .because(move || cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index))
+            .set_by(move || cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
     })
@@ -124,7 +124,7 @@ fn schedules<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     found(move || {
         let names = NameList::of(children.iter().map(|child| child.id.to_string()));
         Diagnosis::warning(job.tracked.submitted, StillRunning::Schedules(names))
-            .because(|| job.cluster.job_removal(&job.row.key))
+            .set_by(|| job.cluster.job_removal(&job.row.key))
             .in_child(first)
             .next_nomad("job status", &first.namespace, &first.id)
     })

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::acts::operations::StopMethod;
-use crate::doctor::causes::cause::{ActChange, ChangedObject};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {
@@ -41,7 +41,7 @@ impl Check for StoppedInBulk {
 fn diagnose<'e>(key: &'e JobKey, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
     let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
     found(move || {
-        Diagnosis::warning(stop.at, StoppedInBulk { method: stop.method }).because(move || {
+        Diagnosis::warning(stop.at, StoppedInBulk { method: stop.method }).set_by(move || {
             let change = match stop.method {
                 StopMethod::Stopped => ActChange::Stopped,
                 StopMethod::Purged => ActChange::Deleted,

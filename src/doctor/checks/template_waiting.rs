@@ -5,8 +5,6 @@ use std::fmt;
 use super::support::places::Place;
 use super::*;
 use crate::acts::templates::variable_key;
-use crate::doctor::causes::tasks::of_template;
-use crate::doctor::causes::variables::VARIABLE;
 use crate::fsm::table::TableName;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -57,23 +55,24 @@ impl Check for TemplateWaiting {
         found(move || {
             let message = job.spec_of(alloc).map(|spec| wait.message.without_secrets_of(&spec));
             let missing = message.as_deref().map_or("a value", |text| text.trim_start_matches("Missing: "));
-            let missing = NameList::of(missing.split(", ").map(|value| match value.strip_prefix(VARIABLE) {
-                Some(variable) => {
-                    let key = variable_key(variable.split(')').next().unwrap_or(variable), &job.row.key);
-                    let row = job
-                        .cluster
-                        .state
-                        .row(TableName::Variables, &key)
-                        .filter(|row| row.indexes.create < alloc.row.indexes.create);
-                    MissingValue::Variable { path: key.id.to_string(), exists: row.is_some() }
-                }
-                None => MissingValue::Other(value.to_owned()),
-            }));
+            let missing =
+                NameList::of(missing.split(", ").map(|value| match job.cluster.error(value).variables.first() {
+                    Some(variable) => {
+                        let key = variable_key(variable, &job.row.key);
+                        let row = job
+                            .cluster
+                            .state
+                            .row(TableName::Variables, &key)
+                            .filter(|row| row.indexes.create < alloc.row.indexes.create);
+                        MissingValue::Variable { path: key.id.to_string(), exists: row.is_some() }
+                    }
+                    None => MissingValue::Other(value.to_owned()),
+                }));
             let error = job.reported_error(&format!("a template is missing {missing}"), alloc, &task.name);
             let error = error.about(missing.to_string());
             Diagnosis::error(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
-                .because(move || of_template(job, alloc, task))
-                .with_message(message.as_deref())
+                .about(job, JobInquiry::Delay(alloc))
+                .with_client_error(Some(job.cluster.error(wait.message.unredacted())))
                 .with_error(error)
                 .at(job.place(&waits.iter().map(|(alloc, ..)| &alloc.row.node_id).collect()).map(Place::only_pool))
                 .in_allocs(waits.iter().map(|(alloc, ..)| alloc.row))

@@ -156,7 +156,7 @@ fn not_started<'e>(
     let is_overdue = job.cluster.has_passed(FAIL_AFTER, first.tracked.idle_since()) || job.is_overdue();
     Diagnosis::error(since, TooFewRunning::NotStarted { wait, nodes })
         .warning_if(!is_overdue || first.is_between_runs())
-        .because(move || causes::tasks::of_delay(job, first, since))
+        .about(job, JobInquiry::Delay(first))
         .with_error(error)
         .at(job.place(&all.iter().map(|alloc| &alloc.row.node_id).collect()))
         .in_allocs(all.iter().map(|alloc| alloc.row))
@@ -194,13 +194,10 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         .warning_if(is_busy && !job.is_overdue())
         .needing(ProblemObject::Node, broken)
         .needing_scheduler(pending.is_some_and(|eval| eval.status == "pending") && due.is_none());
-    diagnosis.cause_scope.reason = objection.map(|(node, _)| node.row.id.to_string());
+    diagnosis.reason = objection.map(|(node, _)| node.row.id.to_string());
     diagnosis.evidence.nodes.extend(absent.iter().map(ToString::to_string));
     diagnosis.evidence.evaluations.extend(pending.map(|eval| eval.id.to_string()));
-    diagnosis.because(move || match node {
-        Some(node) => causes::nodes::unfitness(node, needs?).or_else(|| causes::placement::removal(job, group?, node)),
-        None => causes::placement::loss(job, group?, cluster.now.index),
-    })
+    diagnosis.about(job, group.map(|group| JobInquiry::MissingAlloc { group, node }))
 }
 
 /// The nodes that have no allocation of a system job's group, the first to lack one first.

@@ -60,15 +60,14 @@ impl Check for Unplaceable {
             let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
             let is_queued =
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
-            let first = groups.first().cloned();
-            let closest = first.as_ref().and_then(|group| group.obstacles.first());
+            let closest = groups.first().and_then(|group| group.obstacles.first());
             let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
             let obstacles = Obstacles::of(job, groups, unplaced.last);
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
             let mut diagnosis = Diagnosis::error(unplaced.since, Unplaceable { obstacles })
                 .warning_if(is_queued)
                 .with_error(error.map(|error| SharedError { is_distinctive: !is_queued, ..error }))
-                .because(move || causes::placement::of(job, &first?, unplaced.since))
+                .about(job, JobInquiry::Placement)
                 .for_reason(format!("{reason} since {}", unplaced.since.index))
                 .in_eval(&eval.id);
             diagnosis.needs = needed;

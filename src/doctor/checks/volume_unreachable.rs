@@ -22,14 +22,13 @@ impl Check for VolumeUnreachable {
             return None;
         }
         found(move || {
-            let cause = causes::storage::of_node(cluster, &volume.node_id);
+            let act = nodes::death(cluster, &volume.node_id);
             let name = cluster.former_name(&volume.node_id);
             let needed = node.map(|_| name.clone());
             let symptom = VolumeUnreachable { node: name, is_gone: node.is_none() };
-            let mut diagnosis =
-                Diagnosis::warning(cause.as_ref().map_or(cluster.by_now(), |cause| cause.at()), symptom);
+            let mut diagnosis = Diagnosis::warning(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom);
             diagnosis.evidence.nodes.push(volume.node_id.to_string());
-            diagnosis.needing(ProblemObject::Node, needed).because(|| cause)
+            diagnosis.needing(ProblemObject::Node, needed).set_by(|| act)
         })
     }
 

@@ -36,7 +36,7 @@ impl Check for WaitingForScheduler {
             let since = due.map_or(since, |due| Mark { time: due.time, ..job.cluster.by_now() });
             Diagnosis::error(since, WaitingForScheduler { trigger: oldest.triggered_by.to_string() })
                 .warning_if(!job.cluster.has_passed(WARN_AFTER, since))
-                .because(|| Some(job.cluster.switch(pause, scheduler_paused::SETTING)))
+                .set_by(|| Some(job.cluster.switch(pause, scheduler_paused::SETTING)))
                 .in_eval(&oldest.id)
         })
     }

@@ -52,6 +52,21 @@ pub const HEALTH: Aspect = Aspect {
     ..EXECUTION
 };
 
+/// These fields decide whether an allocation finds a node.
+pub const PLACEMENT: Aspect = Aspect {
+    group: &["Constraints", "Networks", "Volumes", "EphemeralDisk"],
+    task: &["Driver", "Constraints", "Resources"],
+    ..NODE_CHOICE
+};
+
+/// Nomad may replace an allocation if one of these fields changes, or one of [`EXECUTION`] or [`PLACEMENT`].
+pub const IDENTITY: Aspect =
+    Aspect { job: &[], group: &["Consul"], task: &["Vault", "Consul", "Identity", "Identities"] };
+
+pub const fn task_fields(task: &'static [&'static str]) -> Aspect {
+    Aspect { job: &[], group: &[], task }
+}
+
 pub const SCHEDULE: Aspect = Aspect { job: &["Meta", "Periodic"], ..EXECUTION };
 
 /// A field of a job, of a group or of a task, before and after a version.
@@ -72,4 +87,14 @@ pub fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, aspect: Aspec
         .into_iter()
         .flat_map(|(old, new, keys)| keys.iter().map(move |key| ChangedField { old: &old[key], new: &new[key] }));
     fields.filter(|field| !is_same(field.old, field.new)).collect()
+}
+
+/// Returns true if any text or key within a value passes the test.
+pub fn has_text(value: &Row, test: &dyn Fn(&str) -> bool) -> bool {
+    match value {
+        Row::Text(text) => test(text),
+        Row::List(items) => items.iter().any(|item| has_text(item, test)),
+        Row::Object(fields) => fields.iter().any(|(key, field)| test(key) || has_text(field, test)),
+        Row::Null | Row::Bool(_) | Row::Number(_) => false,
+    }
 }

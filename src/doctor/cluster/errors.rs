@@ -1,199 +1,21 @@
-//! What a client's error says about where to look for its cause.
+//! Parses the errors of clients and of the scheduler: what failed, why, and the names that the error is about.
+//!
+//! Users choose the names in an error, so a key can be called `timeout` and an image `denied`. The parser first takes
+//! the names out, and compares only the remaining words with the phrases in `phrases.rs`.
 
-use std::collections::BTreeSet;
+mod phrases;
+
+use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use super::aspects::ChangedField;
-use crate::rows::Row;
+use super::view::ClusterView;
+use crate::acts::placement::Obstacle;
+use crate::health::stored::Cache;
+use phrases::{NAMES, REASONS, STEPS};
 
-/// An image can have any name, so the registry is looked for first.
-const SIGNS: [(ExternalSystem, &[&str]); 3] = [
-    (ExternalSystem::Registry, &["failed to pull", "error pulling", "pull access denied", "unable to pull"]),
-    (
-        ExternalSystem::Vault,
-        &["vault.read(", "vault.write(", "vault.list(", "vault.pki(", "vault: ", "vault token", "vault is "],
-    ),
-    (
-        ExternalSystem::Consul,
-        &["kv.block(", "kv.get(", "kv.list(", "kv.keys(", "consul: ", "consul token", "consul agent"],
-    ),
-];
-
-/// These words say that a system did not answer at all, whatever it was asked.
-const UNAVAILABLE: &[&str] = &[
-    "connection refused",
-    "connection reset",
-    "no such host",
-    "no route to host",
-    "network is unreachable",
-    "timeout",
-    "timeout exceeded",
-    "timed out",
-    "deadline exceeded",
-    "is sealed",
-    "no cluster leader",
-    "toomanyrequests",
-    "too many requests",
-    "service unavailable",
-    "bad gateway",
-    "internal server error",
-    "code: 5",
-    DOCKER_ERROR,
-    "certificate has expired",
-    "unexpected eof",
-];
-
-/// These words say that a system refused what it was asked. Docker reports that with the code of a server error.
-const REFUSED: &[&str] = &["not found", "manifest unknown", "access denied", "permission denied", "unauthorized"];
-
-/// These words say that a system did not accept the login.
-const LOGIN_REFUSED: &[&str] = &[
-    "unauthorized",
-    "forbidden",
-    "authentication required",
-    "no basic auth credentials",
-    "access denied",
-    "resource is denied",
-    "code: 401",
-    "code: 403",
-];
-
-/// These words say that the node, or its Docker engine, could not do its part.
-const NODE_FAULTS: &[&str] = &[
-    "no space left on device",
-    "disk quota exceeded",
-    "input/output error",
-    "too many open files",
-    "cannot allocate memory",
-    "connect to the docker daemon",
-    "connect to docker",
-    "dial unix",
-    "no ip addresses available",
-];
-
-/// Docker gives this code to most errors, so it says something about a registry only during a pull.
-const DOCKER_ERROR: &str = "api error (5";
-
-/// Shorter words occur in an error by chance.
-const SHORTEST_NAME: usize = 4;
-
-/// An error that names a system outside Nomad.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ExternalError {
-    pub system: ExternalSystem,
-    pub is_unavailable: bool,
-}
-
-impl ExternalError {
-    pub fn of(message: &str) -> Option<Self> {
-        let message = message.to_lowercase();
-        let has_any = |signs: &[&str]| signs.iter().any(|sign| message.contains(sign));
-        let is_unavailable = is_unanswered(&message);
-        let named = SIGNS.iter().find(|(_, signs)| has_any(signs)).map(|(system, _)| *system);
-        // A service that Consul does not list can be a job's. Only a query that fails is Consul's fault.
-        let queried = (is_unavailable && has_any(&["health.service(", "catalog."])).then_some(ExternalSystem::Consul);
-        Some(ExternalError { system: named.or(queried)?, is_unavailable })
-    }
-}
-
-/// A fault that an error names, and that does not depend on what the task runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OutsideFault {
-    Node,
-    Unreachable,
-    LoginRefused,
-}
-
-impl OutsideFault {
-    pub fn of(message: &str) -> Option<Self> {
-        let mut message = message.to_lowercase();
-        if ExternalError::of(&message).is_none() {
-            message = message.replace(DOCKER_ERROR, "");
-        }
-        if says_any(&message, NODE_FAULTS) {
-            Some(OutsideFault::Node)
-        } else if says_any(&message, LOGIN_REFUSED) {
-            Some(OutsideFault::LoginRefused)
-        } else {
-            is_unanswered(&message).then_some(OutsideFault::Unreachable)
-        }
-    }
-}
-
-/// Returns true if a message in lower case has one of the phrases. A single word does not count inside a name or a path.
-fn says_any(message: &str, phrases: &[&str]) -> bool {
-    let words = || message.split_whitespace().map(|word| word.trim_matches(['(', ')', ':', ',', '.']));
-    phrases
-        .iter()
-        .any(|phrase| message.contains(phrase) && (phrase.contains(' ') || words().any(|word| word == *phrase)))
-}
-
-/// `message` is in lower case.
-fn is_unanswered(message: &str) -> bool {
-    says_any(message, UNAVAILABLE) && !says_any(message, REFUSED)
-}
-
-/// Whether the error has a name, path or address that is new in these fields. If a system does not answer, every
-/// request fails, so then only a new host counts.
-pub fn names_change(message: &str, fields: &[ChangedField<'_>]) -> bool {
-    if is_unanswered(&message.to_lowercase()) {
-        return has_new_name(message, fields, host);
-    }
-    has_new_name(message, fields, |name| Some(name))
-}
-
-/// Returns true if the host that does not answer, or the repository or path that is refused, is new in these fields.
-pub fn names_new_address(message: &str, fault: OutsideFault, fields: &[ChangedField<'_>]) -> bool {
-    has_new_name(message, fields, if fault == OutsideFault::LoginRefused { protected_part } else { host })
-}
-
-/// `part` returns the part of a name that is compared.
-fn has_new_name(message: &str, fields: &[ChangedField<'_>], part: fn(&str) -> Option<&str>) -> bool {
-    let collect =
-        |text: &str, found: &mut BTreeSet<String>| found.extend(names(text).filter_map(part).map(str::to_owned));
-    let (mut old, mut new, mut said) = Default::default();
-    for field in fields {
-        each_text(field.old, &mut |text| collect(text, &mut old));
-        each_text(field.new, &mut |text| collect(text, &mut new));
-    }
-    collect(message, &mut said);
-    // An ordinary word of a script or a template says nothing, unless the error quotes it.
-    let is_distinctive = |name: &str| {
-        name.contains(|c: char| !c.is_alphabetic())
-            || ['"', '`', '\''].iter().any(|quote| message.contains(&format!("{quote}{name}{quote}")))
-    };
-    BTreeSet::difference(&new, &old).any(|name| said.contains(name) && is_distinctive(name))
-}
-
-fn names(text: &str) -> impl Iterator<Item = &str> {
-    let words = text.split(|c: char| !c.is_alphanumeric() && !"/._-:".contains(c));
-    words.map(|word| word.trim_end_matches(['.', ':'])).filter(|word| word.len() >= SHORTEST_NAME)
-}
-
-/// The host of a URL or of an image.
-fn host(name: &str) -> Option<&str> {
-    let (host, _) = name.split_once("://").map_or(name, |(_, rest)| rest).split_once('/')?;
-    host.contains(['.', ':']).then_some(host)
-}
-
-/// Returns what a login gives access to: the host of a URL, an image without its tag, or the path of a secret.
-fn protected_part(name: &str) -> Option<&str> {
-    match name.rsplit_once(':') {
-        _ if name.contains("://") => host(name),
-        Some((repository, tag)) if !tag.contains('/') => Some(repository),
-        _ => Some(name),
-    }
-}
-
-pub fn each_text(value: &Row, visit: &mut dyn FnMut(&str)) {
-    match value {
-        Row::Text(text) => visit(text),
-        Row::List(items) => items.iter().for_each(|item| each_text(item, visit)),
-        Row::Object(fields) => fields.iter().for_each(|(_, field)| each_text(field, visit)),
-        Row::Null | Row::Bool(_) | Row::Number(_) => {}
-    }
-}
+/// This character stands for a name, in the phrases and in [`ClientError::words`].
+const NAME: char = '…';
 
 /// A system that jobs depend on, and whose changes are not in Nomad's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -206,64 +28,236 @@ pub enum ExternalSystem {
     Registry,
 }
 
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
+/// What a client was doing for a task when it met an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FailedStep {
+    Pull,
+    Download,
+    Mount,
+    VaultLogin,
+    VaultRead,
+    ConsulLogin,
+    ConsulRead,
+    /// A template asked Consul for the instances of a service.
+    ServiceQuery,
+    VariableRead,
+    /// The client parsed or rendered a template.
+    Render,
+    Other,
+}
 
-    use super::*;
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FailureReason {
+    /// The node could not do its part, as when its disk is full.
+    NodeFault,
+    /// The Docker engine of the node does not answer.
+    DriverDown,
+    Unreachable,
+    Denied,
+    NotFound,
+    Invalid,
+    /// A template has no value yet. Clients say that both of a missing key and of a server that does not answer.
+    Waiting,
+    Unknown,
+}
 
-    fn names_image(message: &str, old: &str, new: &str) -> bool {
-        let [old, new] = [old, new].map(|image| Row::from(json!({"image": image})));
-        names_change(message, &[ChangedField { old: &old, new: &new }])
-    }
+/// An error without its names, which can be secret. Ledgers store it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ErrorKind {
+    pub step: FailedStep,
+    pub reason: FailureReason,
+}
 
-    #[test]
-    fn a_missing_image_is_named_by_its_error() {
-        let message = "Failed to pull `hub.test/web:2`: API error (500): manifest for hub.test/web:2 not found";
-        assert!(names_image(message, "hub.test/web:1", "hub.test/web:2"));
-        assert!(!names_image(message, "hub.test/web:2", "hub.test/web:3"));
-    }
-
-    #[test]
-    fn a_registry_that_does_not_answer_blames_only_a_new_host() {
-        let message = "Failed to pull `hub.test/web:2`: dial tcp 10.0.0.9:443: connect: connection refused";
-        assert!(!names_image(message, "hub.test/web:1", "hub.test/web:2"));
-        assert!(names_image(message, "old.test/web:2", "hub.test/web:2"));
-    }
-
-    #[test]
-    fn an_outside_fault_is_read_from_the_words_and_not_from_the_names() {
-        for (message, fault) in [
-            ("Failed to pull `hub.test/web:2`: write /var/lib/x: no space left on device", Some(OutsideFault::Node)),
-            ("Failed to pull `hub.test/web:2`: dial tcp 10.0.0.9:443: i/o timeout", Some(OutsideFault::Unreachable)),
-            (
-                "Failed to pull `hub.test/web:2`: API error (500): unauthorized: expired",
-                Some(OutsideFault::LoginRefused),
-            ),
-            ("Failed to pull `hub.test/forbidden:2`: API error (500): manifest unknown", None),
-            ("Failed to start container: API error (500): unable to find user app", None),
-            ("Missing: kv.block(timeout)", None),
-        ] {
-            assert_eq!(OutsideFault::of(message), fault, "{message}");
+impl ErrorKind {
+    /// Returns the outside system that gave the error.
+    pub fn system(self) -> Option<ExternalSystem> {
+        match (self.step, self.reason) {
+            (_, FailureReason::NodeFault | FailureReason::DriverDown) => None,
+            (FailedStep::Pull, _) => Some(ExternalSystem::Registry),
+            (FailedStep::VaultLogin | FailedStep::VaultRead, _) => Some(ExternalSystem::Vault),
+            (FailedStep::ConsulLogin | FailedStep::ConsulRead, _) => Some(ExternalSystem::Consul),
+            // A service that Consul does not list can be a job's, so only a query that fails is Consul's fault.
+            (FailedStep::ServiceQuery, FailureReason::Unreachable | FailureReason::Denied) => {
+                Some(ExternalSystem::Consul)
+            }
+            _ => None,
         }
     }
 
-    #[test]
-    fn a_refused_login_blames_a_new_repository_but_not_a_new_tag() {
-        let is_blamed = |old: &str| {
-            let [old, new] = [old, "hub.test:5000/web:2"].map(|image| Row::from(json!({"image": image})));
-            let message = "Failed to pull `hub.test:5000/web:2`: unauthorized";
-            names_new_address(message, OutsideFault::LoginRefused, &[ChangedField { old: &old, new: &new }])
-        };
-        assert_eq!([is_blamed("hub.test:5000/web:1"), is_blamed("hub.test:5000/shop:1")], [false, true]);
-    }
-
-    #[test]
-    fn a_name_alone_is_not_a_system() {
-        let system = |message| ExternalError::of(message).map(|error| error.system);
-        assert_eq!(system("Failed to pull `hashicorp/vault:1`: not found"), Some(ExternalSystem::Registry));
-        assert_eq!(system("file /usr/bin/vault not found"), None);
-        assert_eq!(system("Missing: health.service(db|passing)"), None);
-        assert_eq!(system("Missing: kv.block(web/rates)"), Some(ExternalSystem::Consul));
+    /// Returns true if the error does not depend on what the task runs.
+    pub fn is_outside_fault(self) -> bool {
+        matches!(
+            self.reason,
+            FailureReason::NodeFault | FailureReason::DriverDown | FailureReason::Unreachable | FailureReason::Denied
+        )
     }
 }
+
+pub struct ClientError {
+    pub kind: ErrorKind,
+    /// The words of Nomad, the driver or the outside system, with `…` in place of each name.
+    pub words: String,
+    /// The names at which the reason points, such as the image that was not found or the host that did not answer.
+    /// It is empty if the error is not recognised.
+    pub subjects: Vec<String>,
+    /// The Nomad variables in the error, each as `path@namespace.region`.
+    pub variables: Vec<String>,
+}
+
+/// A message whose names have been taken out.
+struct SplitMessage<'m> {
+    words: String,
+    lowercase: String,
+    names: Vec<&'m str>,
+}
+
+impl<'m> SplitMessage<'m> {
+    fn of(message: &'m str) -> Self {
+        let mut words = String::new();
+        let mut names = Vec::new();
+        let mut end = 0;
+        for found in NAMES.iter().flat_map(|pattern| pattern.captures_iter(message)) {
+            let Some(name) = found.iter().skip(1).flatten().next() else { continue };
+            words += message.get(end..name.start()).unwrap_or_default();
+            words.push(NAME);
+            names.push(name.as_str().trim_matches(['"', '`', '\'']));
+            end = name.end();
+        }
+        words += message.get(end..).unwrap_or_default();
+        let words = Vec::from_iter(words.split_whitespace()).join(" ");
+        SplitMessage { lowercase: words.to_lowercase(), words, names }
+    }
+
+    /// Returns the name in each place where the message has this phrase.
+    fn names_in(&self, phrase: &str) -> Vec<&'m str> {
+        let mut names = Vec::new();
+        let mut position = 0;
+        let mut parts = self.lowercase.split(phrase).peekable();
+        while let Some(before) = parts.next() {
+            position += before.matches(NAME).count();
+            if parts.peek().is_some() && phrase.contains(NAME) {
+                names.extend(self.names.get(position));
+            }
+            position += phrase.matches(NAME).count();
+        }
+        names
+    }
+
+    fn first_of(&self, phrases: &[&'static str]) -> Option<&'static str> {
+        phrases.iter().copied().find(|phrase| self.lowercase.contains(phrase))
+    }
+}
+
+impl ClientError {
+    pub fn parse(message: &str) -> Self {
+        let message = SplitMessage::of(message);
+        let mut kind = ErrorKind { step: FailedStep::Other, reason: FailureReason::Unknown };
+        let mut names = Vec::new();
+        for rule in STEPS.iter().rev() {
+            if message.first_of(rule.phrases).is_some() {
+                kind.step = rule.step;
+                names.extend(rule.phrases.iter().flat_map(|phrase| message.names_in(phrase)));
+            }
+        }
+        for rule in REASONS.iter().filter(|rule| rule.steps.is_empty() || rule.steps.contains(&kind.step)) {
+            if let Some(phrase) = message.first_of(rule.phrases) {
+                kind.reason = rule.reason;
+                if names.is_empty() {
+                    names = message.names_in(phrase);
+                }
+                break;
+            }
+        }
+        let mut subjects = Vec::from_iter(names.into_iter().filter_map(|name| subject(name, kind)).map(str::to_owned));
+        subjects.dedup();
+        let variables = message.names_in(phrases::VARIABLE_CALL).into_iter().map(str::to_owned).collect();
+        ClientError { kind, words: message.words, subjects, variables }
+    }
+
+    /// Returns true if the error calls one thing missing or forbidden, even if it is not recognised otherwise.
+    pub fn is_refusal(&self) -> bool {
+        let words = self.words.to_lowercase();
+        phrases::REFUSALS.iter().any(|refusal| words.contains(refusal))
+    }
+}
+
+/// Returns the part of a name that the reason is about. A server that does not answer fails for every tag and key, and
+/// a login is refused for a whole repository.
+fn subject(name: &str, kind: ErrorKind) -> Option<&str> {
+    use FailedStep::{ConsulRead, Download, Other, Pull, ServiceQuery, VariableRead, VaultRead};
+    use FailureReason::{Denied, DriverDown, NodeFault, Unknown, Unreachable};
+    let part = match (kind.step, kind.reason) {
+        (Pull | Download | Other, Unreachable) | (Download, Denied) => host(name)?,
+        (_, NodeFault | DriverDown | Unreachable | Unknown) => return None,
+        (Pull, Denied) => repository(name),
+        (ConsulRead | ServiceQuery | VariableRead | VaultRead, _) => name.split(['@', '|', '?', ' ']).next()?,
+        _ => name,
+    };
+    (!part.is_empty()).then_some(part)
+}
+
+/// Returns the host of a URL or of an image. An image such as `redis:7` has none.
+fn host(name: &str) -> Option<&str> {
+    let address = name.split_once("://").map_or(name, |(_, rest)| rest);
+    match address.split_once('/') {
+        Some((host, _)) => host.contains(['.', ':']).then_some(host),
+        None => address.parse::<std::net::SocketAddr>().is_ok().then_some(address),
+    }
+}
+
+/// Returns an image without its tag or digest.
+fn repository(image: &str) -> &str {
+    let image = image.split_once('@').map_or(image, |(name, _)| name);
+    match image.rsplit_once(':') {
+        Some((repository, tag)) if !tag.contains('/') => repository,
+        _ => image,
+    }
+}
+
+/// The errors that have been parsed lately. The checks meet the same message after every entry of a failing job.
+pub struct ParsedErrors(Cache<String, Rc<ClientError>>);
+
+impl Default for ParsedErrors {
+    fn default() -> Self {
+        ParsedErrors(Cache::new(1024))
+    }
+}
+
+impl ClusterView<'_> {
+    pub fn error(&self, message: &str) -> Rc<ClientError> {
+        self.tracker.errors.0.get(message.to_owned(), || Rc::new(ClientError::parse(message)))
+    }
+}
+
+/// A rule of the scheduler's own. Evaluations list these among the job's constraints.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SchedulerFilter {
+    /// The group may have only so many allocations on one node, or for one value of a property.
+    Distinct,
+    HostVolume,
+    /// A CSI volume cannot take another claim.
+    Claims,
+    /// A CSI volume or its plugin is missing or unhealthy.
+    CsiVolume,
+    Devices,
+}
+
+impl SchedulerFilter {
+    /// Only the start of the text counts, because the rest has the user's names.
+    pub fn of(obstacle: &Obstacle) -> Option<Self> {
+        let Obstacle::Constraint { text, .. } = obstacle else { return None };
+        Some(match Vec::from_iter(text.split(' ').take(5))[..] {
+            ["distinct_hosts" | "distinct_property:", ..] => SchedulerFilter::Distinct,
+            ["missing", "compatible", "host", "volumes"] => SchedulerFilter::HostVolume,
+            ["CSI", "volume", _, "has", "exhausted"] => SchedulerFilter::Claims,
+            ["CSI", "volume" | "plugin", ..] | ["missing", "CSI", ..] => SchedulerFilter::CsiVolume,
+            ["missing", "devices"] => SchedulerFilter::Devices,
+            _ => return None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

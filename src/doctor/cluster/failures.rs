@@ -1,9 +1,12 @@
 //! The tasks of a job that fail.
 
+use std::rc::Rc;
+
 use foldhash::HashMap;
 
+use super::errors::ClientError;
 use super::job::{CheckedAlloc, CheckedJob};
-use super::view::CheckedNode;
+use super::view::{CheckedNode, ClusterView};
 use crate::acts::tasks::TaskFailure;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
@@ -20,6 +23,22 @@ pub(crate) struct FailingTask<'e> {
 }
 
 impl FailingTask<'_> {
+    /// Returns the client's error, whose names can be secret.
+    pub fn error(self, cluster: &ClusterView<'_>) -> Option<Rc<ClientError>> {
+        let (TaskFailure::Start { message, .. } | TaskFailure::Killed(message)) = &self.run.failure else {
+            return None;
+        };
+        Some(cluster.error(message.unredacted()))
+    }
+
+    /// Returns true if this is the same task as `other`, and it has failed in the same way in its own allocation.
+    pub fn is_like(self, other: FailingTask<'_>, cluster: &ClusterView<'_>) -> bool {
+        self.task.has_failed_here
+            && self.task.name == other.task.name
+            && self.run.failure.is_like(&other.run.failure)
+            && self.error(cluster).map(|error| error.kind) == other.error(cluster).map(|error| error.kind)
+    }
+
     pub fn facts(self) -> FailedTaskFacts {
         self.run.facts(&self.task.name)
     }

@@ -7,6 +7,7 @@ use super::failures::FailingTask;
 use super::view::ClusterView;
 use crate::acts::tasks::TaskWait;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
+use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::allocs::TrackedAlloc;
 use crate::health::counts::{AllocPhase, PhaseCounts, Slot};
@@ -296,4 +297,16 @@ pub(crate) struct OpenProblems {
     pub has_earlier_symptom: bool,
     /// The start of the rollback that is a stage of the job's current or last outage.
     pub rollback_in_outage: Option<Index>,
+}
+
+/// The CSI volumes that a group asks for.
+pub fn csi_volumes(job: &CheckedJob<'_>, group: &str) -> Vec<RowKey> {
+    let needs = job.needs();
+    let Some(needs) = needs.group(group).filter(|needs| !needs.csi_volumes.is_empty()) else { return Vec::new() };
+    let keys = job.cluster.state.rows(TableName::CsiVolumes).map(|(key, _)| key);
+    keys.filter(|key| {
+        key.namespace == job.row.key.namespace && needs.csi_volumes.iter().any(|need| need.is_met_by(&key.id))
+    })
+    .cloned()
+    .collect()
 }

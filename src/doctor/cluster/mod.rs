@@ -1,11 +1,14 @@
 //! What the cluster looks like now, what was done to it, and what its errors say. Nothing here judges.
 
+pub mod acts;
 pub mod aspects;
 pub mod errors;
 pub mod failures;
 pub mod job;
+pub mod nodes;
 pub mod retries;
 pub mod targets;
 pub mod track_record;
 pub mod tracker;
+pub mod versions;
 pub mod view;

@@ -1,12 +1,14 @@
 //! What the evidence shows of where, when and in which version a job has worked.
 
 use super::job::{CheckedAlloc, CheckedJob};
+use super::versions::JobVersion;
 use super::view::ClusterView;
+use crate::fsm::row::Eval;
 use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::tasks::{TaskRun, TrackedTask};
-use crate::health::thresholds::STEADY_RUN;
+use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::types::JobKey;
 
 /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
@@ -71,4 +73,42 @@ pub fn has_all_children(cluster: &ClusterView<'_>, parent: &JobKey) -> bool {
     launched.is_some_and(|counts| {
         counts.into_iter().fold(0, i64::saturating_add) == cluster.state.children(parent).count() as i64
     })
+}
+
+/// Whether the evidence shows that no run of a periodic or parameterized job has succeeded since this version.
+pub fn has_no_success(cluster: &ClusterView<'_>, parent: &JobKey, version: JobVersion<'_>) -> bool {
+    let at = version.at().index;
+    cluster.health.job(parent).runs().last_success < at
+        && (at > cluster.health.replayed_from.index
+            || cluster.state.children(parent).any(|child| child.indexes.create < at && child.status == "dead")
+            || has_all_children(cluster, parent))
+}
+
+/// Whether the evidence shows that the group has never been placed in full since this version. The version of a child is
+/// one of its parent.
+pub fn is_unplaced(job: &CheckedJob<'_>, group: &str, version: JobVersion<'_>, since: Mark) -> bool {
+    if let Some(parent) = job.row.parent() {
+        let mut runs = job.cluster.state.children(&parent).filter(|run| run.indexes.create > version.at().index);
+        return has_no_success(job.cluster, &parent, version)
+            && !runs.any(|run| job.cluster.state.allocs_of(&run.key).next().is_some());
+    }
+    let at = version.at();
+    // The scheduler can give the new version to an allocation that has already failed.
+    let is_placed = |alloc: &&CheckedAlloc<'_>| {
+        alloc.version() >= version.number()
+            && (alloc.row.indexes.create > at.index || alloc.row.client_status != "failed")
+    };
+    let placed = job.all_allocs(group).iter().filter(is_placed).count();
+    let is_short = job.is_on_every_node() || job.group(group).is_some_and(|group| (placed as i64) < group.count);
+    let is_its_own = |eval: &Eval| {
+        ["job-register", "job-scaling"].contains(&eval.triggered_by.as_str())
+            && (at.index..=since.index).contains(&eval.indexes.create)
+            && (eval.status == "pending" || eval.indexes.modify >= since.index)
+    };
+    // In a much later snapshot, only trouble that began at once rules out an earlier run.
+    let limit = if job.cluster.now.is_within(RECENT_CHANGE, at) { RECENT_CHANGE } else { STEADY_RUN };
+    // Otherwise it may have had allocations that were collected. A scaling copies the flag `Stable`.
+    is_short
+        && (job.cluster.state.evals_of(&job.row.key).any(|eval| is_its_own(eval))
+            || ((!version.was_stable || job.is_on_every_node()) && since.is_within(limit, at)))
 }

@@ -16,7 +16,7 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableRow};
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
-use crate::health::resources::ResourceAmounts;
+use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::StoredValues;
 use crate::health::{HealthRecord, Mark};
 use crate::types::{Index, JobKey};
@@ -105,6 +105,11 @@ impl<'e> ClusterView<'e> {
         since == self.health.replayed_from.at_the_latest() || self.has_passed(time, since)
     }
 
+    /// Returns true if the replay has had a state since before this entry, so that it has missed no act since.
+    pub fn has_seen_all_since(&self, entry: Index) -> bool {
+        entry > self.health.replayed_from.index
+    }
+
     pub fn take_recheck(&self) -> Option<Timestamp> {
         self.recheck.take()
     }
@@ -178,7 +183,19 @@ impl<'e> ClusterView<'e> {
     }
 }
 
-impl CheckedNode<'_> {
+impl<'e> CheckedNode<'e> {
+    /// Returns the allocations that take up room on the node.
+    pub fn live_allocs(self) -> impl Iterator<Item = &'e Alloc> {
+        let allocs = self.cluster.health.allocs_on(&self.row.id).filter_map(move |id| self.cluster.state.alloc(id));
+        allocs.map(|alloc| &**alloc).filter(|alloc| !alloc.is_terminal())
+    }
+
+    /// The result is negative if the node has become too small for its allocations.
+    pub fn free(self, resource: Resource) -> i64 {
+        let held = self.live_allocs().map(|alloc| self.cluster.demand_of(alloc).of(resource));
+        held.fold(self.tracked.capacity.of(resource), i64::saturating_sub)
+    }
+
     pub fn is_down(&self) -> bool {
         self.tracked.is_down
     }

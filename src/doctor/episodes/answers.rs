@@ -42,7 +42,7 @@ impl Episodes {
         let open = self.open_problems(target, self.of_target.get(target).map_or(&[], Vec::as_slice), cluster);
         run_checks(target, cluster, open, &mut |result| {
             if result.topic() == key.topic {
-                episode.reword(result.describe(|_| false));
+                episode.reword(result.describe().0);
             }
         });
         episode.open_problem()

@@ -1,15 +1,16 @@
 //! One symptom as the doctor keeps it between entries. A [`Problem`] is made from it only for an answer.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::explanation::Explanation;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::commands::NextCommand;
-use crate::doctor::checks::support::diagnosis::CauseScope;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::SharedError;
 use crate::doctor::checks::support::terms::{NeededObject, ProblemEvidence, ProblemObject, ProblemSeverity};
-use crate::doctor::cluster::errors::ExternalSystem;
+use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem};
 use crate::doctor::problems::links::ProblemLinks;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::table::RowKey;
@@ -31,8 +32,10 @@ pub struct Description {
     /// A group of the job has nothing that runs steadily.
     pub is_down: bool,
     pub never_worked: bool,
-    pub cause: Option<ProblemCause>,
-    pub cause_scope: CauseScope,
+    pub explanation: Arc<Explanation>,
+    /// The error or the obstacle that `explanation` is about; `None` if the evidence does not have it, or no longer does.
+    pub reason: Option<String>,
+    pub error_kind: Option<ErrorKind>,
     pub evidence: ProblemEvidence,
     pub error: Option<SharedError>,
     pub place: Option<Place>,
@@ -44,6 +47,10 @@ pub struct Description {
 }
 
 impl Description {
+    pub fn has_other_reason(&self, earlier: &Description) -> bool {
+        self.reason.is_some() && earlier.reason.is_some() && self.reason != earlier.reason
+    }
+
     pub fn is_error(&self) -> bool {
         self.severity == ProblemSeverity::Error
     }
@@ -67,7 +74,7 @@ impl Description {
             links,
             ..Problem::new(self.symptom.check().name(), self.object_kind, &self.object, self.since)
         };
-        problem.set_cause(self.cause.clone());
+        problem.set_cause(self.explanation.cause().cloned());
         problem
     }
 }

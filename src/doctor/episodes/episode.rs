@@ -169,10 +169,10 @@ impl Episode {
                 stage.until.get_or_insert(now);
             }
         }
-        for mut description in found {
+        for description in found {
             self.was_down |= description.is_down;
             let since = description.since;
-            self.settle_cause(&mut description);
+            self.share_explanation(&description);
             let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
                 // The job was short before, but the wait for a retry or for the repair begins only now.
                 let is_wait = description.symptom.check().info().role == CheckRole::LastResort;
@@ -191,8 +191,8 @@ impl Episode {
             let badness = |one: &Description| (one.is_error(), one.extent, has_facts(one));
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
-            } else if !description.cause_scope.has_other_reason(&stage.worst.cause_scope) {
-                stage.worst.cause.clone_from(&description.cause);
+            } else if !description.has_other_reason(&stage.worst) {
+                stage.worst.explanation = description.explanation.clone();
             }
             (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }
@@ -202,7 +202,7 @@ impl Episode {
     pub fn reword(&mut self, mut description: Description) {
         let check = description.symptom.check();
         if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
-            description.cause = stage.latest.cause.take();
+            description.explanation = stage.latest.explanation.clone();
             stage.latest = description;
         }
     }
@@ -244,9 +244,9 @@ impl Episode {
             problem.check = known.symptom.check().name().to_owned();
             problem.links.error.clone_from(&known.error);
             problem.links.place.clone_from(&known.place);
-            if lead.latest.cause_scope.reason.is_none() {
+            if lead.latest.reason.is_none() {
                 problem.links.external = known.external;
-                problem.set_cause(known.cause.clone());
+                problem.set_cause(known.explanation.cause().cloned());
             }
         }
         if self.outages.is_some() && self.was_error() {
@@ -304,6 +304,16 @@ impl Episode {
     /// `described` has the positions of the stages that the sentence describes, and `lead` describes the first of them.
     fn problem(&self, lead: &Description, described: Vec<usize>, supply: Option<Supply>) -> Problem {
         let mut problem = Problem { id: self.id.clone(), since: self.since, ..lead.to_problem() };
+        // A failed deployment or an exhausted policy must stay in the incident of the failures that led to it.
+        let mut earlier = self.stages.iter().map(|stage| &stage.latest);
+        if lead.symptom.failure().is_some()
+            && lead.place.is_none()
+            && let Some(failure) =
+                earlier.rfind(|other| other.symptom.scope().is_some() && !other.has_other_reason(lead))
+        {
+            problem.links.place.clone_from(&failure.place);
+            problem.links.error.clone_from(&failure.error);
+        }
         let mut wants_counts = lead.wants_counts;
         for other in described.iter().skip(1).filter_map(|position| self.stages.get(*position)).map(Stage::shown) {
             problem.evidence.add(other.evidence.clone());
@@ -314,7 +324,8 @@ impl Episode {
             symptom: stage.shown().symptom.clone(),
             since: stage.since,
             until: stage.until,
-            cause: stage.shown().cause.clone(),
+            explanation: stage.shown().explanation.clone(),
+            error_kind: stage.shown().error_kind,
         });
         problem.links.lowest = self.outages.as_ref().and_then(CoveredOutages::lowest);
         problem.links.facts = Some(Arc::new(ProblemFacts {

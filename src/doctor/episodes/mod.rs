@@ -19,8 +19,11 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::causes::cause::{ActChange, ChangedObject};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::explanation::Explanation;
 use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
@@ -69,6 +72,12 @@ struct EndedEpisode {
 pub(super) struct EpisodeKey {
     topic: ProblemTopic,
     object: RowKey,
+}
+
+impl EndedEpisode {
+    fn covers(&self, at: Mark) -> bool {
+        (self.episode.since.index..self.until.index).contains(&at.index)
+    }
 }
 
 impl EpisodeKey {
@@ -176,9 +185,22 @@ impl Episodes {
         target: &CheckTarget,
         result: CheckResult<'_>,
     ) -> Option<Description> {
-        let Some(episode) = self.open.get(key) else { return Some(result.describe(|_| true)) };
-        let (check, is_described) = (result.check, episode.example.as_ref().is_none_or(|example| example == target));
-        is_described.then(|| result.describe(|scope| episode.needs_cause(check, scope)))
+        let episode = self.open.get(key);
+        if episode.and_then(|episode| episode.example.as_ref()).is_some_and(|example| example != target) {
+            return None;
+        }
+        let cluster = result.cluster;
+        let (mut description, inquiry) = result.describe();
+        // An outage that has just ended goes on if the symptom began during it.
+        let ended = self
+            .recent
+            .get(&key.object)
+            .filter(|ended| key.topic == ProblemTopic::Outage && ended.covers(description.since));
+        match episode.or(ended.map(|ended| &ended.episode)) {
+            Some(episode) => episode.explain(&mut description, inquiry, cluster),
+            None => description.explanation = Arc::new(Explanation::find(inquiry, description.since, cluster)),
+        }
+        Some(description)
     }
 
     /// Gives the open problems what is now known of the operations that their causes are part of. Returns the targets
@@ -232,7 +254,9 @@ impl Episodes {
             outage = None;
             for description in &mut found {
                 description.since = cluster.now;
-                description.cause = Some(cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored));
+                let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
+                description.explanation =
+                    Arc::new(Explanation::of(vec![Candidate::new(restore, CauseEvidence::SetState)]));
             }
         }
         if let Some(episode) = Episode::new(target, found, is_outage, outage) {
@@ -243,10 +267,10 @@ impl Episodes {
 
     /// Opens the job's last outage again if one of the new symptoms began during it.
     fn resume(&mut self, key: &EpisodeKey, found: &[Description]) {
-        let Some(EndedEpisode { episode, until }) = self.recent.remove(&key.object) else { return };
-        if found.iter().any(|one| (episode.since.index..until.index).contains(&one.since.index)) {
-            self.withdraw_ending(&episode);
-            self.open.insert(key.clone(), episode);
+        let Some(ended) = self.recent.remove(&key.object) else { return };
+        if found.iter().any(|one| ended.covers(one.since)) {
+            self.withdraw_ending(&ended.episode);
+            self.open.insert(key.clone(), ended.episode);
         }
     }
 

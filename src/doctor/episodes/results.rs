@@ -1,13 +1,15 @@
 //! Runs the checks on a target, and describes each symptom that they find.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use super::description::Description;
 use crate::acts::{job_name, short};
 use crate::doctor::checks::support::commands::NextCommand;
-use crate::doctor::checks::support::diagnosis::{CauseScope, Diagnosis, LazyDiagnosis, SCHEDULER};
+use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
+use crate::doctor::checks::support::inquiry::Inquiry;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
 use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::track_record::has_never_worked;
@@ -22,7 +24,7 @@ pub(crate) struct CheckResult<'e> {
     /// The symptom says why a job lacks working allocations.
     is_about_allocations: bool,
     target: &'e CheckTarget,
-    cluster: &'e ClusterView<'e>,
+    pub cluster: &'e ClusterView<'e>,
     job: Option<&'e CheckedJob<'e>>,
     diagnosis: LazyDiagnosis<'e>,
 }
@@ -70,7 +72,7 @@ pub(crate) fn run_checks(
     }
 }
 
-impl CheckResult<'_> {
+impl<'e> CheckResult<'e> {
     pub fn topic(&self) -> ProblemTopic {
         // The runs of a parent are listed together, and each can have another symptom, so their symptoms stay apart.
         match self.is_about_allocations && !self.job.is_some_and(CheckedJob::is_child) {
@@ -111,18 +113,18 @@ impl CheckResult<'_> {
         }
     }
 
-    /// Finding the cause takes time, so the caller says whether it needs one for what the symptom now is.
-    pub fn describe(self, needs_cause: impl FnOnce(&CauseScope) -> bool) -> Description {
+    /// Returns the description without an explanation, and the inquiry from which a caller that needs one can get it.
+    pub fn describe(self) -> (Description, Inquiry<'e>) {
         let (object, object_kind) = (self.object(), self.target.kind());
         let Diagnosis {
             severity,
             since,
             symptom,
             last_seen,
-            mut cause_scope,
-            external,
+            mut reason,
+            error_kind,
             extent,
-            cause,
+            inquiry,
             next,
             mut evidence,
             error,
@@ -159,14 +161,16 @@ impl CheckResult<'_> {
         let job = self.job.filter(|_| self.is_about_allocations);
         let is_overdue = self.check.info().role != CheckRole::LastResort
             && job.is_some_and(|job| !job.is_child() && job.is_overdue());
-        if cause_scope.reason.is_none() && self.check.info().role != CheckRole::LastResort {
-            cause_scope.reason = error.as_ref().map(|error| error.pattern.clone());
+        if reason.is_none() && self.check.info().role != CheckRole::LastResort {
+            reason = error.as_ref().map(|error| error.pattern.clone());
         }
         let is_about_work = self.check.info().role != CheckRole::Other || self.check == CheckId::RunsFailing;
         let never_worked = is_about_work && self.job.is_some_and(has_never_worked);
         // A job that has never worked may ask for something that never existed.
-        let external = external.filter(|error| error.is_unavailable || !never_worked).map(|error| error.system);
-        Description {
+        let external = error_kind
+            .filter(|kind| kind.reason == FailureReason::Unreachable || !never_worked)
+            .and_then(ErrorKind::system);
+        let description = Description {
             object,
             object_kind,
             subject,
@@ -175,7 +179,7 @@ impl CheckResult<'_> {
             since,
             is_down: job.is_some_and(CheckedJob::is_down),
             never_worked,
-            cause: needs_cause(&cause_scope).then(cause).flatten(),
+            explanation: Arc::default(),
             evidence,
             error,
             place,
@@ -183,11 +187,13 @@ impl CheckResult<'_> {
             external,
             next_line: next.line(),
             next: Some(next),
-            cause_scope,
+            reason,
+            error_kind,
             last_seen,
             extent,
             wants_counts,
-        }
+        };
+        (description, inquiry)
     }
 }
 

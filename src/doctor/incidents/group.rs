@@ -75,7 +75,7 @@ impl<'m> Group<'m> {
 
     /// When the leading problem's failures began.
     pub fn onset(&self) -> Mark {
-        self.lead.first_failure().unwrap_or(self.lead.problem.since)
+        self.lead.first_failure().map_or(self.lead.problem.since, |stage| stage.since)
     }
 
     /// Returns one group of them all, or `None` if there are none.

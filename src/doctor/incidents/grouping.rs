@@ -14,7 +14,8 @@ use super::group::{Commonality, Group, Timing, join, majority_cause};
 use super::members::IncidentMember;
 use super::{count_objects, followers, nodes, operations};
 use crate::acts::operations::OperationKind::{self, Drains, NodeReplacement, NodeUpgrade};
-use crate::doctor::checks::CheckId;
+use crate::acts::trouble::Trouble;
+use crate::doctor::checks::{CheckId, Symptom};
 
 type Rule = for<'m> fn(Vec<Group<'m>>) -> Vec<Group<'m>>;
 
@@ -121,31 +122,53 @@ fn by_place<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum OnsetKind<'m> {
     Silence,
-    Failure { pool: &'m str, pattern: &'m str },
+    Exit { code: i64, signal: i64 },
+    OutOfMemory,
+    Error { pattern: &'m str },
 }
 
-fn by_onset<'m>(groups: Vec<Group<'m>>) -> Vec<Group<'m>> {
-    let key = |group: &Group<'m>| {
-        let lead = group.lead;
-        // A snapshot gives the same start to everything that began before it.
-        if !is_unexplained(group) || !group.is_plain() || lead.problem.never_worked || group.onset().or_earlier {
-            return None;
-        }
-        if lead.is_silence() {
-            return Some(OnsetKind::Silence);
-        }
-        let pool = lead.place()?.pool.as_deref().filter(|_| lead.is_job())?;
-        Some(OnsetKind::Failure { pool, pattern: &lead.error()?.pattern })
-    };
-    join(groups, Timing::SameOnset, key, |series| {
-        // Jobs that were just deployed can each have their own fault, so they do not count. Two flapping nodes are enough.
-        let surprising = Vec::from_iter(series.iter().map(|group| group.lead).filter(|lead| !lead.has_submission()));
-        let flapping = surprising.iter().filter(|lead| lead.check == Some(CheckId::NodeFlapping)).count();
-        match count_objects(&surprising) >= FEWEST_AT_ONSET || flapping > 1 {
-            true => merged(series, Commonality::Onset),
-            false => series,
-        }
+/// Returns how a group's problem began, whatever its symptom is now.
+fn onset_kind<'m>(group: &Group<'m>) -> Option<OnsetKind<'m>> {
+    let lead = group.lead;
+    let first = lead.first_failure().map(|stage| &stage.symptom);
+    // A snapshot has the true time of the first failure only if it shows the run before it.
+    let is_dated =
+        !group.onset().or_earlier || first.and_then(Symptom::scope).is_some_and(|scope| scope.follows_steady_run);
+    if !is_unexplained(group) || !group.is_plain() || lead.problem.never_worked || !is_dated {
+        return None;
+    }
+    match first.and_then(Symptom::failure).map(|failure| &failure.trouble) {
+        Some(&Trouble::Exit { code, signal }) => Some(OnsetKind::Exit { code, signal }),
+        Some(Trouble::OutOfMemory) => Some(OnsetKind::OutOfMemory),
+        _ if lead.is_silence() => Some(OnsetKind::Silence),
+        _ if lead.is_job() && lead.place().is_some() => Some(OnsetKind::Error { pattern: &lead.error()?.pattern }),
+        _ => None,
+    }
+}
+
+fn by_onset(groups: Vec<Group<'_>>) -> Vec<Group<'_>> {
+    join(groups, Timing::SameOnset, onset_kind, |series| {
+        // Jobs in different pools stay apart. 0.4.0 stored no place for a failed deployment, so that joins the first pool.
+        let pool_of = |group: &Group<'_>| group.lead.place().and_then(|place| place.pool.clone());
+        let first_pool = series.iter().find_map(pool_of);
+        let key = |group: &Group<'_>| match group.lead.place() {
+            _ if group.lead.is_node() => Some(None),
+            Some(_) => pool_of(group).map(Some),
+            None => Some(first_pool.clone()),
+        };
+        join(series, Timing::SameOnset, key, merged_by_onset)
     })
+}
+
+/// Jobs that were just deployed can each have their own fault, so they do not count. Two flapping nodes are enough.
+fn merged_by_onset(series: Vec<Group<'_>>) -> Vec<Group<'_>> {
+    let surprising = Vec::from_iter(series.iter().map(|group| group.lead).filter(|lead| !lead.has_submission()));
+    let flapping = surprising.iter().filter(|lead| lead.check == Some(CheckId::NodeFlapping)).count();
+    if count_objects(&surprising) >= FEWEST_AT_ONSET || flapping > 1 {
+        merged(series, Commonality::Onset)
+    } else {
+        series
+    }
 }
 
 /// Joins groups in which most leading problems have one cause, even if it is only suspected.

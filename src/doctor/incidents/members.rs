@@ -7,13 +7,14 @@ use foldhash::{HashMap, HashSet};
 
 use super::operations::KnownOperations;
 use crate::acts::operations::Operation;
-use crate::doctor::causes::cause::{CauseIdentity, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRank};
+use crate::doctor::cluster::acts::CauseIdentity;
+use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
 use crate::types::Index;
 
 /// A problem without a cause is compared with at most this many of the latest proven causes of its error.
@@ -171,10 +172,9 @@ impl<'p> IncidentMember<'p> {
         self.place().map(|place| &place.nodes).filter(|nodes| !nodes.is_empty()).unwrap_or(&self.problem.evidence.nodes)
     }
 
-    /// When a task first failed, if one has. An outage can begin earlier, with another symptom.
-    pub fn first_failure(&self) -> Option<Mark> {
-        let stages = self.problem.stage_facts();
-        stages.filter(|stage| stage.symptom.scope().is_some()).map(|stage| stage.since).min_by_key(|since| since.index)
+    /// Returns the stage in which a task first failed. An outage can begin earlier, and go on later, with other symptoms.
+    pub fn first_failure(&self) -> Option<&'p StageFacts> {
+        self.problem.stage_facts().filter(|stage| stage.symptom.scope().is_some()).min_by_key(|stage| stage.since.index)
     }
 
     /// The last entry of the problem; beyond any entry while it is open.

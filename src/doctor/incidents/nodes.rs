@@ -118,7 +118,7 @@ pub(super) fn shared(members: &[&IncidentMember<'_>]) -> Option<SharedPlace> {
 
 /// A place at which several groups have their problems.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Candidate<'p> {
+enum PlaceCandidate<'p> {
     Trait(&'p str),
     Node(&'p str),
 }
@@ -126,10 +126,10 @@ enum Candidate<'p> {
 /// Returns the places that explain several of these groups, each with the positions of its groups. A group is a list of
 /// problems, and goes to the best place that all of them share.
 pub(super) fn explain(groups: &[&[&IncidentMember<'_>]]) -> Vec<(SharedPlace, Vec<usize>)> {
-    let mut candidates = BTreeMap::<Candidate<'_>, Vec<usize>>::new();
+    let mut candidates = BTreeMap::<PlaceCandidate<'_>, Vec<usize>>::new();
     for (position, group) in groups.iter().enumerate() {
-        let traits = common_traits(group).into_iter().map(Candidate::Trait);
-        for candidate in traits.chain(common_node(group).map(Candidate::Node)) {
+        let traits = common_traits(group).into_iter().map(PlaceCandidate::Trait);
+        for candidate in traits.chain(common_node(group).map(PlaceCandidate::Node)) {
             candidates.entry(candidate).or_default().push(position);
         }
     }
@@ -171,24 +171,24 @@ fn without_old_losses(groups: &[&[&IncidentMember<'_>]], positions: &[usize]) ->
     waves.flatten().copied().collect()
 }
 
-impl Candidate<'_> {
+impl PlaceCandidate<'_> {
     fn explains(self, groups: &[&[&IncidentMember<'_>]], positions: &[usize]) -> bool {
         let members = members_at(groups, positions);
         positions.len() > 1
             && count_objects(&members) > 1
             && match self {
-                Candidate::Trait(text) => is_trait_at_fault(&members, TraitSpread::of(&members, text)),
-                Candidate::Node(_) => is_node_at_fault(&members),
+                PlaceCandidate::Trait(text) => is_trait_at_fault(&members, TraitSpread::of(&members, text)),
+                PlaceCandidate::Node(_) => is_node_at_fault(&members),
             }
     }
 
     fn has_no_healthy_node(self, members: &[&IncidentMember<'_>]) -> bool {
-        matches!(self, Candidate::Trait(text) if TraitSpread::of(members, text).is_all())
+        matches!(self, PlaceCandidate::Trait(text) if TraitSpread::of(members, text).is_all())
     }
 
     /// The better place has the greater merit. A trait is better than a single node.
     fn merit(self, members: &[&IncidentMember<'_>]) -> impl Ord + use<> {
-        let Candidate::Trait(text) = self else { return (false, false, members.len(), Reverse(0)) };
+        let PlaceCandidate::Trait(text) = self else { return (false, false, members.len(), Reverse(0)) };
         let spread = TraitSpread::of(members, text);
         // Jobs fail for many reasons, so for them a trait that no healthy node has is best. But a datacenter that lost
         // nearly all its nodes must not be taken apart into the racks that lost all of theirs.

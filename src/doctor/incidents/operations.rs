@@ -7,7 +7,8 @@ use foldhash::{HashMap, HashSet};
 
 use super::group::Group;
 use crate::acts::operations::{Operation, OperationKind};
-use crate::doctor::causes::cause::{ActChange, CauseBasis, CauseIdentity, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::cluster::acts::{ActChange, CauseIdentity};
 use crate::doctor::problems::problem::Problem;
 use crate::health::thresholds::ROLLOUT_PAUSE;
 use crate::types::Index;
@@ -17,7 +18,7 @@ const MAX_CANDIDATES: usize = 16;
 
 /// Returns a suspected cause that stands for all acts of the operation.
 pub(super) fn as_cause(operation: &Arc<Operation>) -> ProblemCause {
-    let cause = ProblemCause::of_text(operation.first, operation.words(), CauseBasis::Suspected);
+    let cause = ProblemCause::of_text(operation.first, operation.words());
     ProblemCause { operation: Some(operation.clone()), ..cause.with_sender_of(operation) }
 }
 

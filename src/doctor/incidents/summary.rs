@@ -10,6 +10,7 @@ use super::pages::PageName;
 use super::words::{BriefWords, Headline, Story};
 use super::{Incident, count_objects, incident_id, operations, prominence};
 use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
@@ -126,12 +127,12 @@ fn cause_of<'m>(
     let is_dependent = |lead: &IncidentMember<'_>| lead.problem.cause.as_ref().is_some_and(|own| own.through.is_some());
     let is_explained =
         |lead: &&IncidentMember<'_>| lead.explanation == Some(key) || (lead.cause == Some(key) && is_dependent(lead));
-    let is_proven = causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(is_explained);
+    let explains_all = causes.iter().any(|cause| cause.is_proven()) && leads.iter().all(is_explained);
     let cause = match group.members.iter().find(|member| member.cause == Some(key))?.operation {
         Some(operation) => operations::as_cause(operation),
         None => {
             causes.into_iter().min_by_key(|cause| (cause.through.is_some(), cause.links.len(), &cause.text))?.clone()
         }
     };
-    Some(cause.proven_if(is_proven))
+    Some(cause.judged_by(if explains_all { CauseEvidence::ExplainsAll } else { CauseEvidence::CameBefore }))
 }

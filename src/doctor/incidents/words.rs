@@ -14,9 +14,10 @@ use super::nodes::{self, SharedPlace, TraitSpread};
 use super::{count_objects, object_of};
 use crate::acts::job_name;
 use crate::acts::operations::OperationKind;
-use crate::doctor::causes::cause::{ChangedObject, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
 use crate::health::Mark;
 use crate::health::thresholds::SUDDEN_LOSS;
@@ -254,7 +255,9 @@ impl<'a> Story<'a> {
             Commonality::Onset => {
                 let pool = example.place().and_then(|place| place.pool.as_deref());
                 let pool = pool.filter(|pool| !["", "default"].contains(pool)).map(|pool| format!(" in pool {pool}"));
-                let onsets = leads.iter().map(|lead| lead.first_failure().unwrap_or(lead.problem.since));
+                let onsets = leads
+                    .iter()
+                    .map(|lead| lead.first_failure().map(|stage| stage.since).unwrap_or(lead.problem.since));
                 let jobs = counted(count_objects(subjects), "job");
                 let count = format!("{jobs}{} began to fail{}{now}", pool.unwrap_or_default(), within(onsets));
                 SharedTraits { count, with_error: leads, ..only_count }

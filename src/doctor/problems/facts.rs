@@ -6,9 +6,13 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::problem::{Problem, ProblemStage};
+use super::reasoning::Exposure;
 use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::explanation::Explanation;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::cluster::acts::KnownAct;
+use crate::doctor::cluster::errors::ErrorKind;
 use crate::health::Mark;
 use crate::health::supply::Supply;
 use crate::types::Index;
@@ -46,7 +50,10 @@ pub(crate) struct StageFacts {
     pub symptom: Symptom,
     pub since: Mark,
     pub until: Option<Mark>,
-    pub cause: Option<ProblemCause>,
+    #[serde(flatten)]
+    pub explanation: Arc<Explanation>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_kind: Option<ErrorKind>,
 }
 
 /// The other runs of a parent, or the other instances of a service, that have or had the same symptom.
@@ -59,6 +66,10 @@ pub(crate) struct OtherTargets {
 }
 
 impl StageFacts {
+    pub fn cause(&self) -> Option<&ProblemCause> {
+        self.explanation.cause()
+    }
+
     pub fn wording(&self, audience: Audience) -> Wording {
         Wording { tense: if self.until.is_some() { Tense::Past } else { Tense::Present }, audience }
     }
@@ -74,6 +85,13 @@ impl ProblemFacts {
     /// True if the problem is still open, although its symptoms have ended.
     pub(crate) fn is_recovering(&self, is_open: bool) -> bool {
         is_open && self.described_stages().all(|stage| stage.until.is_some())
+    }
+
+    /// Returns true if any stage has the act as a suspect.
+    fn suspects(&self, act: &KnownAct) -> bool {
+        self.stages
+            .iter()
+            .any(|stage| stage.explanation.candidates().iter().any(|one| one.is_suspect() && one.act.is_same(act)))
     }
 
     fn next_attempt(&self) -> Option<Timestamp> {
@@ -171,6 +189,11 @@ impl Problem {
 
     /// Makes the problem's sentences from its facts. A problem that an older release stored keeps its text.
     pub(crate) fn worded(mut self) -> Self {
+        self.word();
+        self
+    }
+
+    pub(super) fn word(&mut self) {
         if let Some(facts) = &self.links.facts {
             self.text = facts.subject.clone() + &facts.predicate(self.open, Audience::Program);
             self.next_attempt = if self.open { facts.next_attempt() } else { None };
@@ -179,9 +202,16 @@ impl Problem {
                 since: stage.since,
                 until: stage.until,
                 text: format!("{} {}", facts.subject, facts.stage_words(stage, Audience::Program)),
-                cause: stage.cause.clone(),
+                cause: stage.cause().cloned(),
+                candidates: Vec::new(),
             }));
+            self.exposed_by = facts
+                .stages
+                .iter()
+                .find_map(|stage| stage.explanation.exposure())
+                .filter(|act| !facts.suspects(act))
+                .map(Exposure::of);
+            self.room = facts.described_stages().find_map(|stage| stage.explanation.room.clone()).map(Box::new);
         }
-        self
     }
 }

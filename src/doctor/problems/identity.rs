@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::problem::Problem;
-use crate::doctor::causes::cause::{ActChange, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::acts::ActChange;
 use crate::health::Mark;
 use crate::health::capacity::LowestCapacity;
 use crate::health::thresholds::COLLECTED_JOB_MEMORY;
@@ -108,7 +109,7 @@ impl Problem {
 
     /// Returns the cause of a problem that a later replay describes anew. That replay may not see the cause, so the
     /// known one stays for as long as the symptom does.
-    pub(crate) fn lasting_cause(&self, later: &Problem) -> Option<ProblemCause> {
+    fn lasting_cause(&self, later: &Problem) -> Option<ProblemCause> {
         let found = later.cause.clone().filter(|cause| !cause.is_restore() || cause.index <= self.since.index);
         if self.check != later.check && self.links.error != later.links.error {
             return found;

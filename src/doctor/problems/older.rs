@@ -1,12 +1,13 @@
 //! Migrates the open problems of 0.3.0 and earlier, which stored a sentence in place of facts.
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use regex_lite::Regex;
 
 use super::facts::{ProblemFacts, StageFacts};
 use super::problem::Problem;
 use crate::acts::job_name;
+use crate::doctor::causes::explanation::Explanation;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
 use crate::types::JobKey;
@@ -46,7 +47,8 @@ impl ProblemFacts {
             symptom: Symptom::Older(OlderSymptom { check, words }),
             since: problem.since,
             until: None,
-            cause: problem.cause.clone(),
+            explanation: Arc::new(Explanation::stored(problem.cause.clone())),
+            error_kind: None,
         };
         Some(ProblemFacts {
             subject,

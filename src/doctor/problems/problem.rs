@@ -4,8 +4,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
 use super::links::ProblemLinks;
+use super::reasoning::{Exposure, JudgedCandidate};
 use super::repair::ProblemRepair;
 use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::fsm::table::RowKey;
@@ -56,6 +58,10 @@ pub struct Problem {
     /// The system that the error names, if no act explains the error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outside_log: Option<ExternalSystem>,
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub(crate) exposed_by: Option<Exposure>,
+    #[serde(default, skip_serializing_if = "Option::is_none", skip_deserializing)]
+    pub(crate) room: Option<Box<FreeRoom>>,
     /// A command to type.
     pub next: String,
     /// The Nomad command that repairs an open problem, if the evidence supports one.
@@ -98,6 +104,10 @@ pub struct ProblemStage {
     pub text: String,
     /// `None` if it is unknown.
     pub cause: Option<ProblemCause>,
+    /// The acts that were considered. It is empty unless somebody has asked for the reasoning.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub candidates: Vec<JudgedCandidate>,
 }
 
 /// The fewest allocations that worked during an outage.
@@ -136,6 +146,8 @@ impl Problem {
             cause: None,
             never_worked: false,
             outside_log: None,
+            exposed_by: None,
+            room: None,
             next: String::new(),
             repair: None,
             hints: Vec::new(),

@@ -1,22 +1,26 @@
-//! Corrects causes with what only the other problems show: how large an operation became, and whether jobs that an update
-//! did not touch share its failure.
+//! Adds the evidence that only other problems give: jobs that share a failure, an outside system that fails for others
+//! too, and a node that reports a broken driver after its effects.
 //!
-//! The doctor gives each symptom its cause when the symptom appears, and no other job may have failed by then. This
-//! review needs only the problems, so a ledger gives the same causes as its log.
+//! No other job may have failed yet when a symptom gets its candidates. The review needs only the problems, so a ledger
+//! gives the same causes as its log. It first takes back what an earlier review added, so it can run any number of times.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use jiff::SignedDuration;
 
+use super::facts::StageFacts;
+use super::operations::has_common_change;
 use super::problem::Problem;
-use crate::acts::job_changes::JobChange;
-use crate::acts::operations::Operation;
+use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
+use crate::health::Mark;
 use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
-use crate::types::Index;
 
 /// Each problem is compared with at most so many that began before it, and as many that began after it.
 const NEIGHBOURS: usize = 50;
@@ -25,63 +29,81 @@ const CONCLUSIVE: usize = 2;
 /// If so many other jobs fail alike after updates of their own, those updates are hardly all bad.
 const TOO_MANY_BAD_UPDATES: usize = 3;
 
-/// What takes the place of the update at an entry.
-struct Correction {
-    position: usize,
-    update: Index,
-    cause: Option<ProblemCause>,
+/// Only the review gives evidence of these kinds.
+const REVIEW_EVIDENCE: [CauseEvidence; 5] = [
+    CauseEvidence::OtherJobFails,
+    CauseEvidence::OtherJobsFail,
+    CauseEvidence::NeighboursFail,
+    CauseEvidence::SystemFails,
+    CauseEvidence::ReportedLate,
+];
+
+pub fn review(problems: &mut [Problem]) {
+    for problem in problems.iter_mut() {
+        problem.revise_stages(|stage| without_review(&stage.explanation));
+    }
+    add_late_reports(problems);
+    weigh_shared_failures(problems);
+    weigh_failing_systems(problems);
 }
 
-/// Returns the entries of the updates that an open problem had blamed, and that are innocent.
-pub fn review(problems: &mut [Problem]) -> HashSet<Index> {
-    complete_operations(problems);
-    withdraw_innocent_updates(problems)
-}
-
-/// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
-fn complete_operations(problems: &mut [Problem]) {
-    let mut largest = HashMap::<Index, Arc<Operation>>::default();
-    let (mut of_act, mut updates) = (HashMap::default(), BTreeMap::<Index, ProblemCause>::new());
-    for cause in problems.iter().flat_map(Problem::causes) {
-        let Some(operation) = &cause.operation else { continue };
-        let known = largest.entry(operation.id()).or_insert_with(|| operation.clone());
-        if operation.last.index > known.last.index {
-            *known = operation.clone();
+fn without_review(explanation: &Explanation) -> Option<Explanation> {
+    if !explanation.candidates().iter().any(|candidate| REVIEW_EVIDENCE.iter().any(|kind| candidate.has(*kind))) {
+        return None;
+    }
+    explanation.revised(|candidates| {
+        for candidate in candidates.iter_mut() {
+            candidate.evidence.retain(|evidence| !REVIEW_EVIDENCE.contains(evidence));
         }
-        of_act.extend([(cause.index, operation.id()), (operation.id(), operation.id())]);
-        if cause.version.is_some() {
-            updates.entry(operation.id()).or_insert_with(|| cause.clone());
+        candidates.retain(|candidate| !candidate.evidence.is_empty());
+    })
+}
+
+/// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
+fn add_late_reports(problems: &mut [Problem]) {
+    let mut reports = HashMap::<String, Vec<Candidate>>::default();
+    for problem in problems.iter().filter(|problem| problem.check == CheckId::DriverUnhealthy.name()) {
+        if let (Some(node), Some(cause)) = (problem.evidence.nodes.first(), &problem.cause) {
+            reports.entry(node.clone()).or_default().extend(Candidate::of_cause(cause, CauseEvidence::ReportedLate));
         }
     }
-    let operation_of = |cause: &ProblemCause| {
-        let of_update = || {
-            let mut earlier = updates.range(..=cause.index).rev().take(NEIGHBOURS);
-            let (id, _) =
-                earlier.find(|(_, other)| other.accessor == cause.accessor && has_common_change(other, cause))?;
-            largest.get(id).filter(|operation| cause.index <= operation.last.index)
-        };
-        let operation = of_act.get(&cause.index).and_then(|id| largest.get(id)).or_else(of_update)?;
-        (cause.operation.as_ref() != Some(operation)).then(|| operation.clone())
-    };
     for problem in problems {
-        if problem.causes().any(|cause| operation_of(cause).is_some()) {
-            for cause in problem.causes_mut().flatten() {
-                if let Some(operation) = operation_of(cause) {
-                    cause.set_operation(operation);
-                }
-            }
+        let own = Vec::from_iter(problem.failing_nodes().filter_map(|node| reports.get(node)).flatten());
+        // Tasks end with any exit code when their driver dies, so the error of one stage speaks for the others.
+        if own.is_empty()
+            || !problem
+                .stage_facts()
+                .any(|stage| stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown))
+        {
+            continue;
         }
+        problem.revise_stages(|stage| {
+            stage.symptom.failure()?;
+            let report = own
+                .iter()
+                .filter(|report| are_within(REPORT_DELAY, report.act.at(), stage.since))
+                .min_by_key(|report| report.act.index)?;
+            let fits = stage.error_kind.is_none_or(|kind| kind.reason == FailureReason::DriverDown);
+            stage.explanation.revised(|candidates| {
+                if fits
+                    && !stage.cause().is_some_and(ProblemCause::is_proven)
+                    && !candidates.iter().any(|known| known.act.is_same(&report.act))
+                {
+                    candidates.push((*report).clone());
+                }
+            })
+        });
     }
 }
 
-fn withdraw_innocent_updates(problems: &mut [Problem]) -> HashSet<Index> {
+fn weigh_shared_failures(problems: &mut [Problem]) {
     let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
         if let Some(error) = &problem.links.error {
             by_error.entry(error.signature()).or_default().push((position, problem));
         }
     }
-    let mut corrections = Vec::new();
+    let mut found = Vec::new();
     for mut alike in by_error.into_values() {
         alike.sort_by_key(|(_, problem)| (problem.since.index, &problem.id));
         for (rank, &(position, problem)) in alike.iter().enumerate() {
@@ -89,27 +111,52 @@ fn withdraw_innocent_updates(problems: &mut [Problem]) -> HashSet<Index> {
             let near = alike.iter().skip(rank.saturating_sub(NEIGHBOURS)).take(2 * NEIGHBOURS + 1);
             let others =
                 Vec::from_iter(near.map(|(_, other)| *other).filter(|other| is_untouched(other, problem, update)));
-            let cause = corrected(problem, update, &others);
-            corrections.extend((cause.as_ref() != Some(update)).then_some(Correction {
-                position,
-                update: update.index,
-                cause,
-            }));
+            found.extend(evidence_of_others(problem, update, &others).map(|evidence| (position, evidence)));
         }
     }
-    let mut cleared = HashSet::default();
-    for Correction { position, update, cause } in corrections {
-        if let Some(problem) = problems.get_mut(position) {
-            if problem.open && cause.as_ref().is_none_or(|cause| cause.index != update) {
-                cleared.insert(update);
-            }
-            problem.replace_cause(update, cause);
-        }
+    for (position, evidence) in found {
+        let Some(problem) = problems.get_mut(position) else { continue };
+        let blamed = problem.cause.as_ref().map(|cause| cause.index);
+        problem.revise_stages(|stage| {
+            let is_blamed = stage.cause().is_some_and(|cause| Some(cause.index) == blamed && is_open_to_doubt(cause));
+            if is_blamed { against_updates(stage, evidence) } else { None }
+        });
     }
-    cleared
 }
 
-/// An error that names what the update changed proves it, whatever other jobs do.
+fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<Explanation> {
+    stage.explanation.revised(|candidates| {
+        for update in candidates.iter_mut().filter(|candidate| candidate.version.is_some() && candidate.is_suspect()) {
+            update.add(evidence);
+        }
+    })
+}
+
+/// A system that is down or refuses everybody also fails a request for a new name, so such an error proves nothing then.
+fn weigh_failing_systems(problems: &mut [Problem]) {
+    let is_unspecific = |kind: &ErrorKind| {
+        kind.system().is_some() && (kind.is_outside_fault() || kind.reason == FailureReason::Waiting)
+    };
+    let stages = problems.iter().filter(|problem| !problem.never_worked).flat_map(Problem::stage_facts);
+    let unexplained = Vec::from_iter(
+        stages.filter(|stage| stage.cause().is_none() && stage.error_kind.as_ref().is_some_and(is_unspecific)).cloned(),
+    );
+    for problem in problems {
+        problem.revise_stages(|stage| {
+            let system = stage.error_kind.filter(is_unspecific)?.system();
+            stage.cause()?.version?;
+            let fails_too = unexplained.iter().any(|other| {
+                other.error_kind.and_then(ErrorKind::system) == system
+                    && other.since.is_within(UNRELATED_FAILURES, stage.since)
+                    && other.until.is_none_or(|until| until.is_after(stage.since))
+                    && stage.until.is_none_or(|until| !other.since.is_after(until))
+            });
+            if fails_too { against_updates(stage, CauseEvidence::SystemFails) } else { None }
+        });
+    }
+}
+
+/// Other jobs say nothing about an update if the error names what that update changed.
 fn is_open_to_doubt(cause: &ProblemCause) -> bool {
     cause.version.is_some() && cause.act.is_some() && !cause.links.contains(&CauseLink::NamedInError)
 }
@@ -130,33 +177,29 @@ fn is_untouched(other: &Problem, problem: &Problem, update: &ProblemCause) -> bo
         && !is_explained
 }
 
-/// Two people can give two jobs the same bad image.
-fn has_common_change(a: &ProblemCause, b: &ProblemCause) -> bool {
-    let new_values = |cause: &'_ ProblemCause| {
-        let value = |change: &JobChange| match change {
-            JobChange::Value { field, to, .. } => Some((*field, to.clone())),
-            _ => None,
-        };
-        Vec::from_iter(cause.job_changes().iter().filter_map(value))
-    };
-    let others = new_values(b);
-    new_values(a).iter().any(|value| others.contains(value))
-}
-
-/// Returns the cause that the problem should have, given the `others` that have its error.
-fn corrected(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<ProblemCause> {
+/// Returns what speaks against an update, given the `others` that have the problem's error.
+fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Problem]) -> Option<CauseEvidence> {
     let mut weights = HashMap::<_, usize>::default();
     for other in others {
-        let known = weights.entry((&other.namespace, &other.object)).or_default();
+        let known = weights.entry(other.object_key()).or_default();
         *known = weight(other, problem, update).max(*known);
     }
-    let recent = others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem));
-    let recent = HashSet::from_iter(recent.map(|other| (&other.namespace, &other.object)));
-    match weights.values().sum() {
-        CONCLUSIVE.. => update.alternative.as_deref().cloned(),
-        0 if recent.len() < TOO_MANY_BAD_UPDATES => Some(update.clone()),
-        _ => Some(update.clone().suspected()),
+    let weight: usize = weights.values().sum();
+    let recent = Vec::from_iter(
+        others.iter().filter(|other| !other.never_worked && begin_within(UNRELATED_FAILURES, other, problem)),
+    );
+    if weight >= CONCLUSIVE {
+        return Some(CauseEvidence::OtherJobsFail);
     }
+    if recent.iter().any(|other| share_node(other, problem)) {
+        return Some(CauseEvidence::NeighboursFail);
+    }
+    let jobs = HashSet::from_iter(recent.iter().map(|other| other.object_key()));
+    (weight > 0 || jobs.len() >= TOO_MANY_BAD_UPDATES).then_some(CauseEvidence::OtherJobFails)
+}
+
+fn share_node(a: &Problem, b: &Problem) -> bool {
+    a.failing_nodes().any(|node| b.failing_nodes().any(|other| other == node))
 }
 
 /// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code, so
@@ -165,7 +208,7 @@ fn weight(other: &Problem, problem: &Problem, update: &ProblemCause) -> usize {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
     let shares_suspect =
         update.alternative.as_ref().is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()));
-    let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
+    let shares_node = share_node(other, problem);
     let has_own_update = other.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause));
     if problem.links.error.as_ref().is_some_and(|error| error.is_distinctive) {
         let is_related = shares_node || begin_within(UNRELATED_FAILURES, other, problem);
@@ -176,32 +219,55 @@ fn weight(other: &Problem, problem: &Problem, update: &ProblemCause) -> usize {
 }
 
 fn begin_within(limit: SignedDuration, a: &Problem, b: &Problem) -> bool {
-    a.since.is_within(limit, b.since) && b.since.is_within(limit, a.since)
+    are_within(limit, a.since, b.since)
 }
 
 fn has_worked(update: &ProblemCause) -> bool {
     update.links.iter().any(|link| matches!(link, CauseLink::FailedSoonAfter { .. }))
 }
 
+fn are_within(limit: SignedDuration, a: Mark, b: Mark) -> bool {
+    a.is_within(limit, b) && b.is_within(limit, a)
+}
+
 impl Problem {
-    /// The causes of the problem and of its stages.
-    fn causes(&self) -> impl Iterator<Item = &ProblemCause> {
-        self.cause.iter().chain(self.stages.iter().filter_map(|stage| stage.cause.as_ref()))
+    /// Returns false if the review can neither change the problem nor learn anything from it.
+    pub(crate) fn bears_on_others(&self) -> bool {
+        self.links.error.is_some()
     }
 
-    /// Each place that has a cause, including the facts from which the stages are worded.
-    fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
-        let facts = self.links.facts.as_mut().map(Arc::make_mut).into_iter().flat_map(|facts| &mut facts.stages);
-        let stages = self.stages.iter_mut().map(|stage| &mut stage.cause).chain(facts.map(|stage| &mut stage.cause));
-        stages.chain([&mut self.cause])
+    pub(crate) fn has_cause_from_earlier_release(&self) -> bool {
+        self.stage_facts().any(|stage| stage.explanation.is_from_earlier_release())
     }
 
-    /// Replaces the act at an entry wherever it is the cause of the problem or of one of its stages.
-    fn replace_cause(&mut self, act: Index, replacement: Option<ProblemCause>) {
-        for cause in self.causes_mut().filter(|cause| cause.as_ref().is_some_and(|cause| cause.index == act)) {
-            cause.clone_from(&replacement);
+    /// Returns the IDs of the nodes that have the problem, and of those on which earlier attempts are known to have failed.
+    fn failing_nodes(&self) -> impl Iterator<Item = &String> {
+        self.evidence.nodes.iter().chain(self.links.place.iter().flat_map(|place| &place.nodes))
+    }
+
+    /// Replaces the explanation of each stage for which `revise` returns one. The problem's cause follows its stage.
+    pub(super) fn revise_stages(&mut self, revise: impl Fn(&StageFacts) -> Option<Explanation>) {
+        let revised = Vec::from_iter(
+            self.stage_facts().enumerate().filter_map(|(position, stage)| Some((position, revise(stage)?))),
+        );
+        if revised.is_empty() {
+            return;
         }
-        self.outside_log = self.links.external.filter(|_| self.cause.is_none());
+        let leading = self
+            .stage_facts()
+            .position(|stage| stage.symptom.check().name() == self.check && stage.cause() == self.cause.as_ref());
+        let leading = leading.or_else(|| self.stage_facts().position(|stage| stage.cause() == self.cause.as_ref()));
+        for (position, explanation) in revised {
+            if Some(position) == leading {
+                self.set_cause(explanation.cause().cloned());
+            }
+            if let Some(stage) =
+                self.links.facts.as_mut().and_then(|facts| Arc::make_mut(facts).stages.get_mut(position))
+            {
+                stage.explanation = Arc::new(explanation);
+            }
+        }
+        self.word();
     }
 }
 

@@ -4,7 +4,8 @@ use super::links::ProblemLinks;
 use super::problem::Problem;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::words::{FaultWords, entry_clause};
-use crate::doctor::causes::cause::{CauseBasis, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::fsm::table::RowKey;
@@ -16,7 +17,7 @@ pub fn problem(fault: &Fault) -> Problem {
         let by = cause.first.by.as_deref().map(str::to_owned);
         let sender = by.as_ref().map(|by| format!(", sent by {by}")).unwrap_or_default();
         let at = Mark { index: cause.first.at.index, time: cause.time.map(|at| at.time), or_earlier: false };
-        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender, CauseBasis::Proven) }
+        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender) }.judged_by(CauseEvidence::SetState)
     });
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     let job = RowKey::new(fault.namespace.to_string(), fault.parent.to_string());

@@ -1,14 +1,19 @@
 //! What every output says of a cause. Only a proven cause is called the cause; a suspect is what came before.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
-use crate::doctor::causes::cause::{ChangedObject, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::{Problem, ProblemStage};
+use crate::doctor::problems::reasoning::Exposure;
 use crate::health::Mark;
-use crate::words::{capitalized, times};
+use crate::words::{capitalized, counted, times};
 
 /// What is known of why a symptom, a problem or an incident came about.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -21,6 +26,13 @@ pub struct CauseAttribution<'p> {
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum CauseFinding<'p> {
     Act(&'p ProblemCause),
+    /// The problems of an incident have different acts of one sender as their causes. `first` has the weakest basis.
+    ActsOfSender {
+        first: &'p ProblemCause,
+        others: usize,
+    },
+    Exposure(&'p Exposure),
+    Room(&'p FreeRoom),
     OutsideLog(ExternalSystem),
     NeverWorked {
         is_one_job: bool,
@@ -91,7 +103,9 @@ impl<'p> CauseAttribution<'p> {
                     || own.basis != known.basis
                     || (own.through.is_some() && own.text != known.text)
             }
-            (CauseFinding::Unknown, _) | (CauseFinding::NeverWorked { .. }, CauseFinding::NeverWorked { .. }) => false,
+            (CauseFinding::Unknown, _)
+            | (CauseFinding::Room(_), CauseFinding::Room(_))
+            | (CauseFinding::NeverWorked { .. }, CauseFinding::NeverWorked { .. }) => false,
             (own, known) => own != known,
         }
     }
@@ -111,13 +125,20 @@ impl<'p> CauseAttribution<'p> {
         });
         let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
         let label = match self.finding {
-            CauseFinding::Act(cause) if !cause.is_proven() => {
+            CauseFinding::Exposure(_) => "Exposed by".to_owned(),
+            CauseFinding::Room(_) => "Capacity".to_owned(),
+            CauseFinding::Act(cause) | CauseFinding::ActsOfSender { first: cause, .. } if !cause.is_proven() => {
                 format!("What came before{}", symptom.map(|symptom| format!(" {symptom}")).unwrap_or_default())
             }
             _ => format!("Cause{of_symptom}"),
         };
         let clause = match self.finding {
             CauseFinding::Act(cause) => cause.text.clone(),
+            CauseFinding::ActsOfSender { first, others } => {
+                format!("{}, and sent {}", first.text, counted(others, "similar request"))
+            }
+            CauseFinding::Exposure(exposure) => format!("{}, which only made the job start again", exposure.text),
+            CauseFinding::Room(room) => room.words(),
             CauseFinding::OutsideLog(system) => format!("outside the log; the error names {}", system.noun()),
             CauseFinding::NeverWorked { is_one_job, is_open } => match (is_one_job, is_open) {
                 (true, true) => "the job has never worked",
@@ -130,14 +151,23 @@ impl<'p> CauseAttribution<'p> {
             CauseFinding::Unknown => "unknown".to_owned(),
         };
         let (label, sentence) = match self.finding {
-            CauseFinding::Act(_) => (label.clone(), format!("{label}: {clause}")),
+            CauseFinding::Act(_)
+            | CauseFinding::ActsOfSender { .. }
+            | CauseFinding::Exposure(_)
+            | CauseFinding::Room(_) => (label.clone(), format!("{label}: {clause}")),
             CauseFinding::OutsideLog(_) | CauseFinding::Unknown => {
                 (label, format!("The cause{of_symptom} is {clause}"))
             }
             CauseFinding::NeverWorked { .. } => ("Background".to_owned(), capitalized(&clause)),
             CauseFinding::NotShared => (label, capitalized(&clause)),
         };
-        AttributionWords { label, clause, sentence, at: self.act().map(ProblemCause::at) }
+        let at = match self.finding {
+            CauseFinding::Act(cause) | CauseFinding::ActsOfSender { first: cause, .. } => Some(cause.at()),
+            CauseFinding::Exposure(exposure) => Some(exposure.at),
+            CauseFinding::Room(room) => Some(room.at),
+            _ => None,
+        };
+        AttributionWords { label, clause, sentence, at }
     }
 }
 
@@ -181,6 +211,8 @@ impl Problem {
                 all.push(CauseAttribution { finding: CauseFinding::Act(cause), stage: Some(stage) });
             }
         }
+        all.extend(self.exposed_by.as_ref().map(CauseFinding::Exposure).map(CauseAttribution::of));
+        all.extend(self.room.as_deref().map(CauseFinding::Room).map(CauseAttribution::of));
         all.extend(never_worked.filter(|_| known.is_some()).map(CauseAttribution::of));
         all
     }
@@ -202,7 +234,21 @@ impl<'p> Incident<'p> {
     pub fn attributions(&self) -> Vec<CauseAttribution<'p>> {
         let has_cause = |problem: &&&Problem| self.cause.is_none() || has_same_act(problem.cause.as_ref(), self.cause);
         let described = self.problems.iter().find(|problem| self.objects == 1 && self.quoted == Some(&problem.id));
-        described.filter(has_cause).map_or_else(|| vec![self.shared_attribution()], |problem| problem.attributions())
+        if let Some(problem) = described.filter(has_cause) {
+            return problem.attributions();
+        }
+        let room = self.problems.first().and_then(|problem| problem.room.as_deref()).map(CauseFinding::Room);
+        std::iter::once(self.shared_attribution()).chain(room.map(CauseAttribution::of)).collect()
+    }
+
+    /// A snapshot shows no operations, but it can show that one sender drained every node of the incident.
+    fn acts_of_one_sender(&self) -> Option<CauseFinding<'p>> {
+        let causes = self.problems.iter().map(|problem| problem.cause.as_ref()).collect::<Option<Vec<_>>>()?;
+        let first = *causes.iter().min_by_key(|cause| (cause.basis, cause.links.len(), cause.index))?;
+        let kind = |cause: &ProblemCause| cause.act.as_ref().map(|act| std::mem::discriminant(&act.change));
+        let are_alike = causes.iter().all(|cause| cause.accessor == first.accessor && kind(cause) == kind(first));
+        let others = BTreeSet::from_iter(causes.iter().map(|cause| cause.index)).len() - 1;
+        (first.accessor.is_some() && are_alike && others > 0).then_some(CauseFinding::ActsOfSender { first, others })
     }
 
     fn shared_attribution(&self) -> CauseAttribution<'p> {
@@ -210,7 +256,9 @@ impl<'p> Incident<'p> {
         let system = self.problems.iter().find_map(|problem| problem.outside_log);
         CauseAttribution::of(match (self.cause, system) {
             (Some(cause), _) => CauseFinding::Act(cause),
-            _ if !all(&|problem| problem.cause.is_none()) => CauseFinding::NotShared,
+            _ if !all(&|problem| problem.cause.is_none()) => {
+                self.acts_of_one_sender().unwrap_or(CauseFinding::NotShared)
+            }
             (_, Some(system)) if all(&|problem| problem.outside_log.is_none_or(|own| own == system)) => {
                 CauseFinding::OutsideLog(system)
             }

@@ -3,8 +3,9 @@
 use crate::acts::object::ObjectKind;
 use crate::acts::operations::{Operation, OperationKind};
 use crate::acts::short;
-use crate::doctor::causes::cause::{ActChange, ChangedObject, ProblemCause};
+use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;

@@ -10,14 +10,14 @@ use super::verdict::JobCondition;
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
-use crate::doctor::advice::withdraw_repairs;
+use crate::doctor::advice::cross_check;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
+use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::problems::review::review;
 use crate::doctor::problems::wrong_count;
 use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
@@ -86,8 +86,8 @@ impl DoctorReport {
     pub fn new(mut problems: Vec<Problem>, faults: &[Fault], at: Mark, complete: bool, path: &Path) -> Self {
         problems.extend(faults.iter().map(wrong_count::problem));
         assign_ids(&mut problems);
-        let cleared = review(&mut problems);
-        withdraw_repairs(&mut problems, &cleared);
+        cross_check(&mut problems);
+        complete_operations(&mut problems);
         let path = path.to_string_lossy();
         for problem in &mut problems {
             problem.measure(at);

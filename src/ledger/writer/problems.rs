@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use rusqlite::{Result as Sqlite, params};
 
 use super::LedgerWriter;
-use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, withdraw_refuted_repairs};
+use crate::doctor::{Mark, Problem, ProblemRevision, RecordedProblems, cross_check};
 use crate::ledger::reader::gaps::state_before;
 use crate::ledger::reader::problems::{mark, problem_at};
 use crate::ledger::sql::{CachedQueries, index, int, time_text};
@@ -141,7 +141,7 @@ impl LedgerWriter<'_> {
         self.revisions = PendingRevisions::default();
         let Some(from) = self.problems_from() else { return };
         let saved = self.problems.take();
-        withdraw_refuted_repairs(&mut problems);
+        self.attempt(|writer| Ok(writer.cross_check_with_ended(&mut problems, from)?));
         problems.retain(|problem| outlasts(problem, from) && int(problem.since.index.0) <= self.end);
         problems.sort_by_key(|problem| (problem.open, problem.until.map(|until| until.index)));
         // A duration grows with every entry, so readers work it out.
@@ -152,6 +152,31 @@ impl LedgerWriter<'_> {
             self.attempt(|writer| Ok(writer.merge_problems(&problems, from, changed.as_ref())?));
         }
         self.problems = Some(SavedProblems { end: self.end, problems });
+    }
+
+    /// Weighs the problems together with those that the ledger has closed by the entry `from`, as a report would. It saves
+    /// a changed cause only for the later half of those rows, because the earlier half lacks its own neighbours.
+    fn cross_check_with_ended(&self, problems: &mut Vec<Problem>, from: i64) -> Sqlite<()> {
+        const ENDED_ROWS: usize = 100;
+        let conn = &self.ledger.conn;
+        let mut ended = Vec::new();
+        if problems.iter().any(Problem::bears_on_others) {
+            let sql = "SELECT id, found_idx, json FROM problem WHERE closed_idx <= ? ORDER BY closed_idx DESC LIMIT ?";
+            ended = conn.rows(sql, [from, ENDED_ROWS as i64], |row| {
+                Ok(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem: problem_at(row, 2)? })
+            })?;
+            ended.retain(|row| problems.iter().all(|own| own.id != row.problem.id));
+        }
+        let count = problems.len();
+        problems.extend(ended.iter().map(|row| row.problem.clone()));
+        cross_check(problems);
+        for (row, problem) in ended.iter().zip(problems.split_off(count)).take(ENDED_ROWS / 2) {
+            if problem.cause != row.problem.cause && !row.problem.has_cause_from_earlier_release() {
+                conn.run("DELETE FROM problem WHERE id = ?", [row.id])?;
+                self.insert_problem(&ProblemRow { problem, ..*row })?;
+            }
+        }
+        Ok(())
     }
 
     /// Whether the last commit has the problems of the replay's latest entry, and nothing was written since.

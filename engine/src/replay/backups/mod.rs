@@ -98,7 +98,10 @@ fn fitting_in(path: &Path, outline: &LogOutline<'_>, mut notes: impl Notes) -> R
     }
     if !far.is_empty() {
         let count = if far.len() == 1 { "1 backup".to_owned() } else { format!("{} backups", far.len()) };
-        notes.note(format!("--backup {}: skipping {count} that the log does not reach", path.display()));
+        notes.note(format!(
+            "--backup {}: skipping {count} that the log does not reach; raftscope doctor can read a backup alone",
+            path.display()
+        ));
     }
     let (mut fitting, mut refusals) = (Vec::new(), Vec::new());
     for file in near {
@@ -112,7 +115,8 @@ fn fitting_in(path: &Path, outline: &LogOutline<'_>, mut notes: impl Notes) -> R
         let name = backup.info().path.clone();
         match outline.judge(&backup)? {
             BackupFit::Fits => fitting.push(backup),
-            BackupFit::Unconnected(why) => notes.warn(format!("the backup {name} is not used: {why}")),
+            BackupFit::Unconnected(why) => notes
+                .warn(format!("the backup {name} is not used: {why}; raftscope doctor can still read {name} alone")),
             BackupFit::Foreign(why) => refusals.push(format!("{name}: {why}")),
         }
     }

@@ -1,15 +1,17 @@
 //! What a check answers.
 
-use serde::{Deserialize, Serialize};
+use std::rc::Rc;
 
 use super::commands::{NextCommand, NomadCommand};
+use super::inquiry::{Inquiry, JobInquiry};
 use super::places::Place;
 use super::shared_error::SharedError;
 use super::terms::{NeededObject, ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::acts::short;
-use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::Symptom;
-use crate::doctor::cluster::errors::ExternalError;
+use crate::doctor::cluster::acts::KnownAct;
+use crate::doctor::cluster::errors::{ClientError, ErrorKind};
+use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
 use crate::health::Mark;
@@ -25,38 +27,19 @@ pub(crate) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
     Some(Box::new(describe))
 }
 
-/// What a cause explains. Another reason needs another cause, and so does a failure that spreads to an older version.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct CauseScope {
-    /// The error or the obstacle; `None` if the evidence does not have it, or no longer does.
-    pub reason: Option<String>,
-    /// The oldest version of the job that has the failure.
-    pub oldest_version: Option<u64>,
-}
-
-impl CauseScope {
-    pub fn has_other_reason(&self, earlier: &CauseScope) -> bool {
-        self.reason.is_some() && earlier.reason.is_some() && self.reason != earlier.reason
-    }
-
-    pub fn has_older_version(&self, earlier: &CauseScope) -> bool {
-        self.oldest_version.zip(earlier.oldest_version).is_some_and(|(now, before)| now < before)
-    }
-}
-
-/// `since` and `cause` count only when the symptom is new.
+/// `since` counts only when the symptom is new.
 pub(crate) struct Diagnosis<'e> {
     pub severity: ProblemSeverity,
     pub since: Mark,
     pub symptom: Symptom,
     /// The last event of a series. A problem that ends because no further event comes has ended with this one.
     pub last_seen: Option<Mark>,
-    /// The cause is looked for again when this changes. By default, it has only the error.
-    pub cause_scope: CauseScope,
-    pub external: Option<ExternalError>,
+    /// The error or the obstacle. The cause is looked for again when this changes. By default, it is that of `error`.
+    pub reason: Option<String>,
+    pub error_kind: Option<ErrorKind>,
     /// Grows as the problem gets worse. One that has ended keeps the words of its worst moment.
     pub extent: usize,
-    pub cause: Box<dyn FnOnce() -> Option<ProblemCause> + 'e>,
+    pub inquiry: Inquiry<'e>,
     /// `None` for the history of the object.
     pub next: Option<NextCommand>,
     pub evidence: ProblemEvidence,
@@ -75,10 +58,10 @@ impl<'e> Diagnosis<'e> {
             since,
             symptom: symptom.into(),
             last_seen: None,
-            cause_scope: CauseScope::default(),
-            external: None,
+            reason: None,
+            error_kind: None,
             extent: 0,
-            cause: Box::new(|| None),
+            inquiry: Inquiry::Nothing,
             next,
             evidence,
             error: None,
@@ -114,13 +97,12 @@ impl<'e> Diagnosis<'e> {
 
     /// Says what the cause explains, for a symptom that has no error which does.
     pub fn for_reason(mut self, reason: String) -> Self {
-        self.cause_scope.reason = Some(reason);
+        self.reason = Some(reason);
         self
     }
 
-    /// Notes whether the client's message names a system outside Nomad.
-    pub fn with_message(self, message: Option<&str>) -> Self {
-        Diagnosis { external: message.and_then(ExternalError::of), ..self }
+    pub fn with_client_error(self, error: Option<Rc<ClientError>>) -> Self {
+        Diagnosis { error_kind: error.map(|error| error.kind), ..self }
     }
 
     pub fn at(self, place: impl Into<Option<Place>>) -> Self {
@@ -137,8 +119,14 @@ impl<'e> Diagnosis<'e> {
         self.needing(ProblemObject::Scheduler, is_waiting.then(|| SCHEDULER.to_owned()))
     }
 
-    pub fn because(self, cause: impl FnOnce() -> Option<ProblemCause> + 'e) -> Self {
-        Diagnosis { cause: Box::new(cause), ..self }
+    /// Says that the symptom is the state which this act has set.
+    pub fn set_by(self, act: impl FnOnce() -> Option<KnownAct> + 'e) -> Self {
+        Diagnosis { inquiry: Inquiry::Act(Box::new(act)), ..self }
+    }
+
+    /// Says what the search for a cause has to explain.
+    pub fn about(self, job: &'e CheckedJob<'e>, inquiry: impl Into<Option<JobInquiry<'e>>>) -> Self {
+        Diagnosis { inquiry: inquiry.into().map_or(Inquiry::Nothing, |inquiry| Inquiry::Job(job, inquiry)), ..self }
     }
 
     pub fn next(self, command: NextCommand) -> Self {

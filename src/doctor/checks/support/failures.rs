@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::diagnosis::{CauseScope, Diagnosis};
+use super::diagnosis::Diagnosis;
+use super::inquiry::JobInquiry;
 use super::name_list::NameList;
 use super::shared_error::SharedError;
 use super::terms::ProblemObject;
 use super::wording::Wording;
-use crate::doctor::causes;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -27,6 +27,9 @@ pub(crate) struct FailureScope {
     /// Empty for a crash loop, which moves from node to node.
     nodes: NameList,
     pub next_attempt: Option<Timestamp>,
+    /// The task is known to have run steadily until the first failure, so that even a snapshot has its true time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_steady_run: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -76,6 +79,7 @@ impl<'e> CheckedJob<'e> {
             share: is_partial.then_some(share),
             nodes: NameList::of(on_known_nodes.map(|failing| self.cluster.host_of(failing.alloc.row))),
             next_attempt: self.next_attempt(tasks),
+            follows_steady_run: first.run.follows_steady_run(),
         }
     }
 
@@ -87,26 +91,17 @@ impl<'e> CheckedJob<'e> {
         symptom: impl Into<Symptom>,
     ) -> Diagnosis<'e> {
         let node = self.cluster.node(&first.alloc.row.node_id);
-        let is_alike = |other: &&FailingTask<'_>| {
-            other.task.has_failed_here
-                && other.task.name == first.task.name
-                && other.run.failure.is_like(&first.run.failure)
-        };
-        let oldest_version = tasks.iter().filter(is_alike).map(|failing| failing.alloc.version()).min();
-        Diagnosis {
-            cause_scope: CauseScope { reason: None, oldest_version },
-            ..Diagnosis::error(first.run.first, symptom)
-        }
-        .with_message(first.run.message())
-        .because(move || causes::tasks::of_failure(self, first))
-        .with_error(self.error_of(first))
-        .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
-        .needing(
-            ProblemObject::Node,
-            node.filter(|node| self.broken_driver(*node, first).is_some()).map(|node| node.tracked.name.clone()),
-        )
-        .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
-        .next_why(&first.alloc.row.id)
+        Diagnosis::error(first.run.first, symptom)
+            .with_client_error(first.error(self.cluster))
+            .about(self, JobInquiry::TaskFailure(first))
+            .with_error(self.error_of(first))
+            .at(self.place(&tasks.iter().flat_map(|failing| self.nodes_of_run(*failing)).collect()))
+            .needing(
+                ProblemObject::Node,
+                node.filter(|node| self.broken_driver(*node, first).is_some()).map(|node| node.tracked.name.clone()),
+            )
+            .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
+            .next_why(&first.alloc.row.id)
     }
 
     /// The nodes on which the task has failed in a row, also in the allocations before this one.
@@ -132,6 +127,10 @@ impl<'e> CheckedJob<'e> {
     /// An error that a client reported of this task.
     pub fn reported_error(&self, text: &str, alloc: CheckedAlloc<'e>, task: &str) -> SharedError {
         let (key, host) = (&self.row.key, self.cluster.host_of(alloc.row));
-        SharedError::reported(text, &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host])
+        SharedError::reported(
+            text,
+            &self.cluster.error(text),
+            &[&key.id, &self.row.parent_id, &key.namespace, &alloc.row.task_group, task, &host],
+        )
     }
 }

@@ -4,6 +4,7 @@ pub mod commands;
 pub mod diagnosis;
 pub mod excerpt;
 pub mod failures;
+pub mod inquiry;
 pub mod name_list;
 pub mod obstacles;
 pub mod places;

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::doctor::cluster::errors::{ClientError, FailureReason};
+
 /// An error in the form in which it is compared with the errors of other objects.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct SharedError {
@@ -20,30 +22,14 @@ pub(crate) struct SharedError {
     pub is_shortage: bool,
 }
 
-/// The words with which clients, drivers, registries, Vault and Consul say that one thing is missing or forbidden.
-const REFUSALS: [&str; 9] = [
-    "not found",
-    "not be found",
-    "does not exist",
-    "no such file",
-    "no such image",
-    "no secret exists",
-    "manifest unknown",
-    "denied",
-    "code: 404",
-];
-
 impl SharedError {
-    /// An error that a client or a server reported. `names` are those of the job, its parts and its nodes.
-    pub fn reported(text: &str, names: &[&str]) -> Self {
-        // In `vault.read(secret/web)`, the function counts.
-        let words = text
-            .split_whitespace()
-            .map(|word| String::from_iter(word.split_inclusive('(').map(|part| masked(part, names))));
-        let lowercase = text.to_lowercase();
-        let is_refusal = REFUSALS.iter().any(|refusal| lowercase.contains(refusal));
-        let subject = if is_refusal { named_things(text) } else { String::new() };
-        SharedError { pattern: Vec::from_iter(words).join(" "), subject, ..SharedError::exact(text) }
+    /// An error that a client or a server reported as `text`. `names` are those of the job, its parts and its nodes.
+    pub fn reported(text: &str, error: &ClientError, names: &[&str]) -> Self {
+        // The parser has found all names in an error that it recognises, and a job can be called like one of its words.
+        let names = if error.kind.reason == FailureReason::Unknown { names } else { &[] };
+        let words = Vec::from_iter(error.words.split(' ').map(|word| masked(word, names)));
+        let subject = if error.is_refusal() { named_things(text) } else { String::new() };
+        SharedError { pattern: words.join(" "), subject, ..SharedError::exact(text) }
     }
 
     /// An error in which every word counts.
@@ -106,12 +92,12 @@ fn masked(word: &str, names: &[&str]) -> String {
                 !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric)
             })
     };
-    let varies = is_quoted(core)
-        || is_short_id
+    let varies = is_short_id
         || core.contains('/')
         || (!is_status_code && core.contains(|c: char| c.is_ascii_digit()))
         || names.iter().any(has_name);
-    if varies { word.replacen(core, "…", 1) } else { word.to_owned() }
+    // The name of a function, as in `vault.read(…)`, is not the user's.
+    if varies && !word.contains("(…)") { word.replacen(core, "…", 1) } else { word.to_owned() }
 }
 
 #[cfg(test)]
@@ -119,7 +105,7 @@ mod tests {
     use super::*;
 
     fn pattern(text: &str) -> String {
-        SharedError::reported(text, &["web", "birch"]).pattern
+        SharedError::reported(text, &ClientError::parse(text), &["web", "birch"]).pattern
     }
 
     #[test]
@@ -137,7 +123,7 @@ mod tests {
     }
 
     fn are_same(a: &str, b: &str) -> bool {
-        let [a, b] = [a, b].map(|text| SharedError::reported(text, &["web", "api"]));
+        let [a, b] = [a, b].map(|text| SharedError::reported(text, &ClientError::parse(text), &["web", "api"]));
         assert_eq!(a.pattern, b.pattern);
         a.signature() == b.signature()
     }

@@ -13,6 +13,7 @@ pub mod voters;
 use foldhash::HashSet;
 use serde::{Deserialize, Serialize};
 
+use super::errors::ParsedErrors;
 use super::targets::CheckTarget;
 use crate::acts::object::ObjectKind;
 use crate::acts::operations::OperationFinder;
@@ -62,6 +63,8 @@ pub(crate) struct Tracker {
     /// What the current entry affects, apart from the owners of its rows.
     #[serde(skip)]
     pub touched: Vec<CheckTarget>,
+    #[serde(skip)]
+    pub errors: ParsedErrors,
 }
 
 impl Tracker {

@@ -1,65 +1,79 @@
-//! Which cause each stage of a problem has. A cause is found when its symptom appears, while the evidence is fresh.
+//! When the cause of a stage is looked for, and when it is decided again. The search runs when a symptom appears, while
+//! the evidence is fresh. After that, the stage only gains evidence about the candidates that it has.
 
 use std::sync::Arc;
 
-use super::Episode;
+use super::{Episode, Stage};
 use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::diagnosis::CauseScope;
+use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::checks::support::inquiry::Inquiry;
 use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
 use crate::types::Index;
 
 impl Episode {
     pub fn causes(&self) -> impl Iterator<Item = &ProblemCause> {
-        self.stages.iter().filter_map(|stage| stage.shown().cause.as_ref())
+        self.stages.iter().filter_map(|stage| stage.shown().explanation.cause())
     }
 
-    pub(super) fn causes_mut(&mut self) -> impl Iterator<Item = &mut Option<ProblemCause>> {
-        self.stages.iter_mut().flat_map(|stage| [&mut stage.latest.cause, &mut stage.worst.cause])
-    }
-
-    /// Whether the symptom is new, has come back, or has changed so much that its cause may no longer explain it.
-    pub fn needs_cause(&self, check: CheckId, scope: &CauseScope) -> bool {
-        let stage = self.current().find(|stage| stage.check() == check);
-        let known = stage.map(|stage| &stage.latest.cause_scope);
-        match known {
-            _ if stage.is_some_and(|stage| stage.is_cause_outdated) => true,
+    /// Gives a new description its explanation, from what is known of the same symptom or from a new search.
+    pub fn explain<'e>(&self, description: &mut Description, inquiry: Inquiry<'e>, cluster: &'e ClusterView<'e>) {
+        let check = description.symptom.check();
+        let is_wait = check.info().role == CheckRole::LastResort;
+        let Some(stage) = self.stage_like(description) else {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
-            _ if check.info().role == CheckRole::LastResort => {
-                scope.reason.is_some() && known.is_none_or(|known| known.reason != scope.reason)
+            if !is_wait || description.reason.is_some() {
+                description.explanation = Arc::new(Explanation::find(inquiry, description.since, cluster));
             }
-            Some(known) => scope.has_other_reason(known) || scope.has_older_version(known),
-            None => true,
+            return;
+        };
+        let earlier = &stage.latest;
+        let mut known =
+            earlier.explanation.with_hindsight(&inquiry).map_or_else(|| earlier.explanation.clone(), Arc::new);
+        let is_new = if is_wait {
+            description.reason.is_some() && earlier.reason.is_none()
+        } else {
+            stage.until.is_some() || stage.check() != check
+        };
+        if stage.is_cause_outdated || (is_new && known.cause().is_none()) {
+            let found = Explanation::find(inquiry, description.since, cluster);
+            if !stage.is_cause_outdated {
+                let since = if earlier.symptom.failure().is_some() { stage.since } else { cluster.now };
+                known = Arc::new(known.with_later(&found, since));
+            } else if known.cause().is_none() || found.cause().is_some_and(|cause| cause.operation.is_some()) {
+                known = Arc::new(found);
+            }
+        }
+        description.explanation = known;
+        if description.reason.is_none() {
+            description.reason.clone_from(&earlier.reason);
         }
     }
 
-    /// Combines the cause in a new description with what is known of the same symptom.
-    pub(super) fn settle_cause(&mut self, description: &mut Description) {
-        let (check, scope) = (description.symptom.check(), &mut description.cause_scope);
-        let own = self.stages.iter().find(|stage| stage.check() == check).map(|stage| &stage.latest);
-        // A deployment fails with the error of its tasks, long after the evidence for their cause was fresh.
-        let of_tasks = || {
-            let mut earlier = self.stages.iter().map(|stage| &stage.latest).filter(|_| scope.reason.is_some());
-            earlier.rfind(|other| other.cause_scope.reason == scope.reason)
-        };
-        let earlier = own.or_else(|| of_tasks().filter(|_| check.info().role == CheckRole::Deployment));
-        let Some(earlier) = earlier.filter(|earlier| !scope.has_other_reason(&earlier.cause_scope)) else { return };
-        let (known, found) = (earlier.cause.clone(), description.cause.take());
-        let has_spread = scope.has_older_version(&earlier.cause_scope);
-        scope.reason = scope.reason.take().or_else(|| earlier.cause_scope.reason.clone());
-        scope.oldest_version = scope.oldest_version.into_iter().chain(earlier.cause_scope.oldest_version).min();
-        description.cause = match (known, found) {
-            (Some(update), found) if has_spread && update.version.is_some() => {
-                let blamed =
-                    self.causes_mut().filter(|cause| cause.as_ref().is_some_and(|own| own.index == update.index));
-                blamed.for_each(|cause| cause.clone_from(&found));
-                found
+    /// Returns the stage whose explanation also holds for this description. A first failure, the crash loop and the
+    /// failed deployment have one error, and so one cause.
+    fn stage_like(&self, description: &Description) -> Option<&Stage> {
+        if let Some(own) = self.stages.iter().find(|stage| stage.check() == description.symptom.check()) {
+            return (!description.has_other_reason(&own.latest)).then_some(own);
+        }
+        let is_deployment = description.symptom.check().info().role == CheckRole::Deployment;
+        self.stages.iter().rfind(|stage| {
+            description.reason.is_some()
+                && stage.latest.reason == description.reason
+                && (is_deployment || stage.latest.since == description.since)
+        })
+    }
+
+    /// Gives the explanation of a description to the stages that had the same one so far.
+    pub(super) fn share_explanation(&mut self, description: &Description) {
+        let Some(outdated) = self.stage_like(description).map(|stage| stage.latest.explanation.clone()) else { return };
+        for other in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
+            if other.explanation == outdated && other.reason.is_some() && other.reason == description.reason {
+                other.explanation = description.explanation.clone();
             }
-            (Some(known), Some(found)) if found.index == known.index && found.basis > known.basis => Some(found),
-            (Some(known), Some(found)) if known.operation.is_none() && found.operation.is_some() => Some(found),
-            (known, found) => known.or(found),
-        };
+        }
     }
 
     /// An operation is recognised only after its first acts, which may already have taken the capacity that a group lacks.
@@ -69,24 +83,19 @@ impl Episode {
             stage.until.is_none()
                 && stage.check() == CheckId::Unplaceable
                 && (stage.known_operation.next()..=stage.since.index).contains(&operation.id())
-                && stage.latest.cause.as_ref().is_none_or(|cause| cause.operation.is_none())
+                && stage.latest.explanation.cause().is_none_or(|cause| cause.operation.is_none())
         });
         let Some(stage) = shortage else { return false };
         (stage.known_operation, stage.is_cause_outdated) = (operation.id(), true);
         true
     }
 
-    /// Updates the causes whose acts are members of an operation that has grown. Returns whether there are any.
+    /// Updates the candidates whose acts are members of an operation that has grown. Returns whether there are any.
     pub fn set_operation(&mut self, operation: &Arc<Operation>, is_member: impl Fn(Index) -> bool) -> bool {
         let mut has_changed = false;
-        for cause in self.causes_mut().flatten() {
-            let alternative = cause.alternative.as_mut().filter(|other| is_member(other.index));
-            if let Some(alternative) = alternative {
-                Arc::make_mut(alternative).set_operation(operation.clone());
-                has_changed = true;
-            }
-            if is_member(cause.index) {
-                cause.set_operation(operation.clone());
+        for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
+            if let Some(explanation) = description.explanation.with_operation(operation, &is_member) {
+                description.explanation = Arc::new(explanation);
                 has_changed = true;
             }
         }

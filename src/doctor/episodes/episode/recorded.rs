@@ -7,7 +7,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{CoveredOutages, Episode, Stage};
-use crate::doctor::checks::support::diagnosis::CauseScope;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::explanation::Explanation;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
@@ -39,7 +40,7 @@ impl ProblemAlias {
         };
         if let Some(stage) = own.filter(is_true) {
             problem.check = stage.symptom.check().name().to_owned();
-            problem.cause.clone_from(&stage.cause);
+            problem.cause = stage.cause().cloned();
             facts.stages = vec![StageFacts { until: problem.until, ..stage }];
             facts.described = vec![0];
         }
@@ -54,6 +55,7 @@ impl Stage {
         let is_leading = stage.symptom.check().name() == recorded.check;
         let links = if is_leading { recorded.links.clone() } else { ProblemLinks::default() };
         let reason = links.error.as_ref().map(|error| error.pattern.clone());
+        let is_outdated = stage.cause().is_some_and(|cause| cause.index > at || cause.is_first_registration());
         let description = Description {
             object: recorded.object_key(),
             object_kind: recorded.object_kind,
@@ -66,8 +68,9 @@ impl Stage {
             wants_counts: false,
             is_down: recorded.outage,
             never_worked: recorded.never_worked,
-            cause: stage.cause.clone().filter(|cause| cause.index <= at && !cause.is_first_registration()),
-            cause_scope: CauseScope { reason, oldest_version: None },
+            explanation: if is_outdated { Arc::default() } else { stage.explanation.clone() },
+            reason,
+            error_kind: stage.error_kind,
             evidence: recorded.evidence.clone(),
             error: links.error,
             place: links.place,
@@ -135,18 +138,15 @@ impl Episode {
         self.stages.retain(|stage| stage.check().info().role != CheckRole::LastResort);
         for stage in facts.stages.iter().filter(|stage| stage.since.index <= at) {
             let known = Stage::of_recorded(stage, recorded, &facts.subject, at);
-            let mut problem = known.latest.to_problem();
-            // Today's rules have judged an act that lies in this replay, and an older release only guessed.
-            problem.cause.take_if(|cause| cause.act.is_none() && cause.index > replayed_from);
             // A task that fails once more has the same cause, although a replay that began late sees no loop.
             let is_same_failure = |own: &Stage| {
                 own.latest.symptom.scope().is_some()
-                    && own.latest.cause_scope.reason.is_some()
-                    && own.latest.cause_scope.reason == known.latest.cause_scope.reason
+                    && own.latest.reason.is_some()
+                    && own.latest.reason == known.latest.reason
             };
             for own in self.stages.iter_mut().filter(|own| own.check() == known.check() || is_same_failure(own)) {
-                own.latest.cause = problem.lasting_cause(&own.latest.to_problem());
-                own.worst.cause.clone_from(&own.latest.cause);
+                own.latest.explanation = continued(&known.latest, &own.latest, replayed_from);
+                own.worst.explanation = own.latest.explanation.clone();
             }
             match self.stages.iter_mut().find(|own| own.check() == known.check()) {
                 Some(own) => {
@@ -156,11 +156,16 @@ impl Episode {
                 None => self.stages.push(known),
             }
         }
-        // An older release only suspected its cause. Another stage may have the proof.
-        let typed = Vec::from_iter(self.causes().filter(|cause| cause.act.is_some()).cloned());
-        for cause in self.causes_mut().flatten().filter(|cause| cause.act.is_none()) {
-            if let Some(same) = typed.iter().find(|other| other.index == cause.index) {
-                cause.clone_from(same);
+        // Another stage may have judged the act that an earlier release stored for this one.
+        let judged = Vec::from_iter(
+            self.stages
+                .iter()
+                .map(|stage| stage.latest.explanation.clone())
+                .filter(|one| !one.is_from_earlier_release()),
+        );
+        for description in self.stages.iter_mut().flat_map(|stage| [&mut stage.latest, &mut stage.worst]) {
+            if let Some(better) = judged.iter().find(|other| supersedes(other, &description.explanation)) {
+                description.explanation = better.clone();
             }
         }
         self.stages.sort_by_key(|stage| stage.since.index);
@@ -172,4 +177,36 @@ impl Episode {
             covered.current_start = covered.current_start.min(recorded.since.index);
         }
     }
+}
+
+/// Returns true if today's rules have judged an act that an earlier release only guessed, or proved too readily.
+fn supersedes(judged: &Explanation, stored: &Explanation) -> bool {
+    let Some(cause) = stored.cause() else { return false };
+    stored.is_from_earlier_release()
+        && (cause.act.is_none() || cause.version.is_some())
+        && judged.candidates().iter().any(|candidate| candidate.act.index == cause.index)
+}
+
+/// Chooses between the recorded explanation of a symptom and that of this replay, which may not see the cause.
+fn continued(recorded: &Description, own: &Description, replayed_from: Index) -> Arc<Explanation> {
+    let Some(cause) = recorded.explanation.cause() else {
+        return Arc::new(recorded.explanation.with_later(&own.explanation, recorded.since));
+    };
+    let is_in_time = own.explanation.cause().is_none_or(|found| found.index <= recorded.since.index);
+    let has_answer = own.explanation.cause().is_some() || own.external.is_some();
+    let knows_better = cause.index > replayed_from
+        || (cause.act.is_none() && has_answer)
+        || supersedes(&own.explanation, &recorded.explanation);
+    if recorded.explanation.is_from_earlier_release() && is_in_time && knows_better {
+        return own.explanation.clone();
+    }
+    // 0.4.0 proved an update too readily, and this replay cannot check it.
+    let doubted = recorded.explanation.revised(|candidates| {
+        for update in
+            candidates.iter_mut().filter(|one| one.version.is_some() && one.has(CauseEvidence::StoredAsProven))
+        {
+            update.add(CauseEvidence::UnseenActs);
+        }
+    });
+    doubted.map_or_else(|| recorded.explanation.clone(), Arc::new)
 }

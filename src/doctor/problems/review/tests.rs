@@ -1,79 +1,117 @@
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::*;
-use crate::doctor::causes::cause::CauseBasis;
+use crate::doctor::causes::candidate;
+use crate::doctor::causes::cause::CauseBasis::{self, Proven, Suspected};
+use crate::doctor::causes::evidence::CauseEvidence::*;
+use crate::doctor::checks::support::shared_error::SharedError;
+use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
+use crate::doctor::cluster::errors::ClientError;
+use crate::fsm::table::RowKey;
+use crate::types::Index;
 
 const EXIT: &str = "a task ended with exit code 1";
 const MESSAGE: &str = "failed to set up the network";
 
-/// An open problem that begins at this second, which is also its entry.
-fn failure(job: &str, second: u64, node: &str, error: &str, cause: Value) -> Problem {
-    let time = jiff::Timestamp::from_second(1_800_000_000 + second as i64).unwrap();
-    let problem = json!({
-        "check": "crash_loop", "severity": "error", "open": true, "namespace": "default", "object": job,
-        "object_kind": "job", "since": {"index": second, "time": time}, "until": null, "seconds": null, "outage": false,
-        "cause": cause, "next": "", "evidence": {"nodes": [node]},
-        "links": {"error": {"text": error, "pattern": error, "is_telling": error != EXIT}},
-    });
-    serde_json::from_value(problem).unwrap()
+fn moment(second: u64) -> Mark {
+    Mark::at(Index(second), (1_800_000_000 + second as i64) * 1_000_000_000)
 }
 
-/// An update that gave the job this image, and that is proven by this link.
-fn update(job: &str, index: u64, image: &str, link: &str) -> Value {
-    let change = json!({"value": {"within": null, "field": "image", "from": null, "to": image}});
-    json!({
-        "index": index, "time": null, "by": "ci", "accessor": "a", "text": "", "basis": "proven", "version": 1,
-        "act": {
-            "object": {"kind": "job", "namespace": "default", "id": job},
-            "change": {"kind": "updated", "version": 1, "changes": [change]},
-        },
-        "links": [{"kind": link}],
-    })
+/// Returns an open problem that begins at this second, which is also its entry.
+fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<Candidate>) -> Problem {
+    let failure = json!({"task": "t", "trouble": "out_of_memory"});
+    let symptom =
+        serde_json::from_value(json!({"reschedules_exhausted": {"attempts": 1, "failure": failure}})).unwrap();
+    let explanation = Arc::new(Explanation::of(candidates));
+    let stage = StageFacts {
+        symptom,
+        since: moment(second),
+        until: None,
+        explanation,
+        error_kind: Some(ClientError::parse(error).kind),
+    };
+    let mut problem =
+        Problem::new("reschedules_exhausted", ProblemObject::Job, &RowKey::new("default", job), stage.since);
+    problem.cause = stage.cause().cloned();
+    problem.evidence.nodes.push(node.to_owned());
+    problem.links.error = Some(if error == EXIT { SharedError::common(error) } else { SharedError::exact(error) });
+    problem.links.facts = serde_json::from_value(json!({"subject": job, "stages": [stage], "described": [0]})).unwrap();
+    problem.worded()
 }
 
-fn deployed(job: &str, second: u64, error: &str) -> Problem {
-    failure(job, second, "birch", error, update(job, second - 1, job, "old_version_works"))
+/// Returns the problem of a job that has just got this image.
+fn deployed(job: &str, image: &str, node: &str, error: &str, evidence: &[CauseEvidence]) -> Problem {
+    let mut update = Candidate { version: Some(1), ..candidate(99, evidence) };
+    let changes =
+        serde_json::from_value(json!([{"value": {"within": null, "field": "image", "from": null, "to": image}}]))
+            .unwrap();
+    let object = ChangedObject::Job(RowKey::new("default", job));
+    update.act.what = Arc::new(CauseAct { object, change: ActChange::Updated { version: 1, changes } });
+    failure(job, 100, node, error, vec![update])
 }
 
-/// The basis of the first problem's cause after the review.
-fn basis_of_first(mut problems: Vec<Problem>) -> Option<CauseBasis> {
+/// Returns the basis of the first problem's cause, and checks that the review can be repeated and taken back.
+fn basis_of_first(original: &[Problem]) -> Option<CauseBasis> {
+    let mut problems = original.to_vec();
     review(&mut problems);
+    let mut again = problems.clone();
+    review(&mut again);
+    assert_eq!(again, problems);
+    review(&mut again[..1]);
+    assert_eq!(again[0], original[0]);
     problems[0].cause.as_ref().map(|cause| cause.basis)
 }
 
 #[test]
-fn one_untouched_job_with_the_same_message_clears_an_update() {
-    let untouched = failure("db", 200, "alder", MESSAGE, Value::Null);
-    assert_eq!(basis_of_first(vec![deployed("web", 100, MESSAGE), untouched]), None);
-}
-
-#[test]
-fn an_exit_code_clears_an_update_only_with_two_jobs_beside_it() {
-    let untouched = |job, node| failure(job, 110, node, EXIT, Value::Null);
-    let with = |others: &[Problem]| basis_of_first([&[deployed("web", 100, EXIT)], others].concat());
-    assert_eq!(with(&[untouched("db", "alder"), untouched("api", "alder")]), Some(CauseBasis::Proven));
-    assert_eq!(with(&[untouched("db", "birch")]), Some(CauseBasis::Suspected));
-    assert_eq!(with(&[untouched("db", "birch"), untouched("api", "birch")]), None);
+fn untouched_jobs_with_the_same_failure_speak_against_an_update() {
+    let refusal = "Failed to pull `hub.test/web:2`: unauthorized";
+    let table: &[(&str, &[CauseEvidence], &[&str], _)] = &[
+        (MESSAGE, &[OldVersionStarts], &["alder"], None),
+        (MESSAGE, &[NamedInError], &["birch"], Some(Proven)),
+        (refusal, &[NamedInError], &["alder"], Some(Suspected)),
+        (EXIT, &[OldVersionStarts], &["alder", "alder"], Some(Proven)),
+        (EXIT, &[OldVersionStarts], &["birch"], Some(Suspected)),
+        (EXIT, &[OldVersionStarts], &["birch", "birch"], None),
+        (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["alder"], Some(Suspected)),
+        (EXIT, &[NotWorkedSince, WorksOnOtherNodes], &["birch"], None),
+    ];
+    for (error, evidence, nodes, expected) in table {
+        let mut problems = vec![deployed("web", "web:2", "birch", error, evidence)];
+        problems.extend(nodes.iter().zip(["db", "api"]).map(|(node, job)| failure(job, 110, node, error, Vec::new())));
+        assert_eq!(basis_of_first(&problems), *expected, "{error} {evidence:?} {nodes:?}");
+    }
 }
 
 #[test]
 fn two_updates_can_both_be_bad_but_four_are_doubtful() {
-    let all = |jobs: &[&str]| basis_of_first(jobs.iter().map(|job| deployed(job, 100, EXIT)).collect());
-    assert_eq!(all(&["web", "db"]), Some(CauseBasis::Proven));
-    assert_eq!(all(&["web", "db", "api", "cart"]), Some(CauseBasis::Suspected));
+    let problems = ["web", "db", "api", "cart"].map(|job| deployed(job, job, job, EXIT, &[OldVersionStarts]));
+    assert_eq!(basis_of_first(&problems[..2]), Some(Proven));
+    assert_eq!(basis_of_first(&problems), Some(Suspected));
 }
 
 #[test]
 fn jobs_with_the_same_new_image_do_not_clear_each_other() {
-    let with_image =
-        |(job, second)| failure(job, second, "birch", MESSAGE, update(job, second - 1, "otel:2", "old_version_works"));
-    let problems = [("web", 100), ("db", 110), ("api", 120)].map(with_image);
-    assert_eq!(basis_of_first(problems.to_vec()), Some(CauseBasis::Proven));
+    let problems = ["web", "db", "api"].map(|job| deployed(job, "otel:2", "birch", MESSAGE, &[OldVersionStarts]));
+    assert_eq!(basis_of_first(&problems), Some(Proven));
 }
 
 #[test]
-fn an_error_that_names_the_change_proves_it_whatever_other_jobs_do() {
-    let named = failure("web", 100, "birch", MESSAGE, update("web", 99, "web:2", "named_in_error"));
-    let untouched = failure("db", 110, "birch", MESSAGE, Value::Null);
-    assert_eq!(basis_of_first(vec![named, untouched]), Some(CauseBasis::Proven));
+fn a_dead_driver_explains_the_failures_shortly_before_its_report() {
+    let dead = "Cannot connect to the Docker daemon";
+    for (error, node, reported, expected) in [
+        (dead, "birch", 130, Some(Proven)),
+        (dead, "birch", 200, None),
+        (dead, "alder", 130, None),
+        (MESSAGE, "birch", 130, None),
+    ] {
+        let mut report = candidate(reported, &[SetState]);
+        report.act.time = moment(reported).time;
+        let broken =
+            Problem { check: "driver_unhealthy".to_owned(), ..failure(node, reported, node, "", vec![report]) };
+        assert_eq!(
+            basis_of_first(&[failure("web", 100, "birch", error, Vec::new()), broken]),
+            expected,
+            "{error} {node} {reported}"
+        );
+    }
 }

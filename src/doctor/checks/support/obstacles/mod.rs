@@ -129,11 +129,7 @@ impl Obstacles {
                         standing: node.standing().to_owned(),
                     }),
                 ),
-                reasons: group
-                    .obstacles
-                    .into_iter()
-                    .map(|obstacle| Reason { detail: search.detail(&obstacle), obstacle })
-                    .collect(),
+                reasons: Reason::all(group.obstacles, &search),
                 name: (job.row.groups.len() > 1).then_some(group.name),
                 pool: needs.pool.clone(),
             });
@@ -186,6 +182,26 @@ impl Obstacles {
         let old = if self.later_acts.is_empty() { "" } else { ", but that reason is old" };
         let text = format!("{}{pool}{old}", detail.added_to(obstacle.without_counts(Tense::Past), Tense::Past));
         Some(SharedError { is_shortage: matches!(obstacle, Obstacle::Exhausted { .. }), ..SharedError::exact(&text) })
+    }
+}
+
+impl Reason {
+    /// The scheduler names a constraint only for the first node of each class. If it is the only one that excludes any
+    /// node, the nodes without a named constraint are added to it.
+    fn all(obstacles: Vec<Obstacle>, search: &ClusterSearch<'_, '_>) -> Vec<Reason> {
+        let mut reasons = Vec::<Reason>::new();
+        for obstacle in obstacles {
+            let detail = search.detail(&obstacle);
+            if let Obstacle::UnnamedConstraint { nodes: more } = obstacle
+                && let Some(Reason { obstacle: Obstacle::Constraint { text, nodes }, .. }) = reasons.last_mut()
+                && detail == Detail::of_names([text.trim().to_owned()])
+            {
+                *nodes = nodes.saturating_add(more);
+            } else {
+                reasons.push(Reason { obstacle, detail });
+            }
+        }
+        reasons
     }
 }
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use super::{Detail, LaterAct, NodeArrival};
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::acts::{job_name, short};
-use crate::doctor::causes;
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::{NeededObject, ProblemObject};
 use crate::doctor::checks::support::unfit_node::Unfitness;
-use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::errors::SchedulerFilter;
+use crate::doctor::cluster::job::{CheckedJob, csi_volumes};
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::fsm::row::Alloc;
@@ -21,7 +21,6 @@ use crate::health::nodes::NodeTurnKind;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;
 use crate::rows::Row;
-use crate::words::counted;
 
 pub(super) struct ClusterSearch<'s, 'e> {
     pub job: &'e CheckedJob<'e>,
@@ -97,9 +96,11 @@ impl<'e> ClusterSearch<'_, 'e> {
                 let pool = Some(&self.needs.pool).filter(|pool| !["", "default"].contains(&pool.as_str()));
                 Detail::Reach { datacenters: self.needs.datacenters.clone(), pool: pool.cloned() }
             }
-            Obstacle::Constraint { text, .. } if text.contains("host volume") => Detail::of_names(self.host_volumes()),
-            Obstacle::Constraint { text, .. } if text.contains("claims") => Detail::of_names(self.claims()),
-            Obstacle::Constraint { .. } | Obstacle::Quota(_) => Detail::Nothing,
+            Obstacle::Constraint { .. } | Obstacle::Quota(_) => match SchedulerFilter::of(obstacle) {
+                Some(SchedulerFilter::HostVolume) => Detail::of_names(self.host_volumes()),
+                Some(SchedulerFilter::Claims) => Detail::of_names(self.claims()),
+                _ => Detail::Nothing,
+            },
         }
     }
 
@@ -110,12 +111,8 @@ impl<'e> ClusterSearch<'_, 'e> {
 
     fn demand(&self, resource: &str) -> Option<String> {
         let resource = Resource::named(resource)?;
-        let amount = self.asked(resource);
-        match resource {
-            Resource::Memory | Resource::Disk => Some(format!("{amount} MB")),
-            Resource::Cpu => (self.asked(Resource::Cores) == 0).then(|| format!("{amount} MHz")),
-            Resource::Cores => Some(counted(amount, "core")),
-        }
+        let depends_on_node = resource == Resource::Cpu && self.asked(Resource::Cores) > 0;
+        (!depends_on_node).then(|| resource.amount(self.asked(resource)))
     }
 
     /// Whether the group asks for more cores or memory than the node has in all.
@@ -159,14 +156,14 @@ impl<'e> ClusterSearch<'_, 'e> {
     }
 
     fn claims(&self) -> Vec<String> {
-        let (cluster, volumes) = (self.job.cluster, causes::storage::csi_volumes(self.job, &self.needs.name));
+        let (cluster, volumes) = (self.job.cluster, csi_volumes(self.job, &self.needs.name));
         let claims = volumes.iter().flat_map(|volume| cluster.tracker.storage.claims(volume));
         claims.map(|(id, claim)| format!("held by {}", claim.holder(id, cluster))).collect()
     }
 
     pub fn needed(&self, group: &UnplacedGroup) -> Option<NeededObject> {
         let (cluster, storage) = (self.job.cluster, &self.job.cluster.tracker.storage);
-        for volume in causes::storage::csi_volumes(self.job, &group.name) {
+        for volume in csi_volumes(self.job, &group.name) {
             let plugin = global(&cluster.state.row(TableName::CsiVolumes, &volume)?.volume()?.plugin_id);
             if storage.claims(&volume).any(|(_, claim)| claim.ended.is_some()) {
                 return Some(NeededObject { kind: ProblemObject::Volume, name: job_name(&volume) });
@@ -225,7 +222,7 @@ impl<'e> ClusterSearch<'_, 'e> {
             let objection = self.needs.objections(node.tracked).next().map(|why| Unfitness::of(node.tracked, why));
             Some(LaterAct::Node { name: node.tracked.name.clone(), change, entry, objection })
         };
-        let registered = causes::storage::csi_volumes(self.job, &group.name).into_iter().filter_map(|volume| {
+        let registered = csi_volumes(self.job, &group.name).into_iter().filter_map(|volume| {
             let entry = cluster.state.row(TableName::CsiVolumes, &volume)?.indexes.create;
             (entry > self.evaluated.index).then(|| LaterAct::VolumeRegistered { name: volume.id.to_string(), entry })
         });

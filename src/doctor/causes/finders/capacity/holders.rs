@@ -6,9 +6,12 @@ use std::collections::BTreeMap;
 use foldhash::HashSet;
 
 use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
-use crate::doctor::causes::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
-use crate::doctor::causes::versions::{JobVersion, VersionHistory};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::CheckedAlloc;
+use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::fsm::row::Job;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
 use crate::types::Index;
@@ -59,8 +62,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         sum(allocs.iter().map(|alloc| stored.demand(job.origin, &alloc.row.task_group).of(self.resource)))
     }
 
-    fn took_capacity(&self, cause: ProblemCause) -> ProblemCause {
-        cause.linked(CauseLink::CapacityUsed { resource: self.resource })
+    fn took_capacity(&self, act: KnownAct) -> Candidate {
+        Candidate::new(act, CauseEvidence::ReducedRoom).linked(CauseLink::CapacityUsed { resource: self.resource })
     }
 
     /// The bursts of dispatches, and the runs that should have ended long ago.
@@ -74,12 +77,12 @@ impl<'e> CapacitySearch<'_, 'e> {
                 by_burst.entry(burst.map(|burst| burst.id())).or_default().push(*alloc);
             }
             for (burst, mut allocs) in by_burst {
-                let cause = match burst {
+                let act = match burst {
                     Some(first) => self.burst(holder, first),
                     None => self.overdue_runs(holder, &mut allocs),
                 };
-                changes.extend(cause.map(|cause| CapacityChange {
-                    cause: Some(self.took_capacity(cause)),
+                changes.extend(act.map(|act| CapacityChange {
+                    candidate: Some(self.took_capacity(act)),
                     amount: self.held(holder.job, &allocs),
                     evidence: ShortageEvidence::Earlier,
                 }));
@@ -89,13 +92,15 @@ impl<'e> CapacitySearch<'_, 'e> {
     }
 
     /// The first dispatch of a burst.
-    fn burst(&self, holder: &CapacityHolder<'_>, first: Index) -> Option<ProblemCause> {
+    fn burst(&self, holder: &CapacityHolder<'_>, first: Index) -> Option<KnownAct> {
         let burst = self.job.cluster.tracker.operations.of(first)?;
-        Some(self.job.cluster.event(burst.first, holder.object(), ActChange::Dispatched).with_sender_of(burst))
+        let by = burst.sender.as_ref().map(|sender| sender.name.clone());
+        let accessor = burst.sender.as_ref().and_then(|sender| sender.accessor.clone());
+        Some(KnownAct { by, accessor, ..self.job.cluster.event(burst.first, holder.object(), ActChange::Dispatched) })
     }
 
     /// Keeps the allocations that are overdue, and returns their placement. Whoever dispatched them is not to blame.
-    fn overdue_runs(&self, holder: &CapacityHolder<'_>, allocs: &mut Vec<CheckedAlloc<'_>>) -> Option<ProblemCause> {
+    fn overdue_runs(&self, holder: &CapacityHolder<'_>, allocs: &mut Vec<CheckedAlloc<'_>>) -> Option<KnownAct> {
         let usual = self.job.cluster.health.job(&holder.job.key).runs().longest_success?;
         let limit = usual.saturating_mul(OVERDUE_FACTOR).max(OVERDUE_RUN);
         allocs.retain(|alloc| self.since.elapsed(alloc.tracked.placed).is_some_and(|lasted| lasted > limit));
@@ -109,12 +114,18 @@ impl<'e> CapacitySearch<'_, 'e> {
     }
 
     /// Without any change, the runs of one parent can still hold most of the capacity. Nobody is to blame for that.
-    pub(super) fn ordinary_runs(&self, holders: &[CapacityHolder<'e>], capacity: i64) -> Option<ProblemCause> {
+    pub(super) fn ordinary_runs(&self, holders: &[CapacityHolder<'e>], capacity: i64) -> Option<Candidate> {
         let mut parents = holders.iter().filter(|holder| holder.job.is_parent());
         let holder =
             parents.find(|holder| self.held(holder.job, &holder.allocs).saturating_mul(2) >= capacity.max(1))?;
         let change = ActChange::RunsPlaced { count: count_runs(&holder.allocs) };
-        Some(self.took_capacity(self.job.cluster.event(holder.allocs.first()?.tracked.placed, holder.object(), change)))
+        let placement = self.job.cluster.event(holder.allocs.first()?.tracked.placed, holder.object(), change);
+        let is_unseen = !self.job.cluster.has_seen_all_since(placement.index);
+        Some(
+            self.took_capacity(placement)
+                .with(CauseEvidence::TookCapacity)
+                .with_if(is_unseen, CauseEvidence::UnseenActs),
+        )
     }
 
     /// The recent versions by which other jobs asked for more.
@@ -140,7 +151,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let grown = self.held(holder.job, &holder.allocs).saturating_mul(self.added_demand(version, group));
         let amount = self.held(holder.job, &added).min(grown.checked_div(self.total_demand(version.row(), group))?);
         let evidence = self.evidence_against(holder, version, &added)?;
-        Some(CapacityChange { cause: Some(self.took_capacity(version.act())), amount, evidence })
+        Some(CapacityChange { candidate: Some(self.took_capacity(version.act())), amount, evidence })
     }
 
     /// `added` are the allocations that the holder has got since the version. Returns `None` if the group was placed after

@@ -1,35 +1,37 @@
 //! What took the memory, CPU or disk space that a group lacks.
 //!
-//! Each recent change to the nodes that fit the group accounts for an amount of the resource: nodes left (`losses.rs`),
+//! Each recent change to the nodes that fit the group accounts for an amount of the resource: nodes left or shrank (`losses.rs`),
 //! other jobs grew or their runs piled up (`holders.rs`), or the group itself asked for more. The acts of one operation
-//! are one change. The largest change that the log links to the group is the cause, and it is proven if no other comes
-//! close.
+//! are one change. Each is proposed, with how it compares with the others.
 
 mod holders;
 mod losses;
 
-use super::cause::{CauseLink, ProblemCause};
-use super::nodes::{self, KnownNode};
-use super::placement::is_unplaced;
-use super::versions::{JobVersion, VersionHistory};
 use crate::acts::job_name;
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::nodes::{self, KnownNode};
+use crate::doctor::cluster::track_record::is_unplaced;
+use crate::doctor::cluster::versions::JobVersion;
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;
 use crate::health::thresholds::RECENT_CHANGE;
 use crate::rows::Row;
+use crate::types::Index;
 
 /// A change of one part in so many of the nodes' capacity explains a shortage without any other link.
 const LARGE_PART: i64 = 4;
-/// A change must be this many times as large as the next to be proven.
+/// Two changes are of similar size unless one is this many times as large as the other.
 const CLEAR_LEAD: i64 = 2;
 
 /// An act or operation that left less of the resource free.
 struct CapacityChange {
     /// `None` for the job's own registration, which is never a cause.
-    cause: Option<ProblemCause>,
+    candidate: Option<Candidate>,
     amount: i64,
     evidence: ShortageEvidence,
 }
@@ -53,6 +55,8 @@ struct CapacitySearch<'s, 'e> {
     job: &'e CheckedJob<'e>,
     needs: &'s GroupNeeds,
     resource: Resource,
+    /// What one allocation of the group asks for.
+    asked: i64,
     since: Mark,
     /// The nodes that fit the group, or did until they left or changed.
     nodes: Vec<KnownNode<'e>>,
@@ -60,35 +64,37 @@ struct CapacitySearch<'s, 'e> {
     displaced: Vec<CheckedAlloc<'e>>,
 }
 
-/// Returns what took the resource. `displaced` are the allocations that the group has lost, and still misses.
+/// Proposes what took the resource. `displaced` are the allocations that the group has lost, and still misses.
 pub fn shortage<'e>(
     job: &'e CheckedJob<'e>,
-    group: &str,
+    needs: &GroupNeeds,
     resource: Resource,
     since: Mark,
     displaced: &[CheckedAlloc<'e>],
-) -> Option<ProblemCause> {
-    let (cluster, needs) = (job.cluster, job.needs());
-    let needs = needs.group(group)?;
+) -> Vec<Candidate> {
+    let cluster = job.cluster;
     let fits = |node: &KnownNode<'_>| needs.may_fit(node.tracked) || nodes::unfitness(*node, needs).is_some();
     let mut nodes = Vec::from_iter(cluster.known_nodes().filter(fits));
     nodes.sort_by_key(|node| node.id);
     let winners = displaced.iter().filter_map(|alloc| cluster.alloc(&alloc.row.preempted_by));
     let displaced = displaced.iter().copied().chain(winners).collect();
-    CapacitySearch { job, needs, resource, since, nodes, displaced }.cause()
+    let asked = demand(&job.spec(), &needs.name).of(resource);
+    CapacitySearch { job, needs, resource, asked, since, nodes, displaced }.candidates()
 }
 
-/// Returns what made it necessary to preempt an allocation. The log does not name the scarce resource, so this
+/// Proposes what made it necessary to preempt an allocation. The log does not name the scarce resource, so this
 /// uses the one for which the winner needs the largest share of its node.
-pub fn preemption<'e>(job: &'e CheckedJob<'e>, evicted: CheckedAlloc<'e>) -> Option<ProblemCause> {
+pub fn preemption<'e>(job: &'e CheckedJob<'e>, evicted: CheckedAlloc<'e>) -> Option<Vec<Candidate>> {
     let winner = job.cluster.alloc(&evicted.row.preempted_by)?;
     let asked = demand(&*job.spec_of(winner)?, &winner.row.task_group);
     let offered = job.cluster.known_node(&winner.row.node_id)?.tracked.capacity;
     let share = |resource: &Resource| asked.of(*resource).saturating_mul(1000).checked_div(offered.of(*resource));
     let resource = Resource::ALL.into_iter().max_by_key(share)?;
-    let cause = shortage(job, &evicted.row.task_group, resource, winner.tracked.placed, &[evicted])?;
-    let by = job_name(&winner.row.job_key);
-    cause.version.is_none().then(|| cause.linked(CauseLink::Preemption { by }))
+    let mut candidates =
+        shortage(job, job.needs().group(&evicted.row.task_group)?, resource, winner.tracked.placed, &[evicted]);
+    candidates.retain(|candidate| candidate.version.is_none());
+    let link = CauseLink::Preemption { by: job_name(&winner.row.job_key) };
+    Some(candidates.into_iter().map(|candidate| candidate.linked(link.clone())).collect())
 }
 
 /// What one allocation of a group asks for. `job` is the row of its job.
@@ -101,31 +107,59 @@ fn sum(amounts: impl Iterator<Item = i64>) -> i64 {
 }
 
 impl<'e> CapacitySearch<'_, 'e> {
-    fn cause(&self) -> Option<ProblemCause> {
-        let asked = demand(&self.job.spec(), &self.needs.name).of(self.resource);
-        if self.nodes.iter().all(|node| (1..asked).contains(&self.capacity_of(*node))) {
-            // Not even one allocation fits, so the count does not matter.
-            return self.own_growth(Self::added_size)?.cause;
+    fn candidates(&self) -> Vec<Candidate> {
+        let largest = self.nodes.iter().map(|node| self.former_capacity_of(*node)).max().unwrap_or_default();
+        if (1..self.asked).contains(&largest) {
+            // Not even one allocation fits, so only the version that outgrew the nodes matters.
+            let size = |job: &Row| demand(job, &self.needs.name).of(self.resource);
+            let growth = self.own_growth(|version| version.previous().is_none_or(|previous| size(previous) <= largest));
+            return Vec::from_iter(growth.and_then(|growth| growth.candidate));
         }
-        let own = self.own_growth(Self::added_demand);
+        let own = self.own_growth(|version| self.added_demand(version, &self.needs.name) > 0);
         let capacity = sum(self.nodes.iter().map(|node| self.capacity_of(*node)));
         let holders = self.holders();
-        let others = self.losses().into_iter().chain(self.piled_up_runs(&holders)).chain(self.growth(&holders));
-        let mut changes = relevant(others.collect(), own.as_ref(), capacity);
+        let others =
+            Vec::from_iter(self.losses().into_iter().chain(self.piled_up_runs(&holders)).chain(self.growth(&holders)));
+        let taken =
+            sum(others.iter().filter(|other| other.evidence >= ShortageEvidence::Earlier).map(|other| other.amount));
+        let mut changes = relevant(others, own.as_ref(), capacity);
         changes.extend(own);
-        changes.sort_by_key(|change| (change.amount, change.evidence, change.cause.as_ref().map(|cause| cause.index)));
-        let Some(first) = changes.pop() else { return self.ordinary_runs(&holders, capacity) };
+        changes
+            .sort_by_key(|change| (change.amount, change.evidence, change.candidate.as_ref().map(|one| one.act.index)));
+        let Some(first) = changes.pop() else { return Vec::from_iter(self.ordinary_runs(&holders, capacity)) };
+        let mut candidates = Vec::from_iter(self.largest(first, changes.last(), taken));
+        let objection = if candidates.is_empty() { CauseEvidence::NeverFitted } else { CauseEvidence::LargerChange };
+        candidates.extend(changes.into_iter().filter_map(|change| Some(change.candidate?.with(objection))));
+        candidates
+    }
+
+    /// Proposes the largest change. `taken` is what all changes but the group's own have taken together.
+    fn largest(&self, change: CapacityChange, second: Option<&CapacityChange>, taken: i64) -> Option<Candidate> {
+        use ShortageEvidence::{Displacement, Earlier, OtherJobFitted};
+        let cluster = self.job.cluster;
+        let candidate = change.candidate?;
+        let has_displaced = change.evidence == Displacement;
         // Of two equal losses, the one that displaced the group is its cause.
-        let is_clear = changes.last().is_none_or(|second| {
-            first.amount >= second.amount.saturating_mul(CLEAR_LEAD)
-                || (first.evidence == ShortageEvidence::Displacement && second.evidence >= ShortageEvidence::Earlier)
+        let has_equal = second.is_some_and(|second| {
+            change.amount < second.amount.saturating_mul(CLEAR_LEAD) && !(has_displaced && second.evidence >= Earlier)
         });
-        let is_linked = ![ShortageEvidence::OtherJobFitted, ShortageEvidence::Earlier].contains(&first.evidence);
-        let is_enough = first.amount >= asked || first.cause.as_ref().is_some_and(|cause| cause.version.is_some());
+        if candidate.version.is_some() {
+            // The request may have fitted before a loss that came shortly before the replay's first state.
+            let may_follow_loss = cluster.health.replayed_from.index > Index(0)
+                && self.since.is_within(RECENT_CHANGE, cluster.health.replayed_from);
+            return Some(
+                candidate
+                    .with_if(has_equal || taken >= change.amount, CauseEvidence::SimilarChange)
+                    .with_if(may_follow_loss, CauseEvidence::UnseenActs),
+            );
+        }
+        let is_unseen = !cluster.has_seen_all_since(candidate.act.index);
         Some(
-            first
-                .cause?
-                .proven_if(is_clear && is_linked && (is_enough || first.evidence == ShortageEvidence::Displacement)),
+            candidate
+                .with_if(!matches!(change.evidence, OtherJobFitted | Earlier), CauseEvidence::TookCapacity)
+                .with_if(has_equal, CauseEvidence::SimilarChange)
+                .with_if(change.amount < self.asked && !has_displaced, CauseEvidence::TooSmall)
+                .with_if(is_unseen && !has_displaced, CauseEvidence::UnseenActs),
         )
     }
 
@@ -160,15 +194,15 @@ impl<'e> CapacitySearch<'_, 'e> {
         demand(version.row(), group).of(self.resource).saturating_sub(before.of(self.resource))
     }
 
-    /// The version by which the group asked for more, if it was never placed in full.
-    fn own_growth(&self, added: fn(&Self, JobVersion<'_>, &str) -> i64) -> Option<CapacityChange> {
-        let (job, group) = (self.job, &*self.needs.name);
-        let history = VersionHistory::of(job.cluster, &job.row.parent().unwrap_or_else(|| job.row.key.clone()));
-        let by = if job.is_child() { job.row.indexes.create } else { self.since.index };
-        let version = history.until(by).find(|version| added(self, *version, group) > 0)?;
-        is_unplaced(job, group, version, self.since).then(|| CapacityChange {
-            cause: version.suspect().map(|cause| cause.proven().linked(CauseLink::NamedInError)),
-            amount: self.added_demand(version, group),
+    /// Returns the last version by which the group asked for more, if it was never placed in full.
+    fn own_growth(&self, has_grown: impl Fn(JobVersion<'_>) -> bool) -> Option<CapacityChange> {
+        let group = &*self.needs.name;
+        let history = self.job.history();
+        let version = history.until(self.job.last_version_entry(self.since)).find(|version| has_grown(*version))?;
+        let amount = self.added_demand(version, group);
+        (amount > 0 && is_unplaced(self.job, group, version, self.since)).then(|| CapacityChange {
+            candidate: Candidate::update(version, CauseEvidence::NamedInError),
+            amount,
             evidence: ShortageEvidence::Substantial,
         })
     }

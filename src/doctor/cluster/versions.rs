@@ -1,13 +1,19 @@
 //! The versions of a job that changed what bears on a symptom. A later scaling, or a change to another group, does not.
 
-use super::cause::{ActChange, ChangedObject, ProblemCause};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use super::acts::{ActChange, ChangedObject, KnownAct};
+use super::aspects::{Aspect, ChangedField, changed_fields};
+use super::job::CheckedJob;
+use super::view::ClusterView;
 use crate::acts::job_changes::JobChange;
 use crate::acts::versions::KeptVersion;
-use crate::doctor::cluster::aspects::{Aspect, ChangedField, changed_fields};
-use crate::doctor::cluster::view::ClusterView;
-use crate::fsm::row::Deployment;
+use crate::fsm::row::Job;
+use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
+use crate::health::needs::JobNeeds;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
@@ -91,13 +97,12 @@ impl<'v> JobVersion<'v> {
         changed_fields(self.previous().unwrap_or(&Row::Null), self.row(), group, aspect)
     }
 
-    /// The act as a suspect for a problem of its own job. A job's first registration is never a cause.
-    pub fn suspect(self) -> Option<ProblemCause> {
-        (self.number() > 0).then(|| ProblemCause { version: Some(self.number()), ..self.act().suspected() })
+    /// Returns what this version and the one before it need of a node.
+    pub fn needs_before_and_after(self) -> Option<[Rc<JobNeeds>; 2]> {
+        Some([self.kept.previous(self.older)?, self.kept].map(|version| self.cluster.stored.needs(version.job.origin)))
     }
 
-    /// The act as the proven cause of a problem of another job.
-    pub fn act(self) -> ProblemCause {
+    pub fn act(self) -> KnownAct {
         let JobVersion { cluster, kept, older, .. } = self;
         let by = match self.request() {
             Some(act) => act.by.clone(),
@@ -115,15 +120,20 @@ impl<'v> JobVersion<'v> {
     }
 }
 
-/// The act that made the version that a deployment rolls out, as a suspect. Only a version's first deployment follows
-/// from it.
-pub fn deployed<'e>(cluster: &'e ClusterView<'e>, deployment: &Deployment) -> Option<ProblemCause> {
-    let is_earlier = |other: &Deployment| {
-        other.job_spec_modify_index == deployment.job_spec_modify_index
-            && other.indexes.create < deployment.indexes.create
-    };
-    if cluster.state.deployments_of(&deployment.job).any(|other| is_earlier(other)) {
-        return None;
+impl<'e> CheckedJob<'e> {
+    /// Returns the versions of the job, or those of its parent if it is a run.
+    pub fn history(&self) -> VersionHistory<'e> {
+        VersionHistory::of(self.cluster, &self.row.parent().unwrap_or_else(|| self.row.key.clone()))
     }
-    VersionHistory::of(cluster, &deployment.job).current_at(Index(deployment.job_spec_modify_index))?.suspect()
+
+    /// Returns the last entry at which a new version could have reached the job by `since`. A run keeps its version.
+    pub fn last_version_entry(&self, since: Mark) -> Index {
+        if self.is_child() { self.row.indexes.create } else { since.index }
+    }
+
+    /// Returns a version of the job, if Nomad still keeps it.
+    pub fn version(&self, number: u64) -> Option<&'e Arc<Job>> {
+        let mut versions = self.cluster.state.versions(&fold(&self.row.key)).iter();
+        versions.find(|version| version.key == self.row.key && version.version == number)
+    }
 }

@@ -1,8 +1,8 @@
-//! Why a node takes no work, or no longer fits a job.
+//! The acts by which a node takes no work, or no longer fits a job.
 
-use super::cause::{ActChange, ChangedObject, ProblemCause};
+use super::acts::{ActChange, ChangedObject, KnownAct};
+use super::view::{CheckedNode, ClusterView};
 use crate::acts::node_changes::{DriverState, NodeChange};
-use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::health::Mark;
@@ -32,7 +32,7 @@ impl<'e> ClusterView<'e> {
         self.health.nodes.iter().chain(removed).map(|(id, tracked)| KnownNode { cluster: self, id, tracked })
     }
 
-    pub(super) fn known_node(&'e self, id: &'e Id) -> Option<KnownNode<'e>> {
+    pub fn known_node(&'e self, id: &'e Id) -> Option<KnownNode<'e>> {
         let removed = || self.health.removed_nodes.get(id).map(|node| &node.tracked);
         Some(KnownNode { cluster: self, id, tracked: self.health.nodes.get(id).or_else(removed)? })
     }
@@ -53,7 +53,7 @@ impl<'e> KnownNode<'e> {
 }
 
 /// The last missed heartbeat up to an entry, or else the entry that marked the node as down.
-pub fn silence<'e>(node: impl Into<KnownNode<'e>>, by: Index) -> Option<ProblemCause> {
+pub fn silence<'e>(node: impl Into<KnownNode<'e>>, by: Index) -> Option<KnownAct> {
     let node = node.into();
     let missed = node.tracked.silences().filter(|at| at.index <= by).last();
     let is_back =
@@ -79,19 +79,19 @@ fn restore_before_silence(node: KnownNode<'_>, missed: Mark) -> Option<Index> {
 }
 
 /// What became of the node of an allocation that was lost by that entry.
-pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Option<ProblemCause> {
+pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Option<KnownAct> {
     match cluster.node(&alloc.node_id) {
-        Some(node) => silence(node, by).filter(|cause| cause.index > alloc.indexes.create),
-        None => purge(cluster, &alloc.node_id, cluster.host_of(alloc)).filter(|cause| cause.index <= by),
+        Some(node) => silence(node, by).filter(|act| act.index > alloc.indexes.create),
+        None => purge(cluster, &alloc.node_id, cluster.host_of(alloc)).filter(|act| act.index <= by),
     }
 }
 
-pub fn purge(cluster: &ClusterView<'_>, id: &Id, name: String) -> Option<ProblemCause> {
+pub fn purge(cluster: &ClusterView<'_>, id: &Id, name: String) -> Option<KnownAct> {
     cluster.deletion(&ActTarget::Node(id.clone()), ChangedObject::Node { id: id.to_string(), name })
 }
 
 /// The start of the node's last drain.
-pub fn drain<'e>(node: impl Into<KnownNode<'e>>) -> Option<ProblemCause> {
+pub fn drain<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     let node = node.into();
     let at = node.tracked.last(&[DrainStarted])?.at;
     // The node remembers who changed the drain last.
@@ -114,7 +114,7 @@ fn is_uuid(text: &str) -> bool {
 }
 
 /// What made the node ineligible, which a drain does too.
-pub fn ineligibility<'e>(node: impl Into<KnownNode<'e>>) -> Option<ProblemCause> {
+pub fn ineligibility<'e>(node: impl Into<KnownNode<'e>>) -> Option<KnownAct> {
     let node = node.into();
     let turn =
         node.tracked.last(&[DrainStarted, MadeIneligible, MadeEligible]).filter(|_| node.tracked.is_ineligible)?;
@@ -131,22 +131,22 @@ pub fn ineligibility<'e>(node: impl Into<KnownNode<'e>>) -> Option<ProblemCause>
 }
 
 /// The first reason for which the node takes no work now.
-pub fn absence(node: KnownNode<'_>) -> Option<ProblemCause> {
+pub fn absence(node: KnownNode<'_>) -> Option<KnownAct> {
     let silence = silence(node, node.cluster.now.index).filter(|_| node.tracked.is_down);
     let is_gone = node.cluster.state.node(node.id).is_none();
     let purge = is_gone.then(|| purge(node.cluster, node.id, node.tracked.name.clone())).flatten();
-    [silence, ineligibility(node), purge].into_iter().flatten().min_by_key(|cause| cause.index)
+    [silence, ineligibility(node), purge].into_iter().flatten().min_by_key(|act| act.index)
 }
 
 /// The last registration of the node with such a change.
-pub fn last_change<'e>(node: impl Into<KnownNode<'e>>, bears: impl Fn(&NodeChange) -> bool) -> Option<ProblemCause> {
+pub fn last_change<'e>(node: impl Into<KnownNode<'e>>, bears: impl Fn(&NodeChange) -> bool) -> Option<KnownAct> {
     let node = node.into();
     let acts = node.cluster.health.acts.on(&ActTarget::NodeSetup(node.id.clone()));
     let act = acts.iter().rfind(|act| act.node_changes().iter().any(&bears))?;
     Some(node.cluster.event(act.at, node.object(), ActChange::Reregistered { changes: act.node_changes().to_vec() }))
 }
 
-pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<ProblemCause> {
+pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<KnownAct> {
     last_change(
         node,
         |change| matches!(change, NodeChange::Driver { name, state } if name == driver && *state != DriverState::Healthy),
@@ -154,10 +154,18 @@ pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<ProblemCaus
 }
 
 /// The first of the changes by which a node that fitted a group no longer does.
-pub fn unfitness<'e>(node: impl Into<KnownNode<'e>>, needs: &GroupNeeds) -> Option<ProblemCause> {
+pub fn unfitness<'e>(node: impl Into<KnownNode<'e>>, needs: &GroupNeeds) -> Option<KnownAct> {
     let node = node.into();
-    let causes = needs
+    let acts = needs
         .objections(node.tracked)
         .map(|objection| last_change(node, |change| needs.is_due_to(objection, change, node.tracked)));
-    causes.collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|cause| cause.index)
+    acts.collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|act| act.index)
+}
+
+/// Returns the missed heartbeat or the purge of a node that is down or gone.
+pub fn death<'e>(cluster: &'e ClusterView<'e>, node: &Id) -> Option<KnownAct> {
+    match cluster.node(node) {
+        Some(node) => silence(node, cluster.now.index).filter(|_| node.is_down()),
+        None => purge(cluster, node, cluster.former_name(node)),
+    }
 }

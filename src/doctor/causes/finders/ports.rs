@@ -1,9 +1,12 @@
 //! The act by which another job came to hold a port that a group needs.
 
-use super::cause::{ActChange, CauseLink, ChangedObject, ProblemCause};
-use super::versions::VersionHistory;
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::versions::VersionHistory;
 use crate::health::Mark;
 use crate::health::acts::ActTarget;
 use crate::health::thresholds::RECENT_CHANGE;
@@ -11,10 +14,9 @@ use crate::health::thresholds::RECENT_CHANGE;
 /// These fields decide whether a job asks for a port on one more node.
 const PORT_DEMAND: Aspect = Aspect { group: &["Count", "Constraints", "Networks"], ..NODE_CHOICE };
 
-/// Returns the act by which another job last took the port on a suitable node. The act is proven if this job has not
-/// been placed since. A holder is not blamed if it took the port before this job existed, or if the group asks for more
-/// nodes than fit it.
-pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) -> Option<ProblemCause> {
+/// Proposes the act by which another job last took the port on a suitable node. A holder is not proposed if it took the
+/// port before this job existed, or if the group asks for more nodes than fit it.
+pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) -> Option<Candidate> {
     let (cluster, needs) = (job.cluster, job.needs());
     let needs = needs.group(group)?;
     let nodes = Vec::from_iter(cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)));
@@ -42,14 +44,15 @@ pub fn holder<'e>(job: &'e CheckedJob<'e>, group: &str, port: i64, since: Mark) 
     });
     let (_, first) = recent.max_by_key(|(alloc, first)| (first.row.indexes.create, &alloc.row.id))?;
     let object = ChangedObject::Job(first.row.job_key.clone());
-    let cause =
-        request_for(job, first).unwrap_or_else(|| cluster.event(first.tracked.placed, object, ActChange::Placed));
+    let act = request_for(job, first).unwrap_or_else(|| cluster.event(first.tracked.placed, object, ActChange::Placed));
     let link = CauseLink::PortHeld { port, node: cluster.host_of(first.row) };
-    Some(cause.proven_if(is_after_placement(first)).linked(link))
+    let evidence = if is_after_placement(first) { CauseEvidence::TookPort } else { CauseEvidence::ReducedRoom };
+    let has_unseen_predecessor = !first.row.previous.is_empty() && cluster.alloc(&first.row.previous).is_none();
+    Some(Candidate::new(act, evidence).linked(link).with_if(has_unseen_predecessor, CauseEvidence::UnseenActs))
 }
 
 /// The version that asked for the allocation or for its port. An allocation that only replaces another has none.
-fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<ProblemCause> {
+fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<KnownAct> {
     let (cluster, row) = (job.cluster, holder.row);
     let history = VersionHistory::of(cluster, &row.job_key);
     let version = history.changes(&row.task_group, PORT_DEMAND, row.indexes.create).next()?;

@@ -1,0 +1,107 @@
+//! Chooses the cause among the candidates, and derives its basis. Nothing else in raftscope sets a basis.
+//!
+//! A candidate is a suspect if something speaks for it and nothing clears it. The suspect with the strongest evidence
+//! is chosen. Among equals the latest is chosen, because the job could still work until that act. It is only suspected,
+//! unless the evidence links it to the symptom and nothing speaks against it.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::candidate::Candidate;
+use super::cause::{CauseBasis, ProblemCause};
+use super::evidence::{CauseEvidence, Weight};
+use crate::doctor::cluster::acts::KnownAct;
+
+/// Sorts the candidates with the chosen one first, and returns it as the cause.
+pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {
+    candidates.sort_by_cached_key(|one| {
+        Reverse((one.is_suspect(), !one.is_weakened(), one.support(), one.act.index, one.act.what.object.clone()))
+    });
+    let (chosen, others) = candidates.split_first()?;
+    if !chosen.is_suspect() {
+        return None;
+    }
+    let rivals = Vec::from_iter(others.iter().filter(|other| other.is_suspect() && !other.is_weakened()));
+    let has_likely_rival = rivals.iter().any(|rival| rival.support() >= Weight::Likely);
+    let mut cause = as_cause(chosen, basis(&chosen.evidence, has_likely_rival));
+    if !cause.is_proven() {
+        let second = rivals.into_iter().find(|rival| is_worth_naming(rival, chosen));
+        cause.alternative = second.map(|second| Arc::new(as_cause(second, CauseBasis::default())));
+    }
+    Some(cause)
+}
+
+fn basis(evidence: &BTreeSet<CauseEvidence>, has_likely_rival: bool) -> CauseBasis {
+    let weights = BTreeSet::from_iter(evidence.iter().map(|evidence| evidence.weight()));
+    let is_linked = weights.contains(&Weight::Proves) || (weights.contains(&Weight::Corroborates) && !has_likely_rival);
+    let is_disputed = weights.iter().any(|weight| *weight < Weight::Neutral);
+    if is_linked && !is_disputed { CauseBasis::Proven } else { CauseBasis::Suspected }
+}
+
+/// An update is never named alone if something else may be at fault, because people would revert it. Otherwise a
+/// second suspect is named only if it is likely too, and points to another person.
+fn is_worth_naming(rival: &Candidate, chosen: &Candidate) -> bool {
+    if chosen.version.is_some() && rival.version.is_none() {
+        return true;
+    }
+    let is_comparable = rival.support() == chosen.support() || chosen.support() == Weight::Corroborates;
+    is_comparable && rival.support() >= Weight::Likely && rival.act.accessor != chosen.act.accessor
+}
+
+fn as_cause(candidate: &Candidate, basis: CauseBasis) -> ProblemCause {
+    let text = candidate.words();
+    let Candidate { act, version, through, links, .. } = candidate.clone();
+    let KnownAct { index, time, by, accessor, what, operation, .. } = act;
+    ProblemCause {
+        index,
+        time,
+        by,
+        accessor,
+        text,
+        basis,
+        version,
+        through,
+        act: Some(what),
+        links,
+        operation,
+        alternative: None,
+    }
+}
+
+impl Candidate {
+    fn support(&self) -> Weight {
+        self.evidence.iter().map(|evidence| evidence.weight()).fold(Weight::Neutral, Weight::max)
+    }
+
+    fn is_weakened(&self) -> bool {
+        self.evidence.iter().any(|evidence| evidence.weight() == Weight::Weakens)
+    }
+
+    pub fn is_cleared(&self) -> bool {
+        let are_nodes_at_fault = self.has(CauseEvidence::WorksOnOtherNodes) && self.has(CauseEvidence::NeighboursFail);
+        are_nodes_at_fault || self.evidence.iter().any(|evidence| evidence.weight() == Weight::Clears)
+    }
+
+    pub fn is_suspect(&self) -> bool {
+        self.support() > Weight::Neutral && !self.is_cleared()
+    }
+
+    /// Returns true if the act only brought to light a fault that was already there.
+    pub fn has_exposed(&self) -> bool {
+        self.has(CauseEvidence::StartedAgain)
+            && !self.is_suspect()
+            && !self.has(CauseEvidence::FailedBefore)
+            && !self.has(CauseEvidence::WorkedSince)
+    }
+}
+
+impl ProblemCause {
+    /// Derives the basis of a cause that has no rivals: that of a wrong count, or of a whole incident.
+    pub(crate) fn judged_by(self, evidence: CauseEvidence) -> Self {
+        ProblemCause { basis: basis(&[evidence].into(), false), ..self }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,124 @@
+//! The candidates of one symptom, and the cause that was chosen among them. Ledgers store it.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::candidate::Candidate;
+use super::cause::ProblemCause;
+use super::decision::decide;
+use super::evidence::CauseEvidence;
+use super::room::FreeRoom;
+use super::{finders, hindsight};
+use crate::acts::operations::Operation;
+use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::cluster::acts::KnownAct;
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::Mark;
+use crate::types::Index;
+
+const MAX_CANDIDATES: usize = 6;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Explanation {
+    cause: Option<ProblemCause>,
+    /// The best candidate is first. 0.4.0 and earlier stored only the cause.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    candidates: Vec<Candidate>,
+    /// How full the nodes were, if the symptom is a lack of room.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub room: Option<FreeRoom>,
+}
+
+impl Explanation {
+    pub fn of(mut candidates: Vec<Candidate>) -> Self {
+        let cause = decide(&mut candidates);
+        candidates.truncate(MAX_CANDIDATES);
+        Explanation { cause, candidates, room: None }
+    }
+
+    /// Wraps a cause that an earlier release stored without candidates.
+    pub fn stored(cause: Option<ProblemCause>) -> Self {
+        Explanation { cause, ..Explanation::default() }
+    }
+
+    /// Looks for the cause of a symptom that began at `since`.
+    pub fn find<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
+        let room = if let Inquiry::Job(job, JobInquiry::Placement) = inquiry { FreeRoom::of(job) } else { None };
+        Explanation { room, ..Explanation::of(finders::candidates(inquiry, since, cluster)) }
+    }
+
+    /// Adds what the job has shown since the search. It returns `None` if that changes nothing.
+    pub fn with_hindsight(&self, inquiry: &Inquiry<'_>) -> Option<Self> {
+        match inquiry {
+            Inquiry::Job(job, JobInquiry::TaskFailure(failing)) if self.cause.is_some() => {
+                self.revised(|candidates| hindsight::of_failure(job, *failing, candidates))
+            }
+            Inquiry::Job(job, JobInquiry::Placement) if hindsight::is_undone(job, self.cause.as_ref()?) => {
+                let mut candidates = finders::placement::as_of_last_evaluation(job);
+                let undone = self.candidates().first()?.clone().with(CauseEvidence::Undone);
+                candidates.retain(|other| !other.act.is_same(&undone.act));
+                candidates.push(undone);
+                Some(Explanation { room: FreeRoom::of(job), ..Explanation::of(candidates) })
+            }
+            _ => None,
+        }
+    }
+
+    pub fn cause(&self) -> Option<&ProblemCause> {
+        self.cause.as_ref()
+    }
+
+    pub fn is_from_earlier_release(&self) -> bool {
+        self.cause.is_some() && self.candidates.is_empty()
+    }
+
+    /// Returns the candidates. Those of an earlier release are its cause and its second suspect.
+    pub fn candidates(&self) -> Cow<'_, [Candidate]> {
+        let (Some(cause), []) = (&self.cause, &self.candidates[..]) else { return Cow::Borrowed(&self.candidates) };
+        let evidence = if cause.is_proven() { CauseEvidence::StoredAsProven } else { CauseEvidence::StoredAsSuspect };
+        let second =
+            cause.alternative.as_ref().and_then(|second| Candidate::of_cause(second, CauseEvidence::CameBefore));
+        Candidate::of_cause(cause, evidence).into_iter().chain(second).collect()
+    }
+
+    /// Returns the act that brought the fault to light without being to blame for it.
+    pub fn exposure(&self) -> Option<&KnownAct> {
+        self.candidates.iter().find(|candidate| candidate.has_exposed()).map(|candidate| &candidate.act)
+    }
+
+    /// Changes the candidates, and decides again. It returns `None` if they are still the same.
+    pub fn revised(&self, change: impl FnOnce(&mut Vec<Candidate>)) -> Option<Self> {
+        let before = self.candidates();
+        let mut candidates = before.to_vec();
+        change(&mut candidates);
+        (candidates != *before).then(|| Explanation { room: self.room.clone(), ..Explanation::of(candidates) })
+    }
+
+    /// Adds the acts that a later search has found for a symptom that began at `since`. For the acts that both searches
+    /// have, the first one counts, because garbage collection and newer task events remove evidence.
+    pub fn with_later(&self, later: &Explanation, since: Mark) -> Self {
+        let merged = self.revised(|candidates| {
+            for found in &later.candidates {
+                if !candidates.iter().any(|known| known.act.is_same(&found.act)) {
+                    let is_too_late = found.act.at().is_after(since) && !found.has(CauseEvidence::BrokeDriver);
+                    candidates.push(found.clone().with_if(is_too_late, CauseEvidence::FailedBefore));
+                }
+            }
+        });
+        Explanation { room: self.room.clone().or_else(|| later.room.clone()), ..merged.unwrap_or_else(|| self.clone()) }
+    }
+
+    /// Takes what is now known of an operation. It returns `None` unless that is news for one of the acts.
+    pub fn with_operation(&self, operation: &Arc<Operation>, is_member: impl Fn(Index) -> bool) -> Option<Self> {
+        if !self.candidates().iter().any(|candidate| is_member(candidate.act.index)) {
+            return None;
+        }
+        self.revised(|candidates| {
+            for member in candidates.iter_mut().filter(|candidate| is_member(candidate.act.index)) {
+                member.act.operation = Some(operation.clone());
+            }
+        })
+    }
+}

@@ -1,0 +1,43 @@
+//! Why a deployment fails. The version that it rolls out is to blame only if its allocations are.
+
+use super::{placement, tasks};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::fsm::row::Deployment;
+use crate::health::Mark;
+use crate::types::Index;
+
+/// Proposes acts for a deployment that failed at `at`, although none of its tasks did.
+pub fn of_failure<'e>(job: &'e CheckedJob<'e>, deployment: &Deployment, at: Mark) -> Vec<Candidate> {
+    let mut allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.row.deployment_id == deployment.id));
+    allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
+    let mut first_displacement = None;
+    for alloc in allocs.iter().filter(|alloc| alloc.is_healthy() != Some(true)) {
+        let displacement = placement::displacement(job.cluster, *alloc, at.index);
+        if displacement.is_empty() {
+            return tasks::of_delay(job, *alloc, at);
+        }
+        first_displacement.get_or_insert(displacement);
+    }
+    if job.tracked.unplaced.as_ref().is_some_and(|unplaced| unplaced.since.index <= at.index) {
+        return placement::of_job(job);
+    }
+    if allocs.is_empty() {
+        // Garbage collection has removed the allocations, so nothing shows more than which version it was.
+        return deployed(job, deployment, CauseEvidence::CameBefore, at);
+    }
+    first_displacement.unwrap_or_default()
+}
+
+/// Proposes the version that a deployment rolls out. Only a version's first deployment follows from it.
+pub fn deployed(job: &CheckedJob<'_>, deployment: &Deployment, evidence: CauseEvidence, since: Mark) -> Vec<Candidate> {
+    let submitted = deployment.job_spec_modify_index;
+    let mut all = job.cluster.state.deployments_of(&deployment.job);
+    if submitted > since.index.0
+        || all.any(|other| other.job_spec_modify_index == submitted && other.indexes.create < deployment.indexes.create)
+    {
+        return Vec::new();
+    }
+    Vec::from_iter(job.history().current_at(Index(submitted)).and_then(|version| Candidate::update(version, evidence)))
+}

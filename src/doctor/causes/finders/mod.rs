@@ -1,0 +1,60 @@
+//! Proposes the acts that bear on a symptom, each with the evidence for and against it. No finder chooses a cause.
+//!
+//! - `tasks.rs` answers for a task that fails or waits, with `updates.rs`, `hosts.rs`, `variables.rs` and `services.rs`.
+//! - `placement.rs` answers for a group that does not fit, with `requirements.rs`, `capacity/`, `ports.rs` and `storage.rs`.
+
+mod capacity;
+mod deployments;
+mod hosts;
+pub mod placement;
+mod ports;
+mod requirements;
+mod services;
+mod storage;
+mod tasks;
+mod updates;
+mod variables;
+
+use super::candidate::Candidate;
+use super::evidence::CauseEvidence;
+use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
+use crate::doctor::cluster::acts::{ActChange, KnownAct};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::Mark;
+
+pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
+    match inquiry {
+        Inquiry::Nothing => Vec::new(),
+        Inquiry::Act(look_up) => Vec::from_iter(look_up().map(of_state)),
+        Inquiry::Claim(holder, claim) => storage::of_claim(cluster, holder, claim),
+        Inquiry::Job(job, inquiry) => of_job(job, inquiry, since),
+    }
+}
+
+/// Proposes the act that set a state. A snapshot shows who last saved a setting, but not who switched it on.
+fn of_state(act: KnownAct) -> Candidate {
+    let may_be_older = matches!(act.what.change, ActChange::SwitchedOn { is_exact: false, .. });
+    Candidate::new(act, CauseEvidence::SetState).with_if(may_be_older, CauseEvidence::UnseenActs)
+}
+
+fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> Vec<Candidate> {
+    match inquiry {
+        JobInquiry::TaskFailure(failing) => tasks::of_failure(job, failing),
+        JobInquiry::FailedRuns(runs) => tasks::of_runs(job, runs),
+        JobInquiry::Delay(alloc) => tasks::of_delay(job, alloc, since),
+        JobInquiry::TemplateRestarts { alloc, task, last } => variables::of_restarts(job, alloc, task, [since, last]),
+        JobInquiry::Placement => placement::of_job(job),
+        JobInquiry::MissingAlloc { group, node: None } => placement::of_loss(job, group),
+        JobInquiry::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
+        JobInquiry::Displacement(alloc, by) => placement::displacement(job.cluster, alloc, by),
+        JobInquiry::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
+        JobInquiry::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),
+        JobInquiry::Promotion(deployment) => deployments::deployed(job, deployment, CauseEvidence::SetState, since),
+        JobInquiry::Rollout(deployment) => deployments::deployed(job, deployment, CauseEvidence::CameBefore, since),
+        JobInquiry::BlockingRun(run) if job.cluster.health.job(&run.key).unplaced.is_some() => {
+            placement::of_job(&CheckedJob::new(job.cluster, run))
+        }
+        JobInquiry::BlockingRun(_) => Vec::from_iter(updates::of_long_run(job, since.index)),
+    }
+}

@@ -1,0 +1,187 @@
+//! Proposes acts for a task group that needs a node, or that no node fits any more.
+//!
+//! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
+//! obstacle on the nodes that came closest.
+
+use super::{capacity, ports, requirements, storage};
+use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::room::exhausted_resource;
+use crate::doctor::cluster::acts::KnownAct;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::nodes::{self, KnownNode};
+use crate::doctor::cluster::view::{CheckedNode, ClusterView};
+use crate::health::Mark;
+use crate::health::needs::GroupNeeds;
+use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
+use crate::types::Index;
+
+/// Returns the first group that the job's last evaluation could not place.
+pub fn unplaced_group(job: &CheckedJob<'_>) -> Option<UnplacedGroup> {
+    let state = job.cluster.state;
+    let unplaced = job.tracked.unplaced.as_ref()?;
+    let eval = state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked))?;
+    of_stored(eval.origin, job.cluster.stored).into_iter().next()
+}
+
+/// Proposes the acts up to the first evaluation that could not place the job.
+pub fn of_job<'e>(job: &'e CheckedJob<'e>) -> Vec<Candidate> {
+    job.tracked.unplaced.as_ref().and_then(|unplaced| as_of(job, unplaced.since)).unwrap_or_default()
+}
+
+/// Proposes the acts up to the last evaluation, apart from the job's own versions since the first.
+pub fn as_of_last_evaluation<'e>(job: &'e CheckedJob<'e>) -> Vec<Candidate> {
+    let Some(unplaced) = &job.tracked.unplaced else { return Vec::new() };
+    let mut candidates = as_of(job, unplaced.last).unwrap_or_default();
+    candidates.retain(|candidate| candidate.version.is_none() || candidate.act.index <= unplaced.since.index);
+    candidates
+}
+
+fn as_of<'e>(job: &'e CheckedJob<'e>, since: Mark) -> Option<Vec<Candidate>> {
+    let group = unplaced_group(job)?;
+    let obstacle = group.obstacles.first()?;
+    let needs = job.needs();
+    let needs = needs.group(&group.name)?;
+    let displaced = displaced(job, &group.name);
+    let mut candidates = match (obstacle, exhausted_resource(obstacle)) {
+        (_, Some(resource)) => capacity::shortage(job, needs, resource, since, &displaced),
+        (Obstacle::PortTaken { port, .. }, _) => Vec::from_iter(ports::holder(job, &group.name, *port, since)),
+        (Obstacle::Exhausted { .. } | Obstacle::Quota(_), _) => Vec::new(),
+        _ => missing_need(job, needs, since.index),
+    };
+    // If something else has taken the room, a drain or a higher count only makes the group ask for it.
+    let is_room_taken = candidates.iter().any(|other| other.is_suspect() && !other.has(CauseEvidence::ReducedRoom));
+    let lacks_nodes = !is_room_taken && requirements::limits_count(&group);
+    let mut more = Vec::new();
+    for alloc in displaced {
+        let Some(act) = eviction(job.cluster, alloc, since.index).filter(|act| act.index <= since.index) else {
+            continue;
+        };
+        let still_fits = job.cluster.known_node(&alloc.row.node_id).is_none_or(|node| needs.may_fit(node.tracked));
+        if !still_fits || candidates.iter().any(|other| other.has(CauseEvidence::TookPort)) {
+            more.push(Candidate::new(act, CauseEvidence::StartedAgain));
+        } else if lacks_nodes {
+            more.push(Candidate::new(act, CauseEvidence::TookAllocation));
+        } else if candidates.is_empty() && exhausted_resource(obstacle).is_none() {
+            more.push(Candidate::new(act, CauseEvidence::CameBefore));
+        }
+    }
+    if lacks_nodes {
+        more.extend(last_departure(job, needs, since));
+    }
+    let is_count_at_fault = lacks_nodes && candidates.is_empty();
+    more.extend(requirements::of_group(job, &group, needs, since, is_count_at_fault));
+    for candidate in more {
+        if !candidates.iter().any(|known| known.act.is_same(&candidate.act)) {
+            candidates.push(candidate);
+        }
+    }
+    Some(candidates)
+}
+
+/// Proposes what took away an allocation of the group, or else what it needs.
+pub fn of_loss<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<Candidate> {
+    let now = job.cluster.now.index;
+    let mut candidates =
+        Vec::from_iter(displaced(job, group).into_iter().flat_map(|alloc| displacement(job.cluster, alloc, now)));
+    candidates.sort_by_key(|candidate| candidate.act.index);
+    candidates.dedup_by(|a, b| a.act.is_same(&b.act));
+    match job.needs().group(group) {
+        Some(needs) if candidates.is_empty() => missing_need(job, needs, now),
+        _ => candidates,
+    }
+}
+
+/// Proposes what keeps a system job's group off this node, or else what took its last allocation there.
+pub fn of_removal<'e>(job: &'e CheckedJob<'e>, group: &str, node: CheckedNode<'e>) -> Vec<Candidate> {
+    if let Some(change) = job.needs().group(group).and_then(|needs| nodes::unfitness(node, needs)) {
+        return vec![Candidate::new(change, CauseEvidence::SetState)];
+    }
+    let allocs = &job.tracked.allocs;
+    let slot = allocs.group(group).and_then(|group| allocs.slot_on(group, &node.row.id));
+    let last = slot.and_then(|slot| job.cluster.alloc(slot.allocs.last()?));
+    last.map(|alloc| displacement(job.cluster, alloc, job.cluster.now.index)).unwrap_or_default()
+}
+
+/// The allocations of the group that nothing has replaced, without those that it no longer wants.
+fn displaced<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedAlloc<'e>> {
+    let mut allocs = job.all_allocs(group);
+    allocs.retain(|alloc| !job.is_replaced(*alloc) && (!alloc.row.is_terminal() || job.is_missed(*alloc)));
+    allocs
+}
+
+/// Proposes what took away a volume that the group needs, or else the last node that fitted it.
+fn missing_need<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index) -> Vec<Candidate> {
+    let mut candidates = storage::of_group(job, needs);
+    candidates.retain(|candidate| candidate.act.index <= by);
+    if candidates.is_empty() {
+        candidates.extend(last_fitting_node(job, needs, by));
+    }
+    candidates
+}
+
+/// Proposes what took this allocation off its node.
+pub fn displacement<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Vec<Candidate> {
+    if let Some(job) = cluster.state.job(&alloc.row.job_key)
+        && !alloc.row.preempted_by.is_empty()
+    {
+        return capacity::preemption(&CheckedJob::new(cluster, job), alloc).unwrap_or_default();
+    }
+    Vec::from_iter(eviction(cluster, alloc, by).map(|act| Candidate::new(act, CauseEvidence::TookAllocation)))
+}
+
+/// Returns the drain or the loss of the allocation's node. A failure to place it is written before the plan that stops it.
+pub fn eviction<'e>(cluster: &'e ClusterView<'e>, alloc: CheckedAlloc<'e>, by: Index) -> Option<KnownAct> {
+    let row = alloc.row;
+    if row.client_status == "lost"
+        || (!row.is_terminal() && cluster.node(&row.node_id).is_none_or(|node| node.is_down()))
+    {
+        return nodes::loss(cluster, row, by);
+    }
+    if row.transition.migrate != Some(true) {
+        return None;
+    }
+    let drain = nodes::drain(cluster.known_node(&row.node_id)?)?;
+    (row.indexes.create..=row.indexes.modify).contains(&drain.index).then_some(drain)
+}
+
+/// Proposes what removed the last node that fitted the group, if no such node takes work.
+fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index) -> Option<Candidate> {
+    let mut departures = Vec::new();
+    for node in job.cluster.known_nodes() {
+        let fits = needs.may_fit(node.tracked);
+        let act = if fits { nodes::absence(node) } else { nodes::unfitness(node, needs) };
+        match act.filter(|act| act.index <= by && needs.has_known_constraints(node.tracked)) {
+            Some(act) => departures.push((node, act)),
+            None if fits && job.cluster.state.node(node.id).is_some() => return None,
+            None => {}
+        }
+    }
+    let count = departures.len();
+    let (node, act) = departures.into_iter().max_by_key(|(node, act)| (act.index, node.id))?;
+    // A snapshot does not show the nodes that have changed or were purged since, unless the trouble began at once.
+    let since = job.tracked.unplaced.as_ref().map_or(job.cluster.now, |unplaced| unplaced.since);
+    let has_displaced = displaced(job, &needs.name).iter().any(|alloc| alloc.row.node_id == *node.id);
+    let is_last =
+        job.cluster.has_seen_all_since(act.index) || has_displaced || since.is_within(TIME_TO_PLACE, act.at());
+    let mut last = Candidate::new(act, CauseEvidence::RemovedNeed).with_if(!is_last, CauseEvidence::UnseenActs);
+    if count > 1 {
+        last = last.linked(CauseLink::LastFittingNode { of: count });
+    }
+    let volumes = needs.host_volumes.iter().flat_map(|need| need.offers(node.tracked)).map(|(name, _)| name.to_owned());
+    let volumes = Vec::from_iter(volumes);
+    Some(if volumes.is_empty() { last } else { last.linked(CauseLink::VolumesOnNode { volumes }) })
+}
+
+/// Proposes the last node that fitted the group, and left or changed a short time before.
+fn last_departure<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, since: Mark) -> Option<Candidate> {
+    let departure = |node: KnownNode<'_>| {
+        if needs.may_fit(node.tracked) { nodes::absence(node) } else { nodes::unfitness(node, needs) }
+    };
+    let recent = job.cluster.known_nodes().filter_map(departure).filter(|act| {
+        (job.row.indexes.create..=since.index).contains(&act.index) && since.is_within(RECENT_CHANGE, act.at())
+    });
+    Some(Candidate::new(recent.max_by_key(|act| (act.index, act.identity()))?, CauseEvidence::ReducedRoom))
+}

@@ -1,0 +1,211 @@
+//! Proposes the versions by which a group came to ask for something that the nodes do not offer.
+//!
+//! A version is named by the scheduler's reason only if it added the very thing that is in the way. So each version is
+//! compared with the one before it, on the nodes as they are now.
+
+use crate::acts::placement::{Obstacle, UnplacedGroup};
+use crate::acts::versions::is_same;
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::room::exhausted_resource;
+use crate::doctor::checks::support::unfit_node::Unfitness;
+use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE, PLACEMENT, task_fields};
+use crate::doctor::cluster::errors::SchedulerFilter;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::nodes;
+use crate::doctor::cluster::track_record::is_unplaced;
+use crate::doctor::cluster::versions::JobVersion;
+use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::row::Alloc;
+use crate::health::Mark;
+use crate::health::needs::GroupNeeds;
+use crate::health::nodes::TrackedNode;
+use crate::health::stored::named;
+use crate::health::thresholds::TIME_TO_PLACE;
+use crate::rows::Row;
+
+/// These fields decide where a group can run, and how many nodes it needs.
+const REQUIREMENTS: Aspect = Aspect { group: &["Count", "Constraints", "Networks", "Volumes"], ..PLACEMENT };
+
+/// Returns true if the nodes that came closest suit the group, but can each hold only so many of its allocations.
+pub fn limits_count(group: &UnplacedGroup) -> bool {
+    use SchedulerFilter::{Claims, Distinct, HostVolume};
+    match group.obstacles.first() {
+        Some(Obstacle::PortTaken { .. }) => true,
+        Some(Obstacle::Exhausted { .. } | Obstacle::Quota(_)) => false,
+        _ => group.obstacles.iter().any(|one| matches!(SchedulerFilter::of(one), Some(Distinct | Claims | HostVolume))),
+    }
+}
+
+/// Proposes the versions that were never placed in full. `is_count_at_fault` says that the group has too few nodes for
+/// its count, and that nothing has taken them.
+pub fn of_group<'e>(
+    job: &'e CheckedJob<'e>,
+    group: &UnplacedGroup,
+    needs: &GroupNeeds,
+    since: Mark,
+    is_count_at_fault: bool,
+) -> Vec<Candidate> {
+    let history = job.history();
+    let mut candidates = Vec::new();
+    for version in history.changes(&group.name, REQUIREMENTS, job.last_version_entry(since)) {
+        let Some(previous) = version.previous() else { break };
+        if !is_unplaced(job, &group.name, version, since) {
+            break;
+        }
+        let change = RequirementChange { job, group, needs, version, previous };
+        let evidence = change.evidence(is_count_at_fault);
+        let Some(mut candidate) = Candidate::update(version, evidence) else { break };
+        let began_at_once = since.is_within(TIME_TO_PLACE, version.at());
+        if evidence == CauseEvidence::OtherSubject && began_at_once && !since.or_earlier && !group.lacks_room() {
+            candidate.add(CauseEvidence::StartedAgain);
+        }
+        // A snapshot does not show whether nodes have changed between the version and the trouble.
+        if evidence == CauseEvidence::NamedInError
+            && !began_at_once
+            && !job.cluster.has_seen_all_since(version.at().index)
+        {
+            candidate.add(CauseEvidence::UnseenActs);
+        }
+        candidates.push(candidate);
+    }
+    candidates
+}
+
+struct RequirementChange<'c, 'e> {
+    job: &'e CheckedJob<'e>,
+    group: &'c UnplacedGroup,
+    /// What the job's current version needs.
+    needs: &'c GroupNeeds,
+    version: JobVersion<'c>,
+    previous: &'c Row,
+}
+
+impl RequirementChange<'_, '_> {
+    fn evidence(&self, is_count_at_fault: bool) -> CauseEvidence {
+        // A node that lacks room has passed every filter, so the filters of the other nodes are not in the way.
+        let relevant = if self.group.lacks_room() { 1 } else { usize::MAX };
+        let mut obstacles = self.group.obstacles.iter().take(relevant);
+        if obstacles.any(|obstacle| self.has_added(obstacle)) || (is_count_at_fault && self.has_outgrown_nodes()) {
+            return CauseEvidence::NamedInError;
+        }
+        if let Some(evidence) = self.exclusion() {
+            return evidence;
+        }
+        let closest = self.group.obstacles.first();
+        let is_other_limit = matches!(closest, Some(Obstacle::Exhausted { .. } | Obstacle::Quota(_)))
+            && closest.and_then(exhausted_resource).is_none();
+        if is_other_limit { CauseEvidence::NotWorkedSince } else { CauseEvidence::OtherSubject }
+    }
+
+    fn groups(&self) -> [&Row; 2] {
+        [self.previous, self.version.row()].map(|job| named(job, "TaskGroups", &self.group.name))
+    }
+
+    /// Returns true if the version added the port, the volume, the device or the rule that an obstacle is about.
+    fn has_added(&self, obstacle: &Obstacle) -> bool {
+        let [old, new] = self.groups();
+        if let Obstacle::PortTaken { port, .. } = obstacle {
+            return !reserves(old, *port) && reserves(new, *port);
+        }
+        match SchedulerFilter::of(obstacle) {
+            Some(SchedulerFilter::Distinct) => {
+                let before = distinct_rules(self.previous, old);
+                distinct_rules(self.version.row(), new).iter().any(|rule| !before.contains(rule))
+            }
+            Some(SchedulerFilter::Claims | SchedulerFilter::CsiVolume) => !is_same(&old["Volumes"], &new["Volumes"]),
+            Some(SchedulerFilter::HostVolume) => old["Volumes"].is_empty() && !new["Volumes"].is_empty(),
+            Some(SchedulerFilter::Devices) => {
+                let resources = self.version.changed_fields(&self.group.name, task_fields(&["Resources"]));
+                resources.iter().any(|field| !is_same(&field.old["Devices"], &field.new["Devices"]))
+            }
+            None => false,
+        }
+    }
+
+    /// Returns true if the version raised the count, and the old count still has its allocations.
+    fn has_outgrown_nodes(&self) -> bool {
+        let [old, new] = self.groups().map(|group| group.int("Count"));
+        (old.max(1)..new).contains(&self.job.counts(&self.group.name).placed())
+    }
+
+    /// Returns what follows from the nodes that the version has excluded, if there are any.
+    fn exclusion(&self) -> Option<CauseEvidence> {
+        let [before, after] = self.version.needs_before_and_after()?;
+        let after = after.group(&self.group.name)?;
+        let Some(before) = before.group(&self.group.name) else {
+            return Some(if self.group.lacks_room() { CauseEvidence::CameBefore } else { CauseEvidence::NamedInError });
+        };
+        let nodes = Vec::from_iter(self.job.cluster.nodes().filter(CheckedNode::takes_work).map(|node| node.tracked));
+        let reached = nodes.iter().copied().filter(|node| before.reaches(node));
+        let (excluded, others): (Vec<_>, Vec<_>) = reached.partition(|node| {
+            let [old, new, current] = [before, after, self.needs].map(|needs| objections(needs, node));
+            new.iter().any(|objection| !old.contains(objection) && current.contains(objection))
+        });
+        let has_lost_node = excluded.iter().any(|node| before.may_fit(node));
+        let has_node = nodes.iter().any(|node| after.may_fit(node));
+        if !has_node && (has_lost_node || (others.is_empty() && !excluded.is_empty())) {
+            return Some(CauseEvidence::NamedInError);
+        }
+        // If a node seems to fit, only the scheduler can judge the constraint that is in the way.
+        if has_node && !self.group.lacks_room() && !limits_count(self.group) {
+            for obstacle in &self.group.obstacles {
+                if let Obstacle::Constraint { text, .. } = obstacle
+                    && after.has_constraint(text)
+                    && !before.has_constraint(text)
+                    && excluded.is_empty()
+                {
+                    return Some(CauseEvidence::NamedInError);
+                }
+            }
+            let has_changed = !self.version.changed_fields(&self.group.name, NODE_CHOICE).is_empty();
+            return has_changed.then_some(CauseEvidence::NotWorkedSince);
+        }
+        has_lost_node.then_some(CauseEvidence::NarrowedNodes)
+    }
+}
+
+fn objections(needs: &GroupNeeds, node: &TrackedNode) -> Vec<Unfitness> {
+    needs.objections(node).map(|objection| Unfitness::of(node, objection)).collect()
+}
+
+/// Returns true if a group, or one of its tasks, asks for this static port.
+fn reserves(group: &Row, port: i64) -> bool {
+    let of_tasks = group.list("Tasks").iter().flat_map(|task| task["Resources"].list("Networks"));
+    let mut ports = group.list("Networks").iter().chain(of_tasks).flat_map(|network| network.list("ReservedPorts"));
+    ports.any(|reserved| reserved.int("Value") == port)
+}
+
+fn distinct_rules<'r>(job: &'r Row, group: &'r Row) -> Vec<&'r Row> {
+    let constraints = job.list("Constraints").iter().chain(group.list("Constraints"));
+    constraints
+        .filter(|constraint| matches!(constraint.text("Operand"), "distinct_hosts" | "distinct_property"))
+        .collect()
+}
+
+/// Proposes the change of the node, and the version, by which an allocation's job has come to exclude its node.
+pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) -> Vec<Candidate> {
+    let group = &*alloc.task_group;
+    let needs = job.needs();
+    let (Some(node), Some(needs)) = (job.cluster.node(&alloc.node_id), needs.group(group)) else { return Vec::new() };
+    let Some(objection) = needs.exclusion(node.tracked) else { return Vec::new() };
+    let change = nodes::last_change(node, |change| needs.is_due_to(objection, change, node.tracked));
+    let mut candidates = Vec::from_iter(change.map(super::of_state));
+    let history = job.history();
+    let excluding = history.changes(group, NODE_CHOICE, since.index).find(|version| {
+        let Some([before, _]) = version.needs_before_and_after() else { return false };
+        before.group(group).is_some_and(|before| before.exclusion(node.tracked).is_none())
+    });
+    let Some(version) = excluding else { return candidates };
+    if version.at().index > alloc.indexes.create {
+        // The node may have changed after the version, which a snapshot does not show.
+        let is_unseen = !job.cluster.has_seen_all_since(version.at().index);
+        candidates.extend(
+            Candidate::update(version, CauseEvidence::SetState)
+                .map(|update| update.with_if(is_unseen, CauseEvidence::UnseenActs)),
+        );
+    } else if since.index == alloc.indexes.create && !since.or_earlier {
+        candidates.extend(Candidate::update(version, CauseEvidence::CameBefore));
+    }
+    candidates
+}

@@ -1,0 +1,272 @@
+//! What changed for a task between its last good run and its trouble: its job, its node, or a variable or a service
+//! that it reads.
+
+use std::rc::Rc;
+
+use super::{hosts, placement, services, updates, variables};
+use crate::acts::tasks::TaskFailure;
+use crate::acts::trouble::Trouble;
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::hindsight;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::errors::{ClientError, FailureReason};
+use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::track_record::last_good_run;
+use crate::health::Mark;
+use crate::health::runs::{FailedRuns, RunOutcome};
+use crate::health::tasks::TaskRun;
+use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
+use crate::types::Index;
+
+/// The trouble of one task, as far as it decides which acts bear on it.
+pub struct TaskSymptom<'s> {
+    pub group: &'s str,
+    pub task: &'s str,
+    pub since: Mark,
+    pub kind: TroubleKind,
+    pub error: Option<Rc<ClientError>>,
+    /// The task's last run that did not fail.
+    pub good: Option<TaskRun>,
+    /// The restart by a template right after which the task failed.
+    pub reloaded: Option<Mark>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum TroubleKind {
+    /// The task could not be started, or a template waits for a value.
+    Start,
+    /// The start takes too long, as when a prestart task does not end.
+    SlowStart,
+    Crash,
+    OutOfMemory,
+    /// The client stopped the task, mostly because a health check failed.
+    Killed,
+    /// The task runs, but its allocation does not become healthy.
+    Unhealthy,
+}
+
+impl TroubleKind {
+    fn of(trouble: &Trouble) -> Self {
+        match trouble {
+            Trouble::NotStarted { .. } | Trouble::WaitsForTemplate { .. } => TroubleKind::Start,
+            Trouble::Killed { .. } => TroubleKind::Killed,
+            Trouble::Exit { .. } => TroubleKind::Crash,
+            Trouble::OutOfMemory => TroubleKind::OutOfMemory,
+        }
+    }
+}
+
+impl<'s> TaskSymptom<'s> {
+    fn new(group: &'s str, task: &'s str, since: Mark, kind: TroubleKind) -> Self {
+        TaskSymptom { group, task, since, kind, error: None, good: None, reloaded: None }
+    }
+
+    /// Returns true if the error comes from Vault, Consul or a registry, on which only the job itself has a bearing.
+    fn is_external(&self) -> bool {
+        self.error.as_ref().is_some_and(|error| error.kind.system().is_some())
+    }
+
+    /// Returns true if the task has not started and worked since a change of something that it reads. `doubtful_since`
+    /// is the oldest version that is not known to have worked.
+    fn may_follow(&self, change: Mark, doubtful_since: Option<Index>) -> bool {
+        let is_after_version = doubtful_since.is_some_and(|version| change.index > version);
+        self.since.is_after(change)
+            && match self.good {
+                Some(TaskRun { started, lasted: Some(_), .. }) => change.is_after(started),
+                Some(good) => {
+                    is_after_version || (change.is_after(good.started) && self.since.is_within(RECENT_CHANGE, change))
+                }
+                None => is_after_version,
+            }
+    }
+
+    /// Returns true if a template restarted the task right after this change.
+    pub fn was_reloaded_by(&self, change: Mark) -> bool {
+        self.reloaded.is_some_and(|at| at.is_after(change) && at.is_within(REPORT_DELAY, change))
+    }
+}
+
+pub fn of_failure<'e>(job: &CheckedJob<'e>, latest: FailingTask<'e>) -> Vec<Candidate> {
+    let failing = first_like(job, latest);
+    let FailingTask { alloc, task, run } = failing;
+    let symptom = TaskSymptom {
+        error: failing.error(job.cluster),
+        good: last_good_run(job, task),
+        reloaded: run.reloaded,
+        ..TaskSymptom::new(&alloc.row.task_group, &task.name, run.first, TroubleKind::of(&run.trouble))
+    };
+    let updates::ProposedUpdates { mut candidates, doubtful_since } = updates::of_task(job, alloc, &symptom);
+    hindsight::of_failure(job, failing, &mut candidates);
+    candidates.extend(variables::denials(job, &symptom));
+    if !symptom.is_external() {
+        hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
+        candidates.extend(hosts::broken_driver(job, failing, &symptom));
+        for candidate in of_inputs(job, failing, &symptom, doubtful_since) {
+            if !candidates.iter().any(|known| known.act.is_same(&candidate.act)) {
+                candidates.push(candidate);
+            }
+        }
+    }
+    if !run.follows_steady_run() {
+        add_trigger(job, alloc, &symptom, &mut candidates);
+    }
+    candidates
+}
+
+/// Proposes the changes to what the task reads or receives.
+fn of_inputs<'e>(
+    job: &CheckedJob<'e>,
+    failing: FailingTask<'e>,
+    symptom: &TaskSymptom<'_>,
+    doubtful_since: Option<Index>,
+) -> Vec<Candidate> {
+    if symptom.error.as_ref().is_some_and(|error| error.kind.is_outside_fault()) {
+        return Vec::new();
+    }
+    let spec = job.spec_of(failing.alloc).unwrap_or_default();
+    let is_suspect = |change: Mark| symptom.may_follow(change, doubtful_since);
+    let property = hosts::changed_property(job, failing.alloc, &spec, symptom);
+    let mut candidates = Vec::from_iter(property.filter(|change| is_suspect(change.act.at())));
+    // What a template renders cannot keep a driver from starting a task.
+    if !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure") {
+        candidates.extend(variables::of_task(job, &spec, symptom, is_suspect));
+        candidates.extend(services::outages(
+            job,
+            &services::services_read(&spec, symptom.group, symptom.task),
+            symptom,
+        ));
+    }
+    if let Some(at) = failing.run.signalled {
+        let change = ActChange::Signalled { task: symptom.task.to_owned() };
+        candidates.push(Candidate::new(
+            job.cluster.event(at, ChangedObject::Job(job.row.key.clone()), change),
+            CauseEvidence::FailedSoonAfter,
+        ));
+    }
+    candidates
+}
+
+/// Adds the drain or the version for which the allocation was started, if the trouble began with that start.
+fn add_trigger<'e>(
+    job: &CheckedJob<'e>,
+    mut alloc: CheckedAlloc<'e>,
+    symptom: &TaskSymptom<'_>,
+    candidates: &mut Vec<Candidate>,
+) {
+    let cluster = job.cluster;
+    while let Some(previous) = cluster.alloc(&alloc.row.previous)
+        && previous.row.client_status == "failed"
+        && previous.row.indexes.create < alloc.row.indexes.create
+    {
+        alloc = previous;
+    }
+    let placed = alloc.tracked.placed;
+    let is_first_start = symptom.good.is_none_or(|good| good.placed < placed.index) && symptom.since.is_after(placed);
+    if job.is_child() || !is_first_start || job.replaces_collected_failure(alloc) {
+        return;
+    }
+    let previous = cluster.alloc(&alloc.row.previous);
+    let mut trigger =
+        previous.and_then(|previous| placement::eviction(cluster, previous, placed.index)).map(Candidate::from);
+    if trigger.is_none() && alloc.version() > 0 && previous.is_none_or(|previous| previous.version() < alloc.version())
+    {
+        let history = job.history();
+        let version =
+            history.current_at(placed.index).filter(|version| placed.is_within(SOON_AFTER_DEPLOY, version.at()));
+        trigger = version.and_then(|version| Candidate::update(version, CauseEvidence::StartedAgain));
+    }
+    let Some(trigger) = trigger else { return };
+    // A version that changed nothing of known relevance is innocent only if the error says what is wrong.
+    let is_understood = symptom
+        .error
+        .as_ref()
+        .is_some_and(|error| error.kind.is_outside_fault() || error.kind.reason == FailureReason::Waiting);
+    if let Some(known) = candidates.iter_mut().find(|known| known.act.is_same(&trigger.act)) {
+        known.add(CauseEvidence::StartedAgain);
+    } else if is_understood
+        || !matches!(trigger.act.what.change, ActChange::Updated { .. } | ActChange::Reverted { .. })
+    {
+        candidates.push(trigger.with(CauseEvidence::StartedAgain));
+    }
+}
+
+/// An update is innocent if the job failed in the same way before it. This returns the failure in the oldest version
+/// from which the task has not recovered.
+fn first_like<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>) -> FailingTask<'e> {
+    let (name, allocs) = (&*failing.task.name, job.all_allocs(&failing.alloc.row.task_group));
+    let is_unrecovered = |other: &FailingTask<'e>| {
+        let mut later = allocs.iter().filter(|alloc| alloc.row.indexes.create > other.run.first.index);
+        let is_recent = failing.run.first.is_within(UNRELATED_FAILURES, other.run.latest);
+        other.task.has_trouble(job.cluster.now)
+            && (is_recent || job.is_left_failed(other.alloc))
+            && !later.any(|alloc| alloc.has_run_well(job, name, failing.run.first))
+    };
+    let older =
+        allocs.iter().filter(|alloc| alloc.version() < failing.alloc.version()).flat_map(|alloc| alloc.failures());
+    let alike = older.filter(|other| other.is_like(failing, job.cluster));
+    alike.filter(is_unrecovered).min_by_key(|other| (other.alloc.version(), other.run.first.index)).unwrap_or(failing)
+}
+
+/// Proposes acts for the failure of the newest runs of a periodic or parameterized job.
+pub fn of_runs(job: &CheckedJob<'_>, runs: &FailedRuns) -> Vec<Candidate> {
+    let mut symptom = TaskSymptom::new(&runs.last.group, "", runs.since, TroubleKind::Crash);
+    if let RunOutcome::Failed(Some(failure)) = &runs.last.end.outcome {
+        symptom.task = &failure.task;
+        symptom.kind = TroubleKind::of(&failure.trouble);
+        symptom.error = failure.trouble.message().map(|message| job.cluster.error(message));
+    }
+    let updates::ProposedUpdates { mut candidates, doubtful_since } =
+        updates::of_run(job.cluster, &job.row.key, &symptom, runs.first_launch);
+    let last_success = Some(job.tracked.runs().last_success).filter(|index| index.0 > 0);
+    if !symptom.is_external() {
+        let is_suspect = |write| symptom.may_follow(write, doubtful_since.or(last_success));
+        candidates.extend(variables::of_task(job, &job.spec(), &symptom, is_suspect));
+    }
+    candidates
+}
+
+/// Proposes acts for an allocation that does not start, or does not become healthy, although none of its tasks fails.
+pub fn of_delay<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, since: Mark) -> Vec<Candidate> {
+    let group = &*alloc.row.task_group;
+    let tasks = &alloc.tracked.tasks;
+    if let Some(candidates) = of_template(job, alloc) {
+        return candidates;
+    }
+    if let Some(previous) = job.cluster.alloc(&alloc.row.previous)
+        && !previous.row.is_client_terminal()
+        && !alloc.tracked.has_run
+    {
+        // The update stopped an allocation that does not end. Why it does not end is not in the log.
+        let history = job.history();
+        let update =
+            history.current_at(alloc.row.indexes.create).filter(|version| previous.version() < version.number());
+        return Vec::from_iter(update.and_then(|version| Candidate::update(version, CauseEvidence::CameBefore)));
+    }
+    let pending = tasks.iter().find(|task| task.pending.is_some());
+    let (Some(task), Some(spec)) = (pending.or(tasks.first()), job.spec_of(alloc)) else { return Vec::new() };
+    let kind = if pending.is_some() { TroubleKind::SlowStart } else { TroubleKind::Unhealthy };
+    let good = tasks.iter().filter_map(|task| task.good).max_by_key(|good| good.started.index);
+    let symptom = TaskSymptom { good, ..TaskSymptom::new(group, &task.name, since, kind) };
+    let mut candidates = updates::of_task(job, alloc, &symptom).candidates;
+    hosts::add_new_versions(job, alloc, &symptom, &mut candidates);
+    let read = Vec::from_iter(tasks.iter().flat_map(|task| services::services_read(&spec, group, &task.name)));
+    candidates.extend(services::outages(job, &read, &symptom));
+    candidates
+}
+
+/// Proposes acts for a template that lacks a value. It returns `None` if no template of the allocation waits.
+pub fn of_template<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<Vec<Candidate>> {
+    let waits = alloc.tracked.tasks.iter().filter_map(|task| Some((task, task.waiting.as_deref()?)));
+    let (task, wait) = waits.min_by_key(|(_, wait)| wait.since.index)?;
+    let symptom = TaskSymptom {
+        error: Some(job.cluster.error(wait.message.unredacted())),
+        good: task.good,
+        ..TaskSymptom::new(&alloc.row.task_group, &task.name, wait.since, TroubleKind::Start)
+    };
+    let mut candidates = updates::of_task(job, alloc, &symptom).candidates;
+    candidates.extend(variables::denials(job, &symptom));
+    add_trigger(job, alloc, &symptom, &mut candidates);
+    Some(candidates)
+}

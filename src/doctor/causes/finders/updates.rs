@@ -1,0 +1,243 @@
+//! Proposes the updates of a job for the trouble of one of its tasks.
+//!
+//! The search goes back through the versions that changed something which bears on the symptom, and ends at the first
+//! in which the task may have worked.
+
+use super::tasks::{TaskSymptom, TroubleKind};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::naming::{evidence_in_error, reads_environment};
+use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, SCHEDULE, START};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::track_record::{has_no_success, last_good_run};
+use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
+use crate::doctor::cluster::view::ClusterView;
+use crate::entry::body::details::AllocDetails;
+use crate::fsm::id::Id;
+use crate::health::Mark;
+use crate::health::stored::named;
+use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
+use crate::rows::Row;
+use crate::types::{Index, JobKey};
+
+#[derive(Default)]
+pub struct ProposedUpdates {
+    pub candidates: Vec<Candidate>,
+    /// The entry of the oldest recent version in which the task is not known to have worked. That can be the job's
+    /// registration.
+    pub doubtful_since: Option<Index>,
+}
+
+/// Whether a task has worked in a version or a later one. The more certain success sorts last.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum TrackRecord {
+    NeverWorked,
+    /// Garbage collection or newer task events have removed what would show it.
+    Unknown,
+    Worked,
+}
+
+impl TaskSymptom<'_> {
+    /// Returns the fields that bear on the symptom. `spec` is the row of the job.
+    fn aspect(&self, spec: &Row) -> Aspect {
+        match self.kind {
+            TroubleKind::Start if !reads_environment(spec, self.group, START) => START,
+            TroubleKind::Killed | TroubleKind::Unhealthy => HEALTH,
+            _ => EXECUTION,
+        }
+    }
+
+    fn memory_limit(&self, job: &Row) -> i64 {
+        let resources = &named(named(job, "TaskGroups", self.group), "Tasks", self.task)["Resources"];
+        resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
+    }
+
+    /// Returns what the error says about a version. A task that runs out of memory names its memory limit.
+    fn evidence_about(&self, version: JobVersion<'_>) -> Option<CauseEvidence> {
+        let previous = version.previous()?;
+        if self.kind == TroubleKind::OutOfMemory && self.memory_limit(version.row()) < self.memory_limit(previous) {
+            return Some(CauseEvidence::NamedInError);
+        }
+        evidence_in_error(self.error.as_ref()?, previous, version.row(), self.group)
+    }
+
+    fn propose(&self, version: JobVersion<'_>, record: TrackRecord) -> Option<Candidate> {
+        let of_error = self.evidence_about(version);
+        let is_named = of_error == Some(CauseEvidence::NamedInError);
+        let is_crash = matches!(self.kind, TroubleKind::Crash | TroubleKind::OutOfMemory | TroubleKind::Killed);
+        let mut candidate = match record {
+            TrackRecord::NeverWorked => Candidate::update(version, CauseEvidence::NotWorkedSince)?,
+            _ if is_crash && self.since.is_within(SOON_AFTER_DEPLOY, version.at()) => {
+                let nanos = self.since.since(version.at())?.max(0);
+                let link = CauseLink::FailedSoonAfter { nanos, is_bound: record == TrackRecord::Unknown };
+                Candidate::update(version, CauseEvidence::FailedSoonAfter)?.linked(link)
+            }
+            _ if !self.since.is_within(RECENT_CHANGE, version.at()) => return None,
+            TrackRecord::Unknown if is_named => {
+                Candidate::update(version, CauseEvidence::CameBefore)?.with(CauseEvidence::UnseenActs)
+            }
+            TrackRecord::Unknown => return None,
+            TrackRecord::Worked => Candidate::update(version, CauseEvidence::WorkedSince)?,
+        };
+        // If the task may have worked with the new name, then what that name stands for may have changed since.
+        if let Some(evidence) = of_error
+            && (!is_named || record == TrackRecord::NeverWorked)
+        {
+            candidate.add(evidence);
+        }
+        Some(candidate)
+    }
+}
+
+pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &TaskSymptom<'_>) -> ProposedUpdates {
+    if let Some(parent) = job.row.parent() {
+        return of_run(job.cluster, &parent, symptom, job.row.indexes.create);
+    }
+    let aspect = symptom.aspect(&job.spec_of(alloc).unwrap_or_default());
+    let history = job.history();
+    let allocs = job.all_allocs(symptom.group);
+    // A change of the services or of the update strategy reaches an allocation in place.
+    let is_about_health = matches!(symptom.kind, TroubleKind::Killed | TroubleKind::Unhealthy);
+    let by = if is_about_health { symptom.since.index } else { alloc.row.indexes.create };
+    let mut proposed = ProposedUpdates::default();
+    for version in history.changes(symptom.group, aspect, job.cluster.now.index) {
+        let at = version.at();
+        let has_reached_alloc = at.index <= by && version.number() <= alloc.version();
+        if at.is_after(symptom.since) || was_rescheduled_before(job, symptom, at) {
+            // An attempt at a repair can bring an error of its own.
+            if has_reached_alloc
+                && symptom.error.is_some()
+                && symptom.evidence_about(version) == Some(CauseEvidence::NamedInError)
+            {
+                let is_unseen = !job.cluster.has_seen_all_since(at.index);
+                let named = Candidate::update(version, CauseEvidence::NamedInError);
+                proposed.candidates.extend(named.map(|named| named.with_if(is_unseen, CauseEvidence::EarlierTrouble)));
+            } else {
+                proposed.candidates.extend(Candidate::update(version, CauseEvidence::FailedBefore));
+            }
+            continue;
+        }
+        if !has_reached_alloc {
+            continue;
+        }
+        let record = track_record(job, alloc, &allocs, symptom, version);
+        if record != TrackRecord::NeverWorked && proposed.doubtful_since.is_some() {
+            break;
+        }
+        let candidate = symptom.propose(version, record);
+        if record == TrackRecord::NeverWorked || candidate.as_ref().is_some_and(Candidate::is_suspect) {
+            proposed.doubtful_since = Some(at.index);
+        }
+        proposed.candidates.extend(candidate);
+        if record != TrackRecord::NeverWorked {
+            break;
+        }
+    }
+    proposed
+}
+
+/// Garbage collection removes failed allocations, but their replacements keep the times of the reschedules. An
+/// allocation that replaces a working one begins without any, so such a time shows that the job was failing at the update.
+fn was_rescheduled_before(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>, update: Mark) -> bool {
+    if job.cluster.has_seen_all_since(update.index) {
+        return false;
+    }
+    job.failing_tasks().iter().filter(|failing| *failing.alloc.row.task_group == *symptom.group).any(|failing| {
+        let value = job.cluster.stored.value(failing.alloc.row.origin);
+        let events = value.read::<AllocDetails<'_>>().reschedules.events;
+        let (before, after) =
+            events.split_at(events.partition_point(|event| update.nanos().is_some_and(|at| event.time < at)));
+        // If the allocation of that time is still there, its own failure says more.
+        let is_collected =
+            after.first().is_some_and(|event| job.cluster.state.alloc(&Id::new(&event.previous)).is_none());
+        !before.is_empty() && is_collected && symptom.kind != TroubleKind::Killed
+    })
+}
+
+fn track_record<'e>(
+    job: &CheckedJob<'e>,
+    alloc: CheckedAlloc<'e>,
+    allocs: &[CheckedAlloc<'e>],
+    symptom: &TaskSymptom<'_>,
+    version: JobVersion<'_>,
+) -> TrackRecord {
+    let at = version.at();
+    let records = allocs.iter().map(|other| record_of(job, *other, alloc.version(), symptom, version));
+    let record = records.fold(TrackRecord::NeverWorked, TrackRecord::max);
+    if record == TrackRecord::Worked {
+        return record;
+    }
+    let was_never_healthy = !version.was_stable && !alloc.row.deployment_id.is_empty();
+    if was_never_healthy || symptom.since.is_within(STEADY_RUN, at) {
+        return TrackRecord::NeverWorked;
+    }
+    // A successful deployment or a missing predecessor hints at allocations that garbage collection has removed.
+    let previous = &alloc.row.previous;
+    let may_have_worked = version.was_stable || (!previous.is_empty() && job.cluster.state.alloc(previous).is_none());
+    let is_all_seen = job.cluster.has_seen_all_since(at.index) || !may_have_worked;
+    if is_all_seen && symptom.since.is_within(RECENT_CHANGE, at) { record } else { TrackRecord::Unknown }
+}
+
+/// Returns what one allocation shows about the version. `failing` is the version that has the trouble.
+fn record_of(
+    job: &CheckedJob<'_>,
+    alloc: CheckedAlloc<'_>,
+    failing: u64,
+    symptom: &TaskSymptom<'_>,
+    version: JobVersion<'_>,
+) -> TrackRecord {
+    let at = version.at();
+    let has_version = alloc.version() >= version.number();
+    let has_worked = match alloc.task(symptom.task) {
+        _ if symptom.kind == TroubleKind::Unhealthy => {
+            has_version && alloc.tracked.healthy.is_some_and(|healthy| healthy.is_after(at))
+        }
+        // A later version added the task.
+        None => has_version && alloc.tracked.has_run,
+        Some(task)
+            if has_version && alloc.version() < failing && alloc.tracked.healthy.is_some() && !task.has_failed_here =>
+        {
+            true
+        }
+        Some(task) => {
+            let running_for = task.running_since.and_then(|since| symptom.since.elapsed(since)).unwrap_or_default();
+            let runs_steadily =
+                has_version && task.run.is_none() && alloc.row.indexes.create > at.index && running_for > STEADY_RUN;
+            match last_good_run(job, task).filter(|good| good.may_have_worked() && good.placed > at.index) {
+                Some(good) if good.lasted.is_none() && !runs_steadily => return TrackRecord::Unknown,
+                good => good.is_some() || runs_steadily,
+            }
+        }
+    };
+    if has_worked { TrackRecord::Worked } else { TrackRecord::NeverWorked }
+}
+
+/// Proposes the versions of a periodic or parameterized job up to the launch of a run that failed.
+pub fn of_run<'e>(
+    cluster: &'e ClusterView<'e>,
+    parent: &JobKey,
+    symptom: &TaskSymptom<'_>,
+    launch: Index,
+) -> ProposedUpdates {
+    let history = VersionHistory::of(cluster, parent);
+    let aspect = history.current_at(launch).map_or(EXECUTION, |version| symptom.aspect(version.row()));
+    let mut proposed = ProposedUpdates::default();
+    for version in
+        history.changes(symptom.group, aspect, launch).take_while(|one| has_no_success(cluster, parent, *one))
+    {
+        proposed.candidates.extend(symptom.propose(version, TrackRecord::NeverWorked));
+        proposed.doubtful_since = Some(version.at().index);
+    }
+    proposed
+}
+
+/// Proposes the last version that changed what a periodic job does or when, if no run has succeeded since.
+pub fn of_long_run(job: &CheckedJob<'_>, launch: Index) -> Option<Candidate> {
+    let history = VersionHistory::of(job.cluster, &job.row.key);
+    let version = history.changes(&job.row.groups.first()?.name, SCHEDULE, launch).next()?;
+    if !has_no_success(job.cluster, &job.row.key, version) {
+        return None;
+    }
+    Candidate::update(version, CauseEvidence::NotWorkedSince)
+}

@@ -1,0 +1,116 @@
+//! Proposes the writes of the variables that a task's templates read, and of the ACL policies that let it read them.
+
+use super::tasks::TaskSymptom;
+use crate::acts::job_name;
+use crate::acts::templates::{variable_key, variables_read, variables_that_restart};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseLink;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
+use crate::doctor::cluster::errors::{ClientError, FailureReason};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::view::ClusterView;
+use crate::entry::body::details::VariableDetails;
+use crate::fsm::table::{RowKey, TableName};
+use crate::health::Mark;
+use crate::health::acts::{ActTarget, RecentAct};
+use crate::health::thresholds::REPORT_DELAY;
+use crate::rows::Row;
+
+/// Returns the suspect writes and deletions of these variables, the newest last.
+fn writes(cluster: &ClusterView<'_>, variables: &[RowKey], is_suspect: impl Fn(Mark) -> bool) -> Vec<KnownAct> {
+    let mut writes = Vec::new();
+    for key in variables {
+        let row = cluster.state.row(TableName::Variables, key);
+        let logged = cluster.health.acts.on(&ActTarget::Variable(key.clone()));
+        let stored = row.filter(|row| logged.iter().all(|act| act.at.index != row.indexes.modify)).map(|row| {
+            let time = cluster.stored.value(row.origin).read::<VariableDetails<'_>>().modify_time;
+            RecentAct::anonymous(Mark::at(row.indexes.modify, time))
+        });
+        let took_effect =
+            |act: &&RecentAct| act.is_certain || row.is_some_and(|row| row.indexes.modify == act.at.index);
+        for act in stored.iter().chain(logged).filter(took_effect).filter(|act| is_suspect(act.at)) {
+            let change = if act.is_deletion {
+                ActChange::Deleted
+            } else if row.is_some_and(|row| row.indexes.create == act.at.index) {
+                ActChange::Created
+            } else {
+                ActChange::Changed
+            };
+            writes.push(cluster.act(act.at, act.by.as_ref(), ChangedObject::Variable(key.clone()), change));
+        }
+    }
+    writes.sort_by_key(|write| write.index);
+    writes.dedup_by_key(|write| write.index);
+    writes
+}
+
+/// A snapshot has only the last write of each variable, and none of a deleted one.
+fn propose(cluster: &ClusterView<'_>, write: KnownAct, has_restarted: bool) -> Candidate {
+    let is_from_snapshot = write.index <= cluster.tracker.heard_after;
+    Candidate::new(write, CauseEvidence::ReadByTask)
+        .with_if(has_restarted, CauseEvidence::TemplateRestart)
+        .with_if(is_from_snapshot, CauseEvidence::UnseenActs)
+}
+
+pub fn of_task(
+    job: &CheckedJob<'_>,
+    spec: &Row,
+    symptom: &TaskSymptom<'_>,
+    is_suspect: impl Fn(Mark) -> bool,
+) -> Vec<Candidate> {
+    let read = variables_read(&job.row.key, spec, symptom.group, symptom.task);
+    let mut candidates = Vec::new();
+    for write in writes(job.cluster, &read, is_suspect) {
+        let has_restarted = symptom.was_reloaded_by(write.at());
+        candidates.push(propose(job.cluster, write, has_restarted));
+    }
+    candidates
+}
+
+/// Proposes the writes just before the first of these restarts that has any. A series by one sender counts once.
+pub fn of_restarts(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>, task: &str, restarts: [Mark; 2]) -> Vec<Candidate> {
+    let read =
+        variables_that_restart(&job.row.key, &job.spec_of(alloc).unwrap_or_default(), &alloc.row.task_group, task);
+    for restart in restarts {
+        let mut writes =
+            writes(job.cluster, &read, |write| restart.is_after(write) && restart.is_within(REPORT_DELAY, write));
+        writes.reverse();
+        writes.dedup_by(|a, b| a.accessor == b.accessor && a.what == b.what);
+        if !writes.is_empty() {
+            return writes.into_iter().map(|write| propose(job.cluster, write, true)).collect();
+        }
+    }
+    Vec::new()
+}
+
+/// Proposes the deletion of a variable that the error names, and the change of a policy that allowed the task to read it.
+pub fn denials(job: &CheckedJob<'_>, symptom: &TaskSymptom<'_>) -> Vec<Candidate> {
+    let cluster = job.cluster;
+    let is_refusal = |error: &&ClientError| matches!(error.kind.reason, FailureReason::Waiting | FailureReason::Denied);
+    let Some(error) = symptom.error.as_deref().filter(is_refusal) else { return Vec::new() };
+    let mut candidates = Vec::new();
+    for key in error.variables.iter().map(|path| variable_key(path, &job.row.key)) {
+        let is_denied =
+            error.kind.reason == FailureReason::Denied || cluster.state.row(TableName::Variables, &key).is_some();
+        let mut withdrawn = cluster.tracker.policies.withdrawn_from(&job.row.key);
+        if is_denied
+            && let Some(policy) =
+                withdrawn.rfind(|policy| policy.at.index < symptom.since.index && policy.covered(&key.id))
+        {
+            let change = if policy.is_deletion { ActChange::Deleted } else { ActChange::Changed };
+            let act =
+                cluster.act(policy.at, policy.by.as_ref(), ChangedObject::Policy { name: policy.name.clone() }, change);
+            let link = CauseLink::WorkloadPolicy { job: job_name(&job.row.key) };
+            candidates.push(Candidate::from(act).linked(link).with(CauseEvidence::NamedInError));
+        } else if let Some(deletion) = cluster.deletion(&ActTarget::Variable(key.clone()), ChangedObject::Variable(key))
+        {
+            let is_too_late = deletion.index >= symptom.since.index;
+            candidates.push(
+                Candidate::new(deletion, CauseEvidence::NamedInError).with_if(is_too_late, CauseEvidence::FailedBefore),
+            );
+        }
+    }
+    candidates.dedup();
+    candidates
+}

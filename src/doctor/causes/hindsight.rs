@@ -1,0 +1,173 @@
+//! The evidence that a job gives after its symptom has begun: how its other allocations fare, and whether undoing an
+//! act helps. This runs whenever the job is examined, so it must not search for acts.
+
+use std::collections::BTreeSet;
+
+use foldhash::HashSet;
+
+use super::candidate::Candidate;
+use super::cause::ProblemCause;
+use super::evidence::CauseEvidence;
+use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
+use crate::doctor::cluster::aspects::{Aspect, HEALTH, PLACEMENT, changed_fields};
+use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::nodes::absence;
+use crate::fsm::id::Id;
+use crate::health::Mark;
+use crate::health::nodes::TrackedNode;
+use crate::health::tasks::TrackedTask;
+use crate::health::thresholds::TIME_TO_PLACE;
+use crate::types::Index;
+
+/// A version that fails on this many nodes does not fail because of its nodes.
+const MANY_NODES: usize = 3;
+
+/// Compares each suspect update with the other allocations of the group.
+pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>, candidates: &mut [Candidate]) {
+    let is_suspect_update = |candidate: &Candidate| candidate.version.is_some() && candidate.is_suspect();
+    if job.is_child() || !candidates.iter().any(is_suspect_update) {
+        return;
+    }
+    let allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.row.task_group == failing.alloc.row.task_group));
+    let failures = allocs.iter().flat_map(|alloc| alloc.failures());
+    let failures = Vec::from_iter(failures.filter(|other| other.is_like(failing, job.cluster)));
+    for update in candidates.iter_mut().filter(|candidate| is_suspect_update(candidate)) {
+        let version = update.version.unwrap_or_default();
+        let later = failures.iter().filter(|other| other.run.latest.is_after(update.act.at()));
+        let (old, new): (Vec<FailingTask<'_>>, _) = later.partition(|other| other.run.version < version);
+        if !update.has(CauseEvidence::NamedInError) && old.iter().copied().any(is_repeated) {
+            update.add(CauseEvidence::OldVersionFails);
+        }
+        let comparison = VersionComparison { job, allocs: &allocs, failing, version, failures: new };
+        if comparison.fails_after_undoing() {
+            update.add(CauseEvidence::Undone);
+        }
+        if old.is_empty() && update.has(CauseEvidence::NotWorkedSince) && comparison.old_version_starts() {
+            update.add(CauseEvidence::OldVersionStarts);
+        }
+        update.evidence.remove(&CauseEvidence::WorksOnOtherNodes);
+        if comparison.works_on_other_nodes(update.act.index) {
+            update.add(CauseEvidence::WorksOnOtherNodes);
+        }
+    }
+}
+
+/// Any version can crash once.
+fn is_repeated(failing: FailingTask<'_>) -> bool {
+    failing.run.count > 1 || failing.run.failure.is_at_start() || failing.alloc.row.client_status == "failed"
+}
+
+struct VersionComparison<'c, 'e> {
+    job: &'c CheckedJob<'e>,
+    allocs: &'c [CheckedAlloc<'e>],
+    failing: FailingTask<'e>,
+    version: u64,
+    /// The failures like that of `failing`, in the suspect version and the later ones.
+    failures: Vec<FailingTask<'e>>,
+}
+
+impl VersionComparison<'_, '_> {
+    fn failing_nodes(&self) -> HashSet<&Id> {
+        self.failures.iter().map(|failing| &failing.alloc.row.node_id).collect()
+    }
+
+    /// Returns the start of a run in this allocation that has clearly outlasted the failing attempts.
+    fn steady_start(&self, alloc: CheckedAlloc<'_>, task: &TrackedTask) -> Option<Mark> {
+        let run = self.failing.run;
+        let first_attempt = run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        let probation = run.steady_after().max(first_attempt.saturating_mul(2));
+        if task.has_failed_here {
+            return None;
+        }
+        if let Some(since) = task.running_since
+            && !alloc.row.is_terminal()
+        {
+            return self.job.cluster.has_passed(probation, since).then_some(since);
+        }
+        let ended = task.good?;
+        (ended.placed == alloc.row.indexes.create && ended.lasted? >= probation).then_some(ended.started)
+    }
+
+    /// A version after the last that failed may be the repair, so its allocations do not count.
+    fn works_on_other_nodes(&self, update: Index) -> bool {
+        let Some(last_failed) = self.failures.iter().map(|failing| failing.run.version).max() else { return false };
+        let nodes = self.failing_nodes();
+        self.allocs.iter().any(|alloc| {
+            alloc.row.indexes.create > update
+                && (self.version..=last_failed).contains(&alloc.version())
+                && !nodes.contains(&alloc.row.node_id)
+                && alloc.task(&self.failing.task.name).is_some_and(|task| self.steady_start(*alloc, task).is_some())
+        })
+    }
+
+    /// An outside fault often breaks only new starts, and can pass. So the old version must have started between two
+    /// failures of the new one, and its node must not be the difference.
+    fn old_version_starts(&self) -> bool {
+        let nodes = self.failing_nodes();
+        for alloc in self.allocs.iter().filter(|alloc| alloc.version() < self.version) {
+            if let Some(task) = alloc.task(&self.failing.task.name)
+                && (nodes.len() >= MANY_NODES || nodes.contains(&alloc.row.node_id))
+                && let Some(start) = self.steady_start(*alloc, task)
+                && start.is_after(self.failing.run.first)
+                && self.failures.iter().any(|failing| failing.run.latest.is_after(start))
+            {
+                // A node has the old image in its cache, so a start shows nothing about a registry.
+                return self.failing.error(self.job.cluster).is_none_or(|error| error.kind.system().is_none());
+            }
+        }
+        false
+    }
+
+    fn fails_after_undoing(&self) -> bool {
+        let mut versions = BTreeSet::new();
+        for failing in self.failures.iter().filter(|failing| failing.run.version > self.version) {
+            // The scheduler can give a new version to an allocation that has already failed.
+            let version = self.job.version(failing.run.version);
+            if version.is_some_and(|version| version.job_modify_index < failing.alloc.row.indexes.create) {
+                versions.insert(failing.run.version);
+            }
+        }
+        versions.into_iter().any(|later| undoes(self.job, later, self.version, HEALTH))
+    }
+}
+
+/// Returns true if the version `later` has these fields as they were before the version `update`.
+fn undoes(job: &CheckedJob<'_>, later: u64, update: u64, aspect: Aspect) -> bool {
+    let rows = [update.saturating_sub(1), later].map(|number| job.cluster.stored.version(job.version(number)?));
+    let [Some(before), Some(after)] = rows else { return false };
+    job.row.groups.iter().all(|group| changed_fields(&before, &after, &group.name, aspect).is_empty())
+}
+
+/// Returns true if the cause of a failed placement has been undone, and the scheduler has failed again since.
+pub fn is_undone<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> bool {
+    let (Some(unplaced), Some(undone)) = (&job.tracked.unplaced, time_of_undoing(job, cause)) else { return false };
+    cause.index < undone.index && undone.index < unplaced.last.index && job.cluster.has_passed(TIME_TO_PLACE, undone)
+}
+
+fn time_of_undoing<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> Option<Mark> {
+    const COUNT: Aspect = Aspect { job: &[], group: &["Count"], task: &[] };
+    if let Some(version) = cause.version {
+        let is_later = !job.is_child() && job.row.version > version;
+        let is_undone =
+            is_later && [PLACEMENT, COUNT].into_iter().all(|aspect| undoes(job, job.row.version, version, aspect));
+        return is_undone.then_some(job.tracked.submitted);
+    }
+    let CauseAct { object: ChangedObject::Node { id, .. }, change } = cause.act.as_deref()? else { return None };
+    let node = job.cluster.node(&Id::new(id))?;
+    if !node.takes_work() || matches!(change, ActChange::Reregistered { .. }) {
+        return None;
+    }
+    // The act can stand for the loss of several nodes, so all that suit the job must be back.
+    let needs = job.needs();
+    let suits = |node: &TrackedNode| needs.groups().iter().any(|group| group.may_fit(node));
+    let mut last = node.tracked.last_arrival()?.at;
+    for other in job.cluster.known_nodes().filter(|other| suits(other.tracked)) {
+        if other.takes_work() {
+            last = other.tracked.last_arrival().map_or(last, |turn| turn.at.max_by_entry(last));
+        } else if absence(other).is_some_and(|act| act.index >= cause.index) {
+            return None;
+        }
+    }
+    Some(last)
+}

@@ -1,0 +1,111 @@
+//! How much of a scarce resource was free on the nodes that suit a job, and what held the rest.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::finders::placement::unplaced_group;
+use crate::acts::job_name;
+use crate::acts::placement::Obstacle;
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::row::Alloc;
+use crate::health::Mark;
+use crate::health::resources::Resource;
+use crate::types::JobKey;
+
+const MAX_HOLDERS: usize = 3;
+
+/// Ledgers store this type, and JSON shows it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FreeRoom {
+    /// When the nodes were looked at.
+    pub at: Mark,
+    resource: Resource,
+    /// How many nodes suit the job and take work.
+    nodes: usize,
+    /// What those nodes offer in all.
+    capacity: i64,
+    /// The node with the most room.
+    node: String,
+    /// What was free on that node.
+    free: i64,
+    /// The jobs that held the most. A parent stands for its runs.
+    holders: Vec<RoomHolder>,
+    held_by_others: i64,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct RoomHolder {
+    job: String,
+    amount: i64,
+}
+
+impl FreeRoom {
+    /// Returns `None` unless the scheduler found too little of a resource that the nodes report.
+    pub fn of<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
+        let cluster = job.cluster;
+        let group = unplaced_group(job)?;
+        let resource = group.obstacles.iter().find_map(exhausted_resource)?;
+        let needs = job.needs();
+        let needs = needs.group(&group.name)?;
+        let mut nodes = Vec::from_iter(cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)));
+        nodes.retain(|node| node.tracked.capacity.of(resource) > 0);
+        if job.is_on_every_node() {
+            let is_current =
+                |alloc: &Alloc| alloc.job_key == job.row.key && !job.tracked.allocs.outdated.contains(&alloc.id);
+            nodes.retain(|node| !node.live_allocs().any(is_current));
+        }
+        let roomiest = nodes.iter().min_by_key(|node| (Reverse(node.free(resource)), &node.tracked.name))?;
+        let mut holders = holders(&nodes, resource);
+        let others = holders.split_off(holders.len().min(MAX_HOLDERS));
+        Some(FreeRoom {
+            at: cluster.now,
+            resource,
+            nodes: nodes.len(),
+            capacity: nodes.iter().map(|node| node.tracked.capacity.of(resource)).fold(0, i64::saturating_add),
+            node: roomiest.tracked.name.clone(),
+            free: roomiest.free(resource).max(0),
+            holders,
+            held_by_others: others.iter().map(|holder| holder.amount).fold(0, i64::saturating_add),
+        })
+    }
+
+    /// `birch had 200 MB free; of its 2000 MB, hog held 1800 MB`.
+    pub fn words(&self) -> String {
+        let FreeRoom { resource, node, nodes, .. } = self;
+        let [free, capacity] = [self.free, self.capacity].map(|amount| resource.amount(amount));
+        let mut held =
+            Vec::from_iter(self.holders.iter().map(|one| format!("{} held {}", one.job, resource.amount(one.amount))));
+        if self.held_by_others > 0 {
+            held.push(format!("and other jobs held {}", resource.amount(self.held_by_others)));
+        }
+        let held = if held.is_empty() { "nothing was in use".to_owned() } else { held.join(", ") };
+        match nodes {
+            1 => format!("{node} had {free} free; of its {capacity}, {held}"),
+            _ => format!("{node} had {free} free, the most of {nodes} suitable nodes; of their {capacity}, {held}"),
+        }
+    }
+}
+
+pub fn exhausted_resource(obstacle: &Obstacle) -> Option<Resource> {
+    if let Obstacle::Exhausted { resource, .. } = obstacle { Resource::named(resource) } else { None }
+}
+
+/// Returns the jobs on these nodes, the largest first.
+fn holders(nodes: &[CheckedNode<'_>], resource: Resource) -> Vec<RoomHolder> {
+    let mut amounts = BTreeMap::<JobKey, i64>::new();
+    for node in nodes {
+        for alloc in node.live_allocs() {
+            let parent = node.cluster.state.job(&alloc.job_key).and_then(|job| job.parent());
+            let amount = amounts.entry(parent.unwrap_or_else(|| alloc.job_key.clone())).or_default();
+            *amount = amount.saturating_add(node.cluster.demand_of(alloc).of(resource));
+        }
+    }
+    amounts.retain(|_, amount| *amount > 0);
+    let mut holders =
+        Vec::from_iter(amounts.into_iter().map(|(job, amount)| RoomHolder { job: job_name(&job), amount }));
+    holders.sort_by_key(|holder| Reverse(holder.amount));
+    holders
+}

@@ -1,0 +1,53 @@
+//! What a check hands on, so that the cause of its symptom can be looked for. The check itself blames nobody.
+
+use crate::doctor::cluster::acts::KnownAct;
+use crate::doctor::cluster::failures::FailingTask;
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::tracker::storage::TrackedClaim;
+use crate::doctor::cluster::view::CheckedNode;
+use crate::fsm::id::Id;
+use crate::fsm::row::{Alloc, Deployment, Job};
+use crate::health::Mark;
+use crate::health::runs::FailedRuns;
+use crate::types::Index;
+
+pub enum Inquiry<'e> {
+    /// No act can explain the symptom.
+    Nothing,
+    /// The symptom is the state that an act has set, such as a pause. The function looks that act up.
+    Act(Box<dyn FnOnce() -> Option<KnownAct> + 'e>),
+    /// The allocation with this ID has ended, and still claims a volume.
+    Claim(&'e Id, &'e TrackedClaim),
+    Job(&'e CheckedJob<'e>, JobInquiry<'e>),
+}
+
+pub enum JobInquiry<'e> {
+    TaskFailure(FailingTask<'e>),
+    FailedRuns(&'e FailedRuns),
+    /// The allocation does not start or does not become healthy, although none of its tasks fails.
+    Delay(CheckedAlloc<'e>),
+    /// A template restarts the task again and again, most recently at `last`.
+    TemplateRestarts {
+        alloc: CheckedAlloc<'e>,
+        task: &'e str,
+        last: Mark,
+    },
+    /// The job's last evaluation could not place everything.
+    Placement,
+    /// The group lacks an allocation, although no evaluation has failed. A system job lacks it on `node`.
+    MissingAlloc {
+        group: &'e str,
+        node: Option<CheckedNode<'e>>,
+    },
+    /// The allocation was taken off its node by this entry.
+    Displacement(CheckedAlloc<'e>, Index),
+    Misplacement(&'e Alloc),
+    /// The deployment failed, although none of its tasks did.
+    FailedDeployment(&'e Deployment),
+    /// The deployment's canaries wait for a person.
+    Promotion(&'e Deployment),
+    /// The symptom appeared during this deployment.
+    Rollout(&'e Deployment),
+    /// This run of a periodic job does not end.
+    BlockingRun(&'e Job),
+}

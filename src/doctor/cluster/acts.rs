@@ -1,0 +1,213 @@
+//! What was done to the cluster, and by whom. An act is a fact; whether it caused anything is decided in `causes/`.
+//!
+//! Ledgers store these types, and JSON shows them, so their names must stay, and a new field needs a default.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::tracker::scheduler::SwitchedOn;
+use super::view::ClusterView;
+use crate::acts::job_changes::JobChange;
+use crate::acts::node_changes::NodeChange;
+use crate::acts::operations::Operation;
+use crate::acts::senders::Sender;
+use crate::fsm::table::RowKey;
+use crate::health::Mark;
+use crate::health::acts::ActTarget;
+use crate::types::{Index, JobKey};
+
+/// A request or an event that the evidence shows.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownAct {
+    pub index: Index,
+    pub time: Option<Timestamp>,
+    pub by: Option<String>,
+    pub accessor: Option<String>,
+    /// The words for the sender if another token has the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+    pub what: Arc<CauseAct>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operation: Option<Arc<Operation>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct CauseAct {
+    pub object: ChangedObject,
+    pub change: ActChange,
+}
+
+/// The object that the act of a cause changed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(crate) enum ChangedObject {
+    Job(JobKey),
+    Deployment {
+        id: String,
+    },
+    Node {
+        id: String,
+        name: String,
+    },
+    Variable(RowKey),
+    Policy {
+        name: String,
+    },
+    /// A host volume or a CSI volume, by the name that jobs ask for.
+    Volume {
+        namespace: String,
+        name: String,
+        is_csi: bool,
+    },
+    RootKey {
+        id: String,
+    },
+    SchedulerConfig,
+    Cluster,
+}
+
+/// What the act of a cause did to its object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub(crate) enum ActChange {
+    Created,
+    Changed,
+    /// A job or a node was purged, a root key was removed, or another object was deleted.
+    Deleted,
+    /// The changes are empty if the version before is no longer known.
+    Updated {
+        version: u64,
+        changes: Vec<JobChange>,
+    },
+    Reverted {
+        to: u64,
+        changes: Vec<JobChange>,
+    },
+    Scaled {
+        changes: Vec<JobChange>,
+    },
+    Stopped,
+    /// The job failed for an unknown reason.
+    Failed,
+    Signalled {
+        task: String,
+    },
+    /// Somebody dispatched a run of the job.
+    Dispatched,
+    /// The scheduler placed an allocation of the job, although nobody had just asked for one.
+    Placed,
+    /// So many runs of the job have allocations.
+    RunsPlaced {
+        count: usize,
+    },
+    /// So many runs of the job have lasted far longer than the longest of those that succeeded.
+    RunsOverdue {
+        count: usize,
+        first: String,
+        usual_nanos: i64,
+    },
+    Paused,
+    MarkedFailed,
+    /// `restore` is the entry that brought the node back, if the node has not reconnected since.
+    MissedHeartbeat {
+        restore: Option<Index>,
+    },
+    MarkedDown,
+    DrainStarted {
+        message: Option<String>,
+    },
+    MadeIneligible {
+        were_plans_rejected: bool,
+    },
+    Reregistered {
+        changes: Vec<NodeChange>,
+    },
+    /// The node has these versions, such as `kernel.version = 6.14`, and the nodes on which the job worked have others.
+    Joined {
+        versions: Vec<String>,
+    },
+    /// If `is_exact` is false, the setting may have been on before.
+    SwitchedOn {
+        setting: String,
+        is_exact: bool,
+    },
+    Restored,
+}
+
+/// Two causes with the same identity are one act, or parts of one operation.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum CauseIdentity {
+    /// An operation is known by its first entry.
+    Operation(Index),
+    /// One entry can change several objects.
+    Act(Index, Option<ChangedObject>),
+}
+
+impl ChangedObject {
+    pub(crate) fn host_volume(namespace: &str, name: &str) -> Self {
+        ChangedObject::Volume { namespace: namespace.to_owned(), name: name.to_owned(), is_csi: false }
+    }
+}
+
+impl KnownAct {
+    pub fn at(&self) -> Mark {
+        Mark { index: self.index, time: self.time, or_earlier: false }
+    }
+
+    pub fn identity(&self) -> CauseIdentity {
+        match &self.operation {
+            Some(operation) => CauseIdentity::Operation(operation.id()),
+            None => CauseIdentity::Act(self.index, Some(self.what.object.clone())),
+        }
+    }
+
+    pub fn is_same(&self, other: &KnownAct) -> bool {
+        self.index == other.index && self.what.object == other.what.object
+    }
+}
+
+impl ClusterView<'_> {
+    /// Returns an act. `by` is `None` if nobody is known to have done it.
+    pub fn act(&self, at: Mark, by: Option<&Sender>, object: ChangedObject, change: ActChange) -> KnownAct {
+        let name = by.map(Sender::to_string);
+        let label =
+            by.zip(name.as_ref()).map(|(by, name)| self.senders.namesakes.distinct(name, by.accessor()).to_string());
+        KnownAct {
+            index: at.index,
+            time: at.time,
+            label: if label == name { None } else { label },
+            by: name,
+            accessor: by.map(Sender::accessor).filter(|accessor| !accessor.is_empty()).map(str::to_owned),
+            what: Arc::new(CauseAct { object, change }),
+            operation: self.tracker.operations.of(at.index).cloned().map(Arc::new),
+        }
+    }
+
+    /// Returns something that happened without a request.
+    pub fn event(&self, at: Mark, object: ChangedObject, change: ActChange) -> KnownAct {
+        self.act(at, None, object, change)
+    }
+
+    /// The act that deleted `target`, if the log has it.
+    pub fn deletion(&self, target: &ActTarget, object: ChangedObject) -> Option<KnownAct> {
+        self.health.acts.deletion(target).map(|act| self.act(act.at, act.by.as_ref(), object, ActChange::Deleted))
+    }
+
+    /// The act that purged or stopped a job, if it is not running for one of these reasons.
+    pub fn job_removal(&self, key: &JobKey) -> Option<KnownAct> {
+        let (target, object) = (ActTarget::Job(key.clone()), ChangedObject::Job(key.clone()));
+        let Some(job) = self.state.job(key) else { return self.deletion(&target, object) };
+        let stored = Mark::at(job.job_modify_index, self.health.job(key).submitted.nanos().unwrap_or(0));
+        let act = self.health.acts.at(&target, job.job_modify_index);
+        let (at, by) = act.map_or((stored, None), |act| (act.at, act.by.as_ref()));
+        job.stop.then(|| self.act(at, by, object, ActChange::Stopped))
+    }
+
+    /// `setting` is the name of the switch in the scheduler's configuration.
+    pub fn switch(&self, switch: &SwitchedOn, setting: &str) -> KnownAct {
+        let change = ActChange::SwitchedOn { setting: setting.to_owned(), is_exact: !switch.at.or_earlier };
+        self.act(switch.at, switch.by.as_ref(), ChangedObject::SchedulerConfig, change)
+    }
+}

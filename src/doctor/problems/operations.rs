@@ -1,0 +1,62 @@
+//! Tells each problem how large the operation of its cause has become.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use foldhash::HashMap;
+
+use super::facts::StageFacts;
+use super::problem::Problem;
+use crate::acts::job_changes::JobChange;
+use crate::acts::operations::Operation;
+use crate::doctor::causes::cause::ProblemCause;
+use crate::types::Index;
+
+/// An update is compared with at most this many earlier operations.
+const MAX_OPERATIONS: usize = 50;
+
+/// A problem that ended early knows only the first part of an operation, or not that its act was part of one.
+pub fn complete_operations(problems: &mut [Problem]) {
+    let mut largest = HashMap::<Index, Arc<Operation>>::default();
+    let (mut of_act, mut updates) = (HashMap::default(), BTreeMap::<Index, ProblemCause>::new());
+    for cause in problems.iter().flat_map(Problem::stage_facts).filter_map(StageFacts::cause) {
+        let Some(operation) = &cause.operation else { continue };
+        let known = largest.entry(operation.id()).or_insert_with(|| operation.clone());
+        if operation.last.index > known.last.index {
+            *known = operation.clone();
+        }
+        of_act.extend([(cause.index, operation.id()), (operation.id(), operation.id())]);
+        if cause.version.is_some() {
+            updates.entry(operation.id()).or_insert_with(|| cause.clone());
+        }
+    }
+    let operation_of = |cause: &ProblemCause| {
+        let of_update = || {
+            let mut earlier = updates.range(..=cause.index).rev().take(MAX_OPERATIONS);
+            let (id, _) =
+                earlier.find(|(_, other)| other.accessor == cause.accessor && has_common_change(other, cause))?;
+            largest.get(id).filter(|operation| cause.index <= operation.last.index)
+        };
+        let operation = of_act.get(&cause.index).and_then(|id| largest.get(id)).or_else(of_update)?;
+        (cause.operation.as_ref() != Some(operation)).then(|| operation.clone())
+    };
+    for problem in problems {
+        problem.revise_stages(|stage| {
+            let cause = stage.cause()?;
+            stage.explanation.with_operation(&operation_of(cause)?, |act| act == cause.index)
+        });
+    }
+}
+
+/// Two people can give two jobs the same bad image.
+pub fn has_common_change(a: &ProblemCause, b: &ProblemCause) -> bool {
+    let new_values = |cause: &'_ ProblemCause| {
+        let value = |change: &JobChange| match change {
+            JobChange::Value { field, to, .. } => Some((*field, to.clone())),
+            _ => None,
+        };
+        Vec::from_iter(cause.job_changes().iter().filter_map(value))
+    };
+    let others = new_values(b);
+    new_values(a).iter().any(|value| others.contains(value))
+}
