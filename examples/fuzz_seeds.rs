@@ -64,8 +64,14 @@ impl Seeds {
 
 /// Every folder of a case that holds a log or a snapshot.
 fn folders(fixtures: &Path) -> Result<Vec<PathBuf>> {
-    let mut found: Vec<PathBuf> = fs::read_dir(fixtures)?.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
-    found.retain(|path| path.is_dir());
+    let groups = ["history", "incidents", "ledgers", "oracles", "replay", "servers"].map(|group| fixtures.join(group));
+    let mut found = Vec::new();
+    for parent in groups.iter().map(PathBuf::as_path).chain([fixtures]) {
+        for entry in fs::read_dir(parent)? {
+            found.push(entry?.path());
+        }
+    }
+    found.retain(|path| path.is_dir() && !groups.contains(path));
     found.sort();
     Ok(found)
 }
@@ -255,7 +261,7 @@ fn archives(seeds: &Seeds, fixtures: &Path) -> Result<()> {
     }
     let snapshot = dir.path().join("backup");
     fs::create_dir(&snapshot)?;
-    tar::Archive::new(flate2::read::GzDecoder::new(fs::File::open(fixtures.join("real-1.0.4/backup.snap"))?))
+    tar::Archive::new(flate2::read::GzDecoder::new(fs::File::open(fixtures.join("oracles/real-1.0.4/backup.snap"))?))
         .unpack(&snapshot)?;
     let state = [&[0x80, 2, 0x82, 0xa3][..], b"Key", &[0xa4], b"jobs", &[0xa5], b"Value", &[7]].concat();
     let backup = vec![

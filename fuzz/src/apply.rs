@@ -19,9 +19,9 @@ use super::look::{ALL, is_json};
 
 /// Logs whose entries, one after the other, make the state that is there before.
 const PREPARED: [&[u8]; 3] = [
-    include_bytes!("../../fixtures/secrets/raft.db"),
-    include_bytes!("../../fixtures/dispatch_running/raft.db"),
-    include_bytes!("../../fixtures/switch_register_deployment/raft.db"),
+    include_bytes!("../../fixtures/oracles/secrets/raft.db"),
+    include_bytes!("../../fixtures/oracles/dispatch_running/raft.db"),
+    include_bytes!("../../fixtures/oracles/switch_register_deployment/raft.db"),
 ];
 
 const VERSIONS: [&str; 4] = ["2.0.5", "1.0.4", "1.9.5", "1.11.2"];

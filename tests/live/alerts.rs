@@ -38,8 +38,9 @@ fn the_rules_pass_their_tests() {
 fn the_five_incidents_of_a_hundred_nodes_are_five_alerts_also_under_the_released_rules() {
     let (root, dir) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_raftscope"));
-    let metrics =
-        stdout_of(doctor.args(["doctor", "--format", "prometheus"]).arg(root.join("fixtures/fleet-100/raft.tar.zst")));
+    let metrics = stdout_of(
+        doctor.args(["doctor", "--format", "prometheus"]).arg(root.join("fixtures/incidents/fleet-100/raft.tar.zst")),
+    );
     monitoring::check_metrics(dir.path(), &metrics);
     let mut series = Vec::new();
     for line in String::from_utf8(metrics).unwrap().lines().filter(|line| !line.starts_with('#')) {

@@ -111,7 +111,7 @@ fn a_filter_sees_whole_rows_but_no_secrets() {
     assert_eq!(api.ids("jobs?filter=TaskGroups.0.Count==1+and+ID+contains+e"), ["web"]);
     assert_eq!(api.ids("jobs?filter="), ["billing", "web"]);
     let path = "jobs?filter=any+TaskGroups.0.Tasks.0.Env+as+k,v+%7Bv+not+matches+%22%5E.Env%23%22%7D";
-    let found = |flags: &[&str]| Served::start(at("23", "secrets/raft.db").args(flags)).ids(path).len();
+    let found = |flags: &[&str]| Served::start(at("23", "oracles/secrets/raft.db").args(flags)).ids(path).len();
     assert!(found(&[]) == 0 && found(&["--unsafe-show-secrets"]) > 0);
 }
 
@@ -150,7 +150,7 @@ fn the_scale_of_a_job_leaves_out_canaries() {
 fn the_leader_is_known_only_if_it_is_the_only_voter() {
     let alone = Served::start(&mut at("-1", MONDAY));
     assert_eq!(json!([alone.get("status/leader")]), alone.get("status/peers"));
-    let three = Served::start(&mut at("-1", "real-2.0.5/s1"));
+    let three = Served::start(&mut at("-1", "oracles/real-2.0.5/s1"));
     assert_eq!(three.get("agent/members")["Members"][2]["Status"], "unknown");
     assert!(three.request("GET", "status/leader").body.contains("does not hold which server was the leader"));
 }
@@ -199,7 +199,7 @@ pub(super) fn all_answers(get: impl Fn(&str) -> Answer) -> String {
 #[test]
 fn secrets_are_hidden_unless_asked_for() {
     let found = |flags: &[&str]| {
-        let api = Served::start(at("23", "secrets/raft.db").args(flags));
+        let api = Served::start(at("23", "oracles/secrets/raft.db").args(flags));
         let answers = all_answers(|path| api.request("GET", path));
         planted_secrets().into_iter().filter(|secret| answers.contains(secret)).collect::<Vec<_>>()
     };

@@ -71,7 +71,10 @@ fn a_signal_ends_the_command_and_leaves_nothing() {
 #[test]
 fn no_command_runs_on_the_state_of_another_moment() {
     assert_eq!(run_to(3, &["at", "5", &fixture(MONDAY), "--", "echo", "ran"]).stdout, "");
-    let log = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", "--until", "30", &fixture("healthy")]);
+    let log = run_to(
+        0,
+        &["logs", "--unsafe-show-secrets", "--format", "ndjson", "--until", "30", &fixture("oracles/healthy")],
+    );
     let mut entries: Vec<_> = log.stdout.lines().collect();
     entries.remove(19);
     let file = tempfile::NamedTempFile::new().unwrap();

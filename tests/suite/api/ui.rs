@@ -122,9 +122,9 @@ fn without_nulls(value: Value) -> Value {
 fn moments_in_any_order_have_the_state_that_at_serves() {
     let logs = [
         "horizontal_hey",
-        "versions/1.7.7-to-1.11.3/raft.tar.xz",
-        "restored_fault/raft.tar.xz",
-        "production/run-3.tar.xz",
+        "replay/versions/1.7.7-to-1.11.3/raft.tar.xz",
+        "servers/restored_fault/raft.tar.xz",
+        "servers/production/run-3.tar.xz",
     ];
     for evidence in logs {
         let site = Site::start(evidence, &["--unsafe-show-secrets"]);
@@ -226,7 +226,7 @@ fn the_bar_says_that_a_log_was_altered() {
 #[test]
 fn secrets_are_hidden_unless_asked_for() {
     let found = |flags: &[&str]| {
-        let site = Site::start("secrets/raft.db", flags);
+        let site = Site::start("oracles/secrets/raft.db", flags);
         let own = site.bar("").to_string() + &site.get("23", "/raftscope/diagnosis").body;
         let answers = all_answers(|path| site.get("23", &format!("/v1/{path}"))) + &own;
         planted_secrets().into_iter().filter(|secret| answers.contains(secret)).collect::<Vec<_>>()

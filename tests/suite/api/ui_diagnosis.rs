@@ -55,7 +55,9 @@ fn assert_same(shown: &Value, printed: &str) {
 
 #[test]
 fn the_list_has_the_incidents_of_doctor_at_moments_in_any_order() {
-    for evidence in [VAULT_NIGHT, "horizontal_hey", "restored_fault/raft.tar.xz", "production/run-3.tar.xz"] {
+    for evidence in
+        [VAULT_NIGHT, "horizontal_hey", "servers/restored_fault/raft.tar.xz", "servers/production/run-3.tar.xz"]
+    {
         let site = Site::start(evidence, &[]);
         let bar = site.get("", "/raftscope/bar").json();
         let [first, last] = ["first", "last"].map(|end| bar[end]["index"].as_u64().unwrap());
@@ -96,7 +98,7 @@ fn each_link_leads_to_a_job_or_node_with_the_verdict_of_doctor() {
 
 #[test]
 fn a_log_with_a_gap_gets_no_all_clear() {
-    let gapped = "production/wal-zeroed-tail.tar.xz";
+    let gapped = "servers/production/wal-zeroed-tail.tar.xz";
     let site = Site::start(gapped, &[]);
     let last = site.get("", "/raftscope/bar").json()["now"]["index"].as_u64().unwrap();
     let shown = diagnosis(&site, last, "");
@@ -110,7 +112,7 @@ fn a_log_with_a_gap_gets_no_all_clear() {
 
 #[test]
 fn a_moment_that_doctor_refuses_gets_no_diagnosis() {
-    let lagged = "three_servers/lagged.tar.xz";
+    let lagged = "servers/three_servers/lagged.tar.xz";
     let site = Site::start(lagged, &[]);
     assert_eq!((&*doctor(lagged, 10, &[]), site.get("10", "/v1/jobs").status), ("", 200));
     let answer = site.get("10", "/raftscope/diagnosis");

@@ -41,7 +41,7 @@ fn the_investigation_is_answered() {
 
 #[test]
 fn faults_now_and_ever_decide_the_code() {
-    let (healed, wrong) = (fixture("real-2.0.5/s1"), fixture("horizontal_hey"));
+    let (healed, wrong) = (fixture("oracles/real-2.0.5/s1"), fixture("horizontal_hey"));
     run_to(0, &["audit", &healed]);
     run_to(1, &["audit", "--fail-on", "ever", &healed]);
     run_to(1, &["audit", &wrong]);
@@ -51,36 +51,36 @@ fn faults_now_and_ever_decide_the_code() {
 
 #[test]
 fn a_healed_fault_has_its_cause_and_whether_it_can_come_back() {
-    let old = run_to(0, &["audit", &fixture("real-1.0.4/s2")]).stdout;
+    let old = run_to(0, &["audit", &fixture("oracles/real-1.0.4/s2")]).stdout;
     let line = old.lines().find(|line| line.starts_with("healed: render_report: Running was -5")).unwrap();
     assert!(line.contains("Entry 15 registered the child"), "{line}");
     let again = "Upgrade to Nomad 1.0.6 or newer: until then, a launch can break a count again.";
     assert!(old.contains(again), "{old}");
-    let new = run_to(0, &["audit", &fixture("real-2.0.5/s1")]).stdout;
+    let new = run_to(0, &["audit", &fixture("oracles/real-2.0.5/s1")]).stdout;
     assert!(new.starts_with("healed: ") && !new.contains(again), "{new}");
 }
 
 #[test]
 fn a_job_whose_namesake_has_children_is_told_when_to_run_the_command() {
-    let namesakes = run_to(1, &["audit", "--until", "35", &fixture("reconcile_namesakes")]).stdout;
+    let namesakes = run_to(1, &["audit", "--until", "35", &fixture("oracles/reconcile_namesakes")]).stdout;
     assert!(namesakes.contains("no job named stock_sync has a pending or running child"), "{namesakes}");
 }
 
 #[test]
 fn a_quiet_audit_of_a_healthy_server_prints_nothing() {
-    let quiet = run_to(0, &["audit", "--quiet", &fixture("healthy")]);
+    let quiet = run_to(0, &["audit", "--quiet", &fixture("oracles/healthy")]);
     assert_eq!((quiet.stdout.as_str(), quiet.stderr.as_str()), ("", ""));
     assert!(run_to(1, &["audit", "--quiet", &fixture("horizontal_hey")]).stdout.starts_with("✗ horizontal_hey"));
-    run_to(0, &["audit", "--quiet", "--json", &fixture("healthy")]).json();
-    let allowed = run_to(0, &["audit", "--quiet", "--allow-incomplete", &fixture("unknown_types")]);
+    run_to(0, &["audit", "--quiet", "--json", &fixture("oracles/healthy")]).json();
+    let allowed = run_to(0, &["audit", "--quiet", "--allow-incomplete", &fixture("oracles/unknown_types")]);
     assert_eq!((allowed.stdout.as_str(), allowed.stderr.as_str()), ("", ""));
 }
 
 #[test]
 fn a_healthy_log_ends_with_0_and_names_nothing() {
-    let ran = run_to(0, &["audit", &fixture("healthy")]);
+    let ran = run_to(0, &["audit", &fixture("oracles/healthy")]);
     assert!(ran.stdout.starts_with("Every count is right. "), "{}", ran.stdout);
-    let report = run_to(0, &["audit", "--json", &fixture("healthy")]).json();
+    let report = run_to(0, &["audit", "--json", &fixture("oracles/healthy")]).json();
     check_schema("audit", &report);
     assert_eq!((&report["verdict"], all(&report)), (&json!("clean"), vec![]));
     assert_eq!(report["evidence"]["rules_from"], "writer");
@@ -89,10 +89,10 @@ fn a_healthy_log_ends_with_0_and_names_nothing() {
 #[test]
 fn without_rules_the_evidence_chooses_them() {
     for (case, rules, from, also) in [
-        ("healthy", "2.0.5", "writer", json!([])),
+        ("oracles/healthy", "2.0.5", "writer", json!([])),
         ("horizontal_hey", "1.0.5", "writer", json!(["1.0.3"])),
-        ("compacted_mismatch", "1.0.5", "snapshot", json!([])),
-        ("compacted_old_rules", "1.0.3", "snapshot", json!([])),
+        ("oracles/compacted_mismatch", "1.0.5", "snapshot", json!([])),
+        ("oracles/compacted_old_rules", "1.0.3", "snapshot", json!([])),
     ] {
         let report = commands::run(&["audit", "--json", &fixture(case)]).json();
         let evidence = &report["evidence"];
@@ -104,12 +104,12 @@ fn without_rules_the_evidence_chooses_them() {
 #[test]
 fn every_fixture_fits_the_schema_and_the_code_does_not_depend_on_the_format() {
     for case in [
-        "rejected_entries",
-        "unknown_types",
-        "child_comes_back",
-        "healed_by_reconcile",
-        "hidden_behind_sibling",
-        "real-1.0.4/s2",
+        "oracles/rejected_entries",
+        "oracles/unknown_types",
+        "oracles/child_comes_back",
+        "oracles/healed_by_reconcile",
+        "oracles/hidden_behind_sibling",
+        "oracles/real-1.0.4/s2",
     ] {
         let case = fixture(case);
         let report = commands::run(&["audit", "--json", "--all", &case]);
@@ -127,15 +127,15 @@ fn every_fixture_fits_the_schema_and_the_code_does_not_depend_on_the_format() {
 #[test]
 fn missing_evidence_has_a_code_of_its_own() {
     // What cannot be read is no finding about Nomad's state.
-    let unsure = run_to(3, &["audit", "--json", &fixture("unknown_types")]).json();
+    let unsure = run_to(3, &["audit", "--json", &fixture("oracles/unknown_types")]).json();
     assert_eq!((&unsure["verdict"], &unsure["complete"]), (&json!("inconclusive"), &json!(false)));
-    let allowed = run_to(0, &["audit", "--allow-incomplete", &fixture("unknown_types")]);
+    let allowed = run_to(0, &["audit", "--allow-incomplete", &fixture("oracles/unknown_types")]);
     assert!(allowed.stderr.contains("warning: "), "{}", allowed.stderr);
 }
 
 #[test]
 fn filters_and_ranges_choose_findings_and_the_verdict_is_on_those() {
-    let case = fixture("real-1.0.4/s2");
+    let case = fixture("oracles/real-1.0.4/s2");
     let run = |code: i32, args: &[&str]| {
         let args = [&["audit", "--json", "--rules", "1.0.4"], args, &[&case]].concat();
         run_to(code, &args).json()
@@ -173,7 +173,14 @@ fn a_fault_that_the_ledger_knows_is_no_new_one() {
 
 #[test]
 fn sarif_is_what_the_published_schema_asks_for() {
-    let cases = ["horizontal_hey", "rejected_entries", "unknown_types", "real-1.0.4/s2", "real-2.0.5/s1", "healthy"];
+    let cases = [
+        "horizontal_hey",
+        "oracles/rejected_entries",
+        "oracles/unknown_types",
+        "oracles/real-1.0.4/s2",
+        "oracles/real-2.0.5/s1",
+        "oracles/healthy",
+    ];
     for case in cases.map(fixture) {
         check_sarif(&commands::run(&["audit", "--all", "--prove", "--format", "sarif", &case]).json());
     }
@@ -200,7 +207,7 @@ fn fingerprints(args: &[&str]) -> Vec<Value> {
 
 #[test]
 fn what_healed_is_no_alert_unless_asked_for() {
-    let healed = fixture("real-2.0.5/s1");
+    let healed = fixture("oracles/real-2.0.5/s1");
     assert!(fingerprints(&[&healed]).is_empty());
     assert!(!fingerprints(&["--all", &healed]).is_empty() && !fingerprints(&["--fail-on", "ever", &healed]).is_empty());
 }
@@ -210,7 +217,7 @@ fn a_ledger_still_knows_the_cause_when_the_log_has_lost_it() {
     let dir = tempfile::tempdir().unwrap();
     let (log, db) = (dir.path().join("raft"), dir.path().join("ledger.db"));
     let (log, db) = (log.to_str().unwrap(), db.to_str().unwrap());
-    copy_tree(fixture("compacted_with_overlap").as_ref(), log.as_ref());
+    copy_tree(fixture("oracles/compacted_with_overlap").as_ref(), log.as_ref());
     let whole = run_to(1, &["audit", "--json", "--db", db, log]).json();
     assert_eq!(negatives(&whole)[0]["cause"]["rule"], "parent_recreated");
     let before = fingerprints(&[log]);
@@ -271,7 +278,7 @@ fn mistakes_are_told_what_to_type_instead() {
 
 #[test]
 fn whoever_sent_the_guilty_entry_is_named_where_the_log_knows_the_token() {
-    let case = fixture("secrets");
+    let case = fixture("oracles/secrets");
     let carried = |index: &str, key: &str| {
         let only = format!("index={index}");
         let jq = format!(".[0].Body{key}");
@@ -347,7 +354,7 @@ fn where_a_fault_could_hide_the_verdict_is_inconclusive() {
 fn a_window_that_begins_before_the_base_is_inconclusive_and_one_behind_it_is_not() {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().to_str().unwrap();
-    copy_tree(fixture("compacted_with_overlap").as_ref(), dir.path());
+    copy_tree(fixture("oracles/compacted_with_overlap").as_ref(), dir.path());
     let mut db = Db::open(&dir.path().join("raft.db")).unwrap();
     let mut transaction = Transaction::default();
     (1..=90_u64).for_each(|index| transaction.delete("logs", &index.to_be_bytes()));

@@ -57,7 +57,7 @@ fn of_a_case_in_which_nothing_is_wrong_nothing_is_said() {
 
 #[test]
 fn of_the_real_cluster_nothing_but_what_its_case_names_is_more_than_a_note() {
-    let case = cases::named("real-2.0.5");
+    let case = cases::named("oracles/real-2.0.5");
     let recordings: Vec<_> = case.recordings().into_iter().filter(|recording| recording.rules == "2.0.5").collect();
     assert_eq!(recordings.len(), 3);
     for recording in recordings {

@@ -84,7 +84,7 @@ fn a_log_that_is_exchanged_for_another_one_is_told() {
     let dir = tempfile::tempdir().unwrap();
     let (path, new) = (dir.path().join("raft.db"), dir.path().join("new"));
     let grown = |entries| write_bolt(&new, Layout::default(), &mut History::new(Plot::default()), entries).unwrap();
-    std::fs::copy(fixture("real-1.0.4/s2/raft.db"), &path).unwrap();
+    std::fs::copy(fixture("oracles/real-1.0.4/s2/raft.db"), &path).unwrap();
     let following = Following::with(&["audit", "--follow"], &path);
     grown(300);
     std::fs::rename(&new, &path).unwrap();

@@ -65,7 +65,7 @@ fn exit_zero_reports_without_failing() {
 
 #[test]
 fn the_same_fault_is_found_on_a_real_cluster() {
-    let audit = raftscope(["audit", &fixture("real-1.0.4/s2"), "--format", "json"]).expect_code(0).json();
+    let audit = raftscope(["audit", &fixture("oracles/real-1.0.4/s2"), "--format", "json"]).expect_code(0).json();
     let periodic = finding(&audit, "negative", "horizontal_hey");
     assert_eq!((&periodic["index"], &periodic["term"]), (&json!(138), &json!(4)));
     let dispatched = finding(&audit, "negative", "render_report");
@@ -74,7 +74,7 @@ fn the_same_fault_is_found_on_a_real_cluster() {
 
 #[test]
 fn a_healthy_log_exits_0_and_prints_nothing_wrong() {
-    let audit = raftscope(["audit", &fixture("healthy"), "--format", "json"]).expect_code(0).json();
+    let audit = raftscope(["audit", &fixture("oracles/healthy"), "--format", "json"]).expect_code(0).json();
     assert_eq!(audit["verdict"], "clean");
     assert_eq!(audit["complete"], true);
     assert_eq!((&audit["faults"], &audit["findings"]), (&json!([]), &json!([])));
@@ -133,8 +133,8 @@ fn last_index_can_be_written_as_nomad_users_do() {
 
 #[test]
 fn last_index_counts_from_the_end_as_nomad_documents() {
-    let path = fixture("last_index");
-    let case: Value = serde_json::from_slice(&std::fs::read(fixture("last_index/case.json")).unwrap()).unwrap();
+    let path = fixture("oracles/last_index");
+    let case: Value = serde_json::from_slice(&std::fs::read(fixture("oracles/last_index/case.json")).unwrap()).unwrap();
     for check in case["expected"]["last_index_checks"].as_array().unwrap() {
         let argument = check["arg"].as_str().unwrap();
         let state = raftscope(["state", "--tables", "Jobs", &format!("-last-index={argument}"), &path]).expect_code(0);

@@ -17,7 +17,7 @@ pub(super) fn report(code: i32, args: &[&str]) -> Value {
 
 #[test]
 fn text_and_page_name_the_cause_and_the_first_negative_count() {
-    let path = fixture("hidden_behind_sibling");
+    let path = fixture("oracles/hidden_behind_sibling");
     let negative = "(term 3, JobRegister); Running first went negative at about 2021-01-18 05:45:44 UTC, entry";
     assert!(text(1, &["audit", &path]).contains(&format!("entry 17 {negative} 38 (term 3,")));
     assert!(
@@ -28,7 +28,7 @@ fn text_and_page_name_the_cause_and_the_first_negative_count() {
 
 #[test]
 fn collected_allocations_explain_wrong_group_counts() {
-    let report = report(1, &["--prove", &fixture("real-1.10.5/raft.db.xz")]);
+    let report = report(1, &["--prove", &fixture("history/real-1.10.5/raft.db.xz")]);
     let causes: Vec<&Value> = report["faults"].as_array().unwrap().iter().map(|fault| &fault["causes"][0]).collect();
     assert_eq!(causes.iter().filter(|cause| cause.is_object()).count(), 16);
     let collected: Vec<&Value> =
@@ -43,7 +43,7 @@ fn collected_allocations_explain_wrong_group_counts() {
 
 #[test]
 fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
-    let path = fixture("restored_fault/raft.tar.xz");
+    let path = fixture("servers/restored_fault/raft.tar.xz");
     let report = report(1, &[&path]);
     assert_eq!(json!([report["complete"], report["evidence"]["gaps"], report["restores"]]), json!([true, [], [30]]));
     let (back, undone) = (&report["faults"][0], &report["faults"][2]);
@@ -65,7 +65,7 @@ fn a_restore_ends_and_brings_back_faults_without_a_gap_or_an_election() {
 
 #[test]
 fn an_audit_of_nothing_is_no_all_clear_in_any_format() {
-    let path = fixture("hidden_behind_sibling");
+    let path = fixture("oracles/hidden_behind_sibling");
     for (args, reason) in
         [(["--since", "2030-01-01", &path], "no_entries"), (["--filter", "job!=*", &path], "no_match")]
     {

@@ -79,7 +79,7 @@ fn every_cause_is_confirmed_behind_a_snapshot_and_out_of_a_write_ahead_log_too()
 #[test]
 fn a_cause_behind_a_snapshot_that_the_replay_went_on_from_is_tested_from_there() {
     // Under these rules the replay disagrees with the snapshot at 90.
-    let ask = ["audit", "--all", "--prove", "--json", "--rules", "1.0.3", &fixture("compacted_mismatch")];
+    let ask = ["audit", "--all", "--prove", "--json", "--rules", "1.0.3", &fixture("oracles/compacted_mismatch")];
     let report = run_to(1, &ask).json();
     let findings = all(&report);
     let behind = findings.iter().filter(|f| f["cause"]["index"].as_u64() > Some(90));
@@ -111,7 +111,7 @@ fn a_cause_that_is_planted_wrongly_is_refuted() {
 #[test]
 fn the_remedy_was_replayed_and_does_what_the_next_entry_of_the_log_did() {
     // The log of the case has a reconcile at 22.
-    let case = fixture("healed_by_reconcile");
+    let case = fixture("oracles/healed_by_reconcile");
     let report = run_to(1, &["audit", "--json", "--last-index", "21", &case]).json();
     check_schema("audit", &report);
     let remedy = |report: &Value| report["faults"][0]["remedy"].clone();

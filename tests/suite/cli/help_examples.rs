@@ -46,7 +46,7 @@ fn scene(of: &str) -> tempfile::TempDir {
     }
     if of == "restarts" {
         fs::create_dir_all(path("server/raft")).unwrap();
-        fs::copy(fixture("real-2.0.5/s1/raft.db"), path("server/raft/raft.db")).unwrap();
+        fs::copy(fixture("oracles/real-2.0.5/s1/raft.db"), path("server/raft/raft.db")).unwrap();
         let (ledger, log) = (path("ledger.db"), path("server/raft"));
         let [ledger, log] = [&ledger, &log].map(|path| path.to_str().unwrap());
         run_to(0, &["audit", "--exit-zero", "--keep-specs", "--db", ledger, log]);
@@ -61,7 +61,7 @@ fn scene(of: &str) -> tempfile::TempDir {
     fs::write(path("server/raft"), log).unwrap();
     for server in ["s1", "s2", "s3"] {
         fs::create_dir_all(path(server).join("raft")).unwrap();
-        fs::copy(fixture("healthy/raft.db"), path(server).join("raft/raft.db")).unwrap();
+        fs::copy(fixture("oracles/healthy/raft.db"), path(server).join("raft/raft.db")).unwrap();
         let mut tar = Command::new("tar");
         tar.arg("-czf").arg(path(&format!("{server}.tar.gz"))).arg("-C").arg(dir.path()).arg(server);
         assert!(tar.status().unwrap().success());

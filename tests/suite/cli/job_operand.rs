@@ -15,7 +15,7 @@ fn run_in(dir: &Path, args: &[&str]) -> (i32, String, String) {
 
 #[test]
 fn the_operand_selects_what_a_filter_by_job_selects() {
-    let log = fixture("real-2.0.5/s1");
+    let log = fixture("oracles/real-2.0.5/s1");
     for command in [
         &["state"][..],
         &["logs"],
@@ -54,7 +54,7 @@ fn two_backups_are_compared_for_a_job_that_only_one_of_them_has() {
 
 #[test]
 fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
-    let log = fixture("real-2.0.5/s1");
+    let log = fixture("oracles/real-2.0.5/s1");
     for command in ["doctor", "history", "why", "spec", "timeline", "audit"] {
         let run = |operands: [&str; 2]| run_in(Path::new("."), &[command, operands[0], operands[1]]);
         let usual = run(["prod/etl", &log]);
@@ -69,10 +69,10 @@ fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
 #[test]
 fn a_path_wins_over_a_job_of_the_same_name() {
     let dir = tempfile::tempdir().unwrap();
-    let log = fixture("real-2.0.5/s1/raft.db");
+    let log = fixture("oracles/real-2.0.5/s1/raft.db");
     fs::copy(&log, dir.path().join("raft.db")).unwrap();
     fs::create_dir(dir.path().join("web")).unwrap();
-    fs::copy(fixture("healthy/raft.db"), dir.path().join("web/raft.db")).unwrap();
+    fs::copy(fixture("oracles/healthy/raft.db"), dir.path().join("web/raft.db")).unwrap();
     let run = |args: &[&str]| run_in(dir.path(), args);
     assert_eq!(run(&["logs", "web"]), run(&["logs", "./web"]));
     assert_eq!(run(&["logs", "job:web"]), run(&["logs", "web", "."]));

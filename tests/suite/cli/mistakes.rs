@@ -98,8 +98,8 @@ fn a_file_instead_of_a_directory() {
 
 #[test]
 fn two_paths_where_one_is_wanted() {
-    refused(&["info", &hey(), &fixture("healthy")], &["info takes one PATH", "run it once for each"]);
-    refused(&["timeline", &hey(), &fixture("healthy")], &["timeline takes one PATH", "run it once for each"]);
+    refused(&["info", &hey(), &fixture("oracles/healthy")], &["info takes one PATH", "run it once for each"]);
+    refused(&["timeline", &hey(), &fixture("oracles/healthy")], &["timeline takes one PATH", "run it once for each"]);
     refused(&["audit", "1609", &hey()], &["--until 1609"]);
     refused(&["state", "1609", &hey()], &["--until 1609"]);
     refused(&["logs", "parent=report", &hey()], &["--filter parent=report"]);
@@ -166,7 +166,7 @@ fn a_file_that_cannot_be_read_gets_its_true_reason() {
 #[test]
 fn a_report_takes_its_format_from_the_name_of_its_file() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, log) = (dir.path().join("pm.md"), fixture("healthy"));
+    let (path, log) = (dir.path().join("pm.md"), fixture("oracles/healthy"));
     let is_html = |options: &[&str]| {
         run_to(0, &[&["report", "-o", path.to_str().unwrap(), &log], options].concat());
         fs::read_to_string(&path).unwrap().contains("<html")
@@ -218,7 +218,7 @@ fn a_servers_directory_without_permission() {
     let dir = tempfile::tempdir().unwrap();
     let raft = dir.path().join("server/raft");
     fs::create_dir_all(&raft).unwrap();
-    fs::copy(fixture("healthy/raft.db"), raft.join("raft.db")).unwrap();
+    fs::copy(fixture("oracles/healthy/raft.db"), raft.join("raft.db")).unwrap();
     let mode = |path: &std::path::Path, mode: u32| fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
     // As Nomad leaves them: the data dir closed to others; or the file alone.
     for (closed, given) in [
@@ -252,7 +252,7 @@ fn snapshots_without_permission() {
     let dir = tempfile::tempdir().unwrap();
     let snapshots = dir.path().join("snapshots");
     fs::create_dir(&snapshots).unwrap();
-    fs::copy(fixture("healthy/raft.db"), dir.path().join("raft.db")).unwrap();
+    fs::copy(fixture("oracles/healthy/raft.db"), dir.path().join("raft.db")).unwrap();
     let mut command = without_power();
     fs::set_permissions(&snapshots, fs::Permissions::from_mode(0o000)).unwrap();
     let output = command.arg("audit").arg(dir.path()).output();

@@ -57,7 +57,7 @@ fn why_restarts_and_report_take_a_name() {
     assert_eq!(column("why shop/search --by gitlab-ci acl.tar.xz", "index"), [346]);
     let page = ask("report -o - search acl.tar.xz").expect_code(0).stdout;
     assert!(page.contains("shop/search cannot be placed") && !page.contains("crash-looping"));
-    let log = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/real-2.0.5/s1");
+    let log = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/oracles/real-2.0.5/s1");
     assert_eq!(column(&format!("restarts default/web {log}"), "job"), ["web", "web"]);
     assert!(column(&format!("restarts report {log}"), "job").is_empty());
 }

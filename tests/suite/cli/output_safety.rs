@@ -10,7 +10,7 @@ use crate::support::commands::{fixture, refused, run_to};
 
 #[test]
 fn csv_text_is_neither_a_formula_nor_an_escape_sequence() {
-    let text = run_to(0, &["history", "--format", "csv", &fixture("production/names.tar.xz")]).stdout;
+    let text = run_to(0, &["history", "--format", "csv", &fixture("servers/production/names.tar.xz")]).stdout;
     assert!(!text.contains(['\x1b', '\x07', '\r', '\u{202e}']));
     let records: Vec<_> = csv::Reader::from_reader(text.as_bytes()).records().map(Result::unwrap).collect();
     let cells: Vec<&str> = records.iter().flatten().collect();
@@ -44,7 +44,7 @@ fn suggested_commands_are_quoted() {
 #[ignore = "needs script of util-linux"]
 fn output_arrives_when_the_pager_is_missing_or_fails() {
     let on_terminal = |setting: &str| {
-        let (program, log) = (quote(env!("CARGO_BIN_EXE_raftscope")), fixture("healthy"));
+        let (program, log) = (quote(env!("CARGO_BIN_EXE_raftscope")), fixture("oracles/healthy"));
         let line = format!("stty cols 200 rows 5; {setting} {program} --progress never logs {}", quote(&log));
         let mut script = Command::new("script");
         script.args(["-qec", &line, "/dev/null"]).stdin(Stdio::null());

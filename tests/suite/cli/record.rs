@@ -13,7 +13,7 @@ use crate::support::commands::{copy_tree, fixture, run_to};
 /// A folder with a server's log in `log`.
 fn scene(log: &str) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    copy_tree(Path::new(&fixture("real-2.0.5/s1")), &dir.path().join(log));
+    copy_tree(Path::new(&fixture("oracles/real-2.0.5/s1")), &dir.path().join(log));
     dir
 }
 

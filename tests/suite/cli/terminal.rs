@@ -40,7 +40,7 @@ fn plain(text: &str) -> String {
 
 /// Commands that print tables, each with more than a few rows.
 fn tables() -> Vec<Vec<String>> {
-    let (hey, real) = (fixture("horizontal_hey"), fixture("real-2.0.5/s1"));
+    let (hey, real) = (fixture("horizontal_hey"), fixture("oracles/real-2.0.5/s1"));
     let line = |words: &[&str], path: &str| words.iter().chain(&[path]).map(|word| (*word).to_owned()).collect();
     vec![
         line(&["audit", "--all"], &hey),
@@ -234,7 +234,7 @@ fn odd_names_lose_nothing_at_any_width() {
 #[test]
 #[ignore = "needs script from util-linux"]
 fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
-    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("fleet-100/raft.tar.zst")]));
+    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-100/raft.tar.zst")]));
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
     assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 5, "{text}");
 }
@@ -242,7 +242,7 @@ fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
 #[test]
 #[ignore = "needs script from util-linux"]
 fn each_error_keeps_its_headline_on_a_small_screen() {
-    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("fleet-operations/raft.tar.zst")]));
+    let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-operations/raft.tar.zst")]));
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
     let starts = [
         "autoscaler drained",

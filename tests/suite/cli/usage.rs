@@ -42,7 +42,7 @@ fn a_path_alone_is_answered_with_what_it_is_and_what_is_wrong() {
         page.stdout
     );
     assert!(page.stdout.contains("Running is -18, should be 0") && page.stdout.contains("raftscope why 1609"));
-    let healthy = run_to(0, &["--quiet", &fixture("healthy")]);
+    let healthy = run_to(0, &["--quiet", &fixture("oracles/healthy")]);
     assert_eq!((&*healthy.stdout, &*healthy.stderr), ("", ""));
     refused(&[&fixture("README.md")], &["this is a text file"]);
     assert_eq!(run_to(1, &[&hey, "--json"]).json()["wrong_now"], 1);
@@ -111,7 +111,7 @@ fn a_closed_pipe_ends_quietly_with_success() {
 fn a_full_disk_is_an_error() {
     use std::process::Command;
 
-    let log = fixture("healthy");
+    let log = fixture("oracles/healthy");
     for line in [
         "info LOG",
         "info --types --json LOG",

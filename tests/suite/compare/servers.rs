@@ -15,7 +15,7 @@ use tempfile::{TempDir, tempdir};
 
 /// The servers of a real case, with what keeps them unpacked.
 fn servers(case: &str) -> (Vec<String>, Vec<Option<TempDir>>) {
-    let case = cases::below(&cases::fixtures()).into_iter().find(|c| c.name == case).unwrap();
+    let case = cases::named(case);
     ["s1", "s2", "s3"]
         .iter()
         .map(|server| {
@@ -63,7 +63,7 @@ fn standing(document: &Value, path: &str) -> String {
 
 #[test]
 fn the_servers_of_a_real_cluster_are_the_same_where_they_overlap() {
-    let (paths, _unpacked) = servers("real-2.0.5");
+    let (paths, _unpacked) = servers("oracles/real-2.0.5");
     let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
     let document = compare(0, &paths);
     assert_eq!((&document["verdict"], &document["complete"]), (&json!("same"), &json!(true)));
@@ -76,14 +76,14 @@ fn the_servers_of_a_real_cluster_are_the_same_where_they_overlap() {
     let table = run_to(0, &[&["compare"], &paths[..]].concat()).stdout;
     assert!(table.starts_with("The logs are the same where they overlap.\n"), "{table}");
 
-    let (paths, _unpacked) = servers("real-1.0.4");
+    let (paths, _unpacked) = servers("oracles/real-1.0.4");
     let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
     assert_eq!(compare(0, &paths)["verdict"], "same");
 }
 
 #[test]
 fn logs_of_different_clusters_are_not_called_corrupted() {
-    let (new, old) = (fixture("real-2.0.5/s1"), fixture("real-1.0.4/s2"));
+    let (new, old) = (fixture("oracles/real-2.0.5/s1"), fixture("oracles/real-1.0.4/s2"));
     for other in [old, fixture("horizontal_hey")] {
         let document = compare(1, &[&new, &other]);
         assert_eq!(document["verdict"], "different_clusters");
@@ -185,18 +185,18 @@ fn what_cannot_be_compared_is_not_called_the_same() {
 #[test]
 fn what_raft_logs_printed_is_compared_by_term_and_type_and_is_no_vote() {
     let dir = tempdir().unwrap();
-    let text = cases::read_text(&cases::fixtures().join("real-2.0.5/s1.logs.ndjson"));
+    let text = cases::read_text(&cases::fixtures().join("oracles/real-2.0.5/s1.logs.ndjson"));
     let printed = dir.path().join("s1.ndjson");
     std::fs::write(&printed, text).unwrap();
     let printed = printed.to_str().unwrap();
-    let document = compare(0, &[&fixture("real-2.0.5/s1"), printed]);
+    let document = compare(0, &[&fixture("oracles/real-2.0.5/s1"), printed]);
     assert_eq!(document["servers"][1]["content_compared"], false);
     assert_eq!(document["committed"]["proven_to"], 0);
 }
 
 #[test]
 fn each_server_is_given_once() {
-    let healthy = fixture("healthy");
+    let healthy = fixture("oracles/healthy");
     refused(&["compare", &healthy], &["two or more"]);
     refused(&["compare", &healthy, &healthy], &["twice"]);
 }
@@ -206,8 +206,8 @@ fn servers_that_load_another_state_since_an_upgrade_differ_although_their_logs_a
     let dir = tempdir().unwrap();
     // One server keeps its whole log and no snapshot, the other starts from what 1.0.3 had counted.
     let replays = dir.path().join("raft.db");
-    std::fs::copy(fixture("compacted_old_rules/raft.db"), &replays).unwrap();
-    let (replays, keeps) = (replays.to_str().unwrap(), fixture("compacted_old_rules"));
+    std::fs::copy(fixture("oracles/compacted_old_rules/raft.db"), &replays).unwrap();
+    let (replays, keeps) = (replays.to_str().unwrap(), fixture("oracles/compacted_old_rules"));
     let document = compare(1, &["--rules", "1.0.5", replays, &keeps]);
     assert_eq!(document["verdict"], "differ");
     let difference = document["differences"].as_array().unwrap().iter().find(|d| d["kind"] == "state").unwrap();
@@ -254,7 +254,7 @@ fn with_snapshot(dir: &Path, log: &str, version: &str, index: u64) -> String {
 
 #[test]
 fn an_upgrade_that_refuses_an_old_scaling_entry_is_named_with_the_entry() {
-    let (dir, log) = (tempdir().unwrap(), fixture("corners/scale_reverts/raft.db"));
+    let (dir, log) = (tempdir().unwrap(), fixture("replay/corners/scale_reverts/raft.db"));
     let keeps = with_snapshot(dir.path(), &log, "2.0.0", 3);
     let document = compare(1, &["--rules", "2.0.5", &log, &keeps]);
     assert_eq!(told(&document), [("state".into(), 3, 3)]);

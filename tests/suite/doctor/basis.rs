@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{LONG_NIGHT, VAULT_NIGHT, problem, problems, says};
 use crate::support::cases::{self, read_text};
 
-const FLEET: &str = "fleet-operations/raft.tar.zst";
+const FLEET: &str = "incidents/fleet-operations/raft.tar.zst";
 
 fn of_object<'p>(problems: &'p [Value], object: &str) -> &'p Value {
     problems.iter().find(|problem| problem["object"] == object).unwrap_or_else(|| panic!("no problem of {object}"))
@@ -78,7 +78,7 @@ fn a_new_symptom_does_not_keep_the_cause_of_the_old_one() {
 
 #[test]
 fn a_version_that_was_healthy_and_crashed_soon_afterwards_is_a_suspect() {
-    let found = problem("long-night/early.tar.gz", "crash_loop ledger-sync");
+    let found = problem("incidents/long-night/early.tar.gz", "crash_loop ledger-sync");
     assert_eq!(blame(&found["cause"]), json!([460, "ci-deploy", "suspected"]));
 }
 
@@ -109,7 +109,7 @@ fn what_took_the_memory_is_followed_through_preemption() {
 
 #[test]
 fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
-    let all = problems("client-upgrade/raft.tar.zst", &["--all"]);
+    let all = problems("incidents/client-upgrade/raft.tar.zst", &["--all"]);
     let failures = Vec::from_iter(all.iter().filter(|problem| problem["check"] == "cannot_start"));
     assert!(failures.len() >= 8, "{}", failures.len());
     for failure in failures {
@@ -121,7 +121,7 @@ fn no_deploy_is_blamed_for_a_bad_client_upgrade() {
 
 /// The situations of a night on real clients in which the wrong person could be blamed.
 fn situations() -> serde_json::Map<String, Value> {
-    let truth: Value = serde_json::from_str(&read_text(&cases::fixture("blame").join("truth.json"))).unwrap();
+    let truth: Value = serde_json::from_str(&read_text(&cases::fixture("incidents/blame").join("truth.json"))).unwrap();
     let mut situations = truth["situations"].as_object().unwrap().clone();
     situations.retain(|_, situation| situation["came_about"] == true);
     situations
@@ -136,7 +136,7 @@ fn causes_in<'p>(problems: &'p [Value], situation: &Value) -> Vec<&'p Value> {
 
 #[test]
 fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
-    for evidence in ["blame/raft.tar.zst", "blame/backup.snap"] {
+    for evidence in ["incidents/blame/raft.tar.zst", "incidents/blame/backup.snap"] {
         let (all, mut blamed) = (problems(evidence, &["--all"]), BTreeSet::new());
         for (name, situation) in situations() {
             let is_innocent = |cause: &&Value| situation["innocent"].as_array().unwrap().contains(&cause["index"]);
@@ -150,7 +150,7 @@ fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
 
 #[test]
 fn the_log_names_the_guilty_act_or_none() {
-    let (all, mut missed) = (problems("blame/raft.tar.zst", &["--all"]), Vec::new());
+    let (all, mut missed) = (problems("incidents/blame/raft.tar.zst", &["--all"]), Vec::new());
     for (name, situation) in situations() {
         let guilty = Vec::from_iter(situation["cause"].as_array().into_iter().flatten().map(|act| &act["index"]));
         let named = causes_in(&all, &situation);

@@ -64,6 +64,6 @@ fn a_volume_that_is_taken_names_its_holder() {
 /// The job worked until its variable was deleted, which a backup does not show.
 #[test]
 fn a_version_is_not_blamed_once_its_working_allocation_is_collected() {
-    let mailer = problem("production/good-run-collected.snap", "template_waiting mailer");
+    let mailer = problem("servers/production/good-run-collected.snap", "template_waiting mailer");
     assert_eq!(cause(&mailer), &Value::Null);
 }

@@ -5,17 +5,17 @@ use super::{
 };
 use crate::support::commands::{fixture, run_to};
 
-const BULK_STOPS: &str = "bulk-stops/raft.tar.zst";
-const CLAIM: &str = "night-2/claim/server.tar.gz";
+const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
+const CLAIM: &str = "incidents/night-2/claim/server.tar.gz";
 const CLONED: &str = "reports/cloned-node/raft.tar.gz";
-const DUPLICATE: &str = "night-2/duplicate-name/server.tar.gz";
-const EARLY: &str = "long-night/early.tar.gz";
+const DUPLICATE: &str = "incidents/night-2/duplicate-name/server.tar.gz";
+const EARLY: &str = "incidents/long-night/early.tar.gz";
 const FLAPPING: &str = "reports/leader-flapping/raft.tar.gz";
 const KILLED: &str = "reports/batch-killed-by-drain/raft.tar.gz";
 const RECONNECT: &str = "reports/reconnect-kills-1.10/raft.tar.gz";
 const STUCK_CLAIM: &str = "reports/csi-stuck-claim/raft.tar.gz";
 const VOLUMES: &str = "reports/host-volume-kept/raft.tar.gz";
-const STALLED: &str = "night-2/stalled/server.tar.gz";
+const STALLED: &str = "incidents/night-2/stalled/server.tar.gz";
 
 /// An object right after an entry.
 struct At(&'static str, u64);
@@ -129,7 +129,7 @@ fn garbage_collection_ends_no_outage() {
     let only = ["--filter", "job=invoicer"];
     let logged = problems(NIGHT_2, &[&only[..], &["--until", "1098"]].concat());
     assert_eq!(names(&logged), ["reschedules_exhausted invoicer"]);
-    let saved = problems("night-2/backup.snap", &only);
+    let saved = problems("incidents/night-2/backup.snap", &only);
     assert_eq!(names(&saved), ["too_few_running invoicer"]);
     // It ran until 61. Without its allocations, the backup shows only that it was down by then.
     assert_eq!((&saved[0]["since"]["index"], &saved[0]["since"]["or_earlier"]), (&1098.into(), &true.into()));
@@ -148,7 +148,7 @@ fn a_first_failure_that_became_a_crash_loop_is_not_listed_as_ended() {
 /// By the server's API, entry 1012 created the 1,000th of 1,010 evaluations, and entry 1045 completed the eleventh.
 #[test]
 fn a_backlog_of_evaluations_is_a_flood_until_it_shrinks() {
-    let found = problems("night-2/backlog/server.tar.xz", &["--all"]);
+    let found = problems("incidents/night-2/backlog/server.tar.xz", &["--all"]);
     let flood = found.iter().find(|problem| problem["check"] == "eval_flood").unwrap();
     assert_eq!(["since", "until", "cause"].map(|key| &flood[key]["index"]), [1012, 1045, 11]);
     assert_eq!([&flood["object"], &flood["cause"]["by"]], ["scheduler", "oncall"]);

@@ -9,7 +9,7 @@ use crate::support::commands::{fixture, refused, run, run_to};
 
 #[test]
 fn a_dead_node_with_200_jobs_is_one_item() {
-    let text = run_to(1, &["doctor", &fixture("night-2/many-jobs/server.tar.xz")]).stdout;
+    let text = run_to(1, &["doctor", &fixture("incidents/night-2/many-jobs/server.tar.xz")]).stdout;
     assert!(text.starts_with("✗ node alder stopped sending heartbeats") && text.lines().count() < 12, "{text}");
 }
 
@@ -81,7 +81,9 @@ fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
 
 #[test]
 fn no_output_has_a_secret() {
-    for (evidence, job) in [("night-2/many-jobs/server.tar.xz", "shard-001"), ("night-3/server.tar.gz", "fetch")] {
+    for (evidence, job) in
+        [("incidents/night-2/many-jobs/server.tar.xz", "shard-001"), ("incidents/night-3/server.tar.gz", "fetch")]
+    {
         let path = fixture(evidence);
         assert!(
             run_to(0, &["state", "--tables", "JobVersions", "--unsafe-show-secrets", &path]).stdout.contains("-secret")

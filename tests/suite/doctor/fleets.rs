@@ -8,9 +8,9 @@ use super::incidents::{list, texts, truth};
 use super::{NIGHT_2, VAULT_NIGHT, report, says};
 use crate::support::commands::{fixture, run, run_to};
 
-const OPERATIONS: &str = "fleet-operations/raft.tar.zst";
-const UPGRADE: &str = "client-upgrade/raft.tar.zst";
-const FLAPPING: &str = "flapping-datacenter/raft.tar.zst";
+const OPERATIONS: &str = "incidents/fleet-operations/raft.tar.zst";
+const UPGRADE: &str = "incidents/client-upgrade/raft.tar.zst";
+const FLAPPING: &str = "incidents/flapping-datacenter/raft.tar.zst";
 const MASS_STOP: &str = "mass-stop/raft.tar.zst";
 
 /// The fault with this ID in a recording's truth.
@@ -38,7 +38,7 @@ fn incident_of<'r>(report: &'r Value, object: &str) -> &'r Value {
 
 #[test]
 fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
-    let (truth, report) = (truth("fleet-operations"), report(OPERATIONS, &["--all"]));
+    let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &["--all"]));
     for (id, job) in [("B2", "ads-web"), ("B3", "kafka-connect"), ("B4", "waf"), ("B5", "reco-ranker")] {
         assert_eq!(objects(&report, incident_of(&report, job), "job"), job_ids(&fault(&truth, id)["jobs"]), "{id}");
     }
@@ -53,7 +53,7 @@ fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
 
 #[test]
 fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
-    let (truth, report) = (truth("fleet-operations"), report(OPERATIONS, &[]));
+    let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &[]));
     let headlines = [
         ("B1", "model-train", "autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have"),
         ("B2", "ads-web", "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs; 20 of them fail"),
@@ -69,7 +69,7 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
 
 #[test]
 fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
-    let (truth, report) = (truth("fleet-operations"), report(OPERATIONS, &["--all"]));
+    let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &["--all"]));
     let (incident, replacement) = (incident_of(&report, "kafka-connect"), fault(&truth, "B3"));
     says(incident, "12 jobs fail: only on the 8 nodes with kernel.version = 6.14");
     assert_eq!(incident["cause"]["basis"], "suspected");
@@ -113,7 +113,7 @@ fn incidents_and_problems_are_ranked_by_loss() {
 
 #[test]
 fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
-    let (truth, report) = (truth("client-upgrade"), report(UPGRADE, &["--all"]));
+    let (truth, report) = (truth("incidents/client-upgrade"), report(UPGRADE, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "U1")["jobs"]));
     says(incident, "12 jobs could not start (11 are still affected)");
@@ -123,7 +123,7 @@ fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
 
 #[test]
 fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
-    let (truth, report) = (truth("flapping-datacenter"), report(FLAPPING, &["--all"]));
+    let (truth, report) = (truth("incidents/flapping-datacenter"), report(FLAPPING, &["--all"]));
     let [datacenter, other] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     let nodes = &texts(&fault(&truth, "F1")["back"]) | &texts(&fault(&truth, "F1")["still_down"]);
     assert_eq!(objects(&report, datacenter, "node"), nodes);

@@ -3,7 +3,7 @@
 use super::{VAULT_NIGHT, problem, says};
 use crate::support::commands::{fixture, run, run_to};
 
-const FLEET: &str = "fleet-operations/raft.tar.zst";
+const FLEET: &str = "incidents/fleet-operations/raft.tar.zst";
 
 fn doctor(options: &[&str], evidence: &str) -> String {
     run_to(1, &[&["doctor"], options, &[&fixture(evidence)]].concat()).stdout
@@ -62,7 +62,7 @@ fn times_in_a_reason_are_in_the_zone_of_the_reader() {
 
 #[test]
 fn a_dead_node_is_not_given_as_its_own_cause() {
-    let text = doctor(&["--all"], "fleet-100/raft.tar.zst");
+    let text = doctor(&["--all"], "incidents/fleet-100/raft.tar.zst");
     let lines = incident(&text, "10 nodes went down");
     assert_eq!(lines.iter().filter(|line| line.contains(" is down")).count(), 10, "{lines:#?}");
     assert!(!lines.iter().any(|line| line.to_lowercase().contains("cause")), "{lines:#?}");

@@ -33,7 +33,7 @@ fn incident<'r>(report: &'r Value, objects: &BTreeSet<&str>) -> &'r Value {
 
 #[test]
 fn a_hundred_nodes_have_five_incidents() {
-    let (truth, report) = (truth("fleet-100"), report("fleet-100/raft.tar.zst", &[]));
+    let (truth, report) = (truth("incidents/fleet-100"), report("incidents/fleet-100/raft.tar.zst", &[]));
     assert_eq!(list(&report["incidents"]).len(), 5);
     let vault = incident(&report, &texts(&truth["vault_sealed"]));
     assert_eq!(vault, &report["incidents"][0]);
@@ -47,7 +47,7 @@ fn a_hundred_nodes_have_five_incidents() {
 
 #[test]
 fn sixty_nodes_have_six() {
-    let (truth, report) = (truth("fleet-60"), report("fleet-60/raft.tar.zst", &[]));
+    let (truth, report) = (truth("incidents/fleet-60"), report("incidents/fleet-60/raft.tar.zst", &[]));
     let shared = [
         "class = spot",
         "only on node worker-0023",
@@ -69,7 +69,7 @@ fn sixty_nodes_have_six() {
 
 #[test]
 fn unrelated_faults_on_one_node_stay_apart() {
-    let (truth, report) = (truth("dependencies"), report(DEPENDENCIES, &[]));
+    let (truth, report) = (truth("incidents/dependencies"), report(DEPENDENCIES, &[]));
     assert_eq!(list(&report["incidents"]).len(), list(&truth["open_incidents"]).len());
     for label in list(&truth["open_incidents"]) {
         // The labels of two jobs name the sender of their first registration, which is never a cause.
@@ -94,7 +94,7 @@ fn an_incident_keeps_its_id_while_problems_join_and_end() {
 
 #[test]
 fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
-    let (log, job) = ("fleet-60/raft.tar.zst", ["--filter", "job=sitemap"]);
+    let (log, job) = ("incidents/fleet-60/raft.tar.zst", ["--filter", "job=sitemap"]);
     let report = report(log, &job);
     says(&report["incidents"][0], "8 jobs cannot start");
     assert_eq!(list(&report["incidents"][0]["problems"]).len(), list(&report["problems"]).len());
@@ -103,7 +103,12 @@ fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
 
 #[test]
 fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
-    for log in [NIGHT_1, "night-2/server.tar.gz", "night-3/server.tar.gz", "fleet-60/raft.tar.zst"] {
+    for log in [
+        NIGHT_1,
+        "incidents/night-2/server.tar.gz",
+        "incidents/night-3/server.tar.gz",
+        "incidents/fleet-60/raft.tar.zst",
+    ] {
         let report = report(log, &["--all"]);
         let mut listed = Vec::from_iter(list(&report["incidents"]).iter().flat_map(|one| texts(&one["problems"])));
         listed.sort_unstable();
@@ -115,7 +120,8 @@ fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
 #[test]
 fn a_ledger_has_the_incidents_of_its_log() {
     let dir = tempfile::tempdir().unwrap();
-    let (log, ledger) = (fixture("fleet-60/raft.tar.zst"), dir.path().join("ledger.db").to_str().unwrap().to_owned());
+    let (log, ledger) =
+        (fixture("incidents/fleet-60/raft.tar.zst"), dir.path().join("ledger.db").to_str().unwrap().to_owned());
     run_to(0, &["audit", "--db", &ledger, &log]);
     for until in ["800", "950", "1100", "1268"] {
         let [of_log, of_ledger] =

@@ -5,17 +5,17 @@ use serde_json::Value;
 use super::{LONG_NIGHT, names, problem, problems, says};
 use crate::support::cases::{fixture, read_text};
 
-const EARLY: &str = "long-night/early.tar.gz";
+const EARLY: &str = "incidents/long-night/early.tar.gz";
 
 #[test]
 fn the_log_and_the_backup_show_each_open_incident_and_nothing_else() {
-    let truth: Value = serde_json::from_str(&read_text(&fixture("long-night").join("truth.json"))).unwrap();
+    let truth: Value = serde_json::from_str(&read_text(&fixture("incidents/long-night").join("truth.json"))).unwrap();
     // A scaling to 0 is not a problem, and the token was used and deleted before the log begins.
     let is_expected = |label: &&Value| {
         label["open_at_end"] == true && !["payments", "ci-legacy"].contains(&label["object"].as_str().unwrap())
     };
     let labels = Vec::from_iter(truth["incidents"].as_array().unwrap().iter().filter(is_expected));
-    for evidence in [LONG_NIGHT, "long-night/backup.snap"] {
+    for evidence in [LONG_NIGHT, "incidents/long-night/backup.snap"] {
         let found = problems(evidence, &[]);
         assert_eq!(found.len(), labels.len(), "{evidence}: {:?}", names(&found));
         for label in &labels {

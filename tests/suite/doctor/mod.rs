@@ -27,12 +27,12 @@ use serde_json::Value;
 use crate::support::commands::{check_schema, fixture, run};
 
 const NIGHT_1: &str = "night-1/server.tar.gz";
-const NIGHT_2: &str = "night-2/server.tar.gz";
+const NIGHT_2: &str = "incidents/night-2/server.tar.gz";
 
-const LONG_NIGHT: &str = "long-night/server.tar.gz";
-const DEPENDENCIES: &str = "dependencies/server.tar.xz";
+const LONG_NIGHT: &str = "incidents/long-night/server.tar.gz";
+const DEPENDENCIES: &str = "incidents/dependencies/server.tar.xz";
 const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
-const VERDICTS: &str = "verdicts/server.tar.xz";
+const VERDICTS: &str = "incidents/verdicts/server.tar.xz";
 const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
 
 /// The document for complete evidence. The exit code must fit it.

@@ -86,7 +86,7 @@ fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
 
 #[test]
 fn so_has_the_second_and_all_of_them_end() {
-    let (truth, found) = (without_registrations(truth("night-2"), NIGHT_2), problems(NIGHT_2, &["--all"]));
+    let (truth, found) = (without_registrations(truth("incidents/night-2"), NIGHT_2), problems(NIGHT_2, &["--all"]));
     assert_eq!(unmatched(&truth, &found), ["storefront", "resize"]);
     let of = |check: &str| found.iter().find(|problem| problem["check"] == check).unwrap();
     // The entries of storefront's flood carry no token.
@@ -101,10 +101,10 @@ fn so_has_the_second_and_all_of_them_end() {
 fn a_backup_or_a_compacted_log_shows_every_open_incident_and_no_wrong_sender() {
     for (evidence, is_open) in [
         ("night-1/backup.snap", "open_at_end"),
-        ("night-2/backup.snap", "open_at_backup"),
-        ("night-3/server.tar.gz", "open_at_end"),
+        ("incidents/night-2/backup.snap", "open_at_backup"),
+        ("incidents/night-3/server.tar.gz", "open_at_end"),
     ] {
-        let (truth, problems) = (truth(evidence.split('/').next().unwrap()), problems(evidence, &[]));
+        let (truth, problems) = (truth(evidence.rsplit_once('/').unwrap().0), problems(evidence, &[]));
         assert_only_incidents_are_open(&truth, &problems, is_open);
         for incident in truth.incidents.iter().filter(|incident| incident[is_open] == true) {
             // The exit code went with the allocations.
@@ -120,8 +120,8 @@ fn a_backup_or_a_compacted_log_shows_every_open_incident_and_no_wrong_sender() {
 /// The log begins at 413, and its oldest state is at 579.
 #[test]
 fn entries_before_the_oldest_snapshot_give_starts_and_senders() {
-    let evidence = "night-3/server.tar.gz";
-    let unmatched = unmatched(&without_registrations(truth("night-3"), evidence), &problems(evidence, &[]));
+    let evidence = "incidents/night-3/server.tar.gz";
+    let unmatched = unmatched(&without_registrations(truth("incidents/night-3"), evidence), &problems(evidence, &[]));
     let older_than_the_log = ["auth", "oneshot", "pinned", "n5"];
     let without_a_token = ["tagged", "app", "roll"];
     // The label of www has the failure of the task, one entry before that of the deployment.

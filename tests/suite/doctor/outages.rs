@@ -48,7 +48,7 @@ fn a_deployment_that_fails_in_an_outage_and_its_rollback_are_stages() {
 #[test]
 fn the_restarts_of_a_crash_loop_are_no_second_problem() {
     for job in ["auth", "feed"] {
-        assert_eq!(names(&of_job("night-3/server.tar.gz", job, &[])), [format!("crash_loop {job}")]);
+        assert_eq!(names(&of_job("incidents/night-3/server.tar.gz", job, &[])), [format!("crash_loop {job}")]);
     }
 }
 
@@ -69,7 +69,7 @@ fn a_dead_node_is_a_warning_only_if_it_failed_alone_and_no_job_suffers() {
     assert_eq!(severities(NIGHT_2, "birch"), ["warning"; 3]);
     assert_eq!(severities(NIGHT_2, "cedar"), ["error"], "redis fits no other node");
     assert_eq!(severities(VERDICTS, "b"), ["error"], "it was half of its pool");
-    assert_eq!(severities("fleet-60/raft.tar.zst", "worker-0002"), ["error"], "others failed with it");
+    assert_eq!(severities("incidents/fleet-60/raft.tar.zst", "worker-0002"), ["error"], "others failed with it");
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn each_predicted_attempt_takes_place() {
     let folders = match std::env::var_os("RAFTSCOPE_RECORDINGS") {
         Some(folder) => vec![PathBuf::from(folder)],
         None if full() => vec![fixtures()],
-        None => vec![fixtures().join("docker-deploys"), fixtures().join("repairs")],
+        None => vec![fixtures().join("incidents/docker-deploys"), fixtures().join("repairs")],
     };
     let mut score = Score::default();
     for path in folders.iter().flat_map(|folder| logs(folder)) {

@@ -11,7 +11,7 @@ use crate::support::commands::{fixture, run};
 const DRAIN: &str = "post-mortem/acl.tar.xz";
 const HARMFUL: &str = "repairs/harmful.tar.xz";
 const CLOCKS: &str = "repairs/client-clock.tar.xz";
-const DOCKER: &str = "docker-deploys/later.tar.xz";
+const DOCKER: &str = "incidents/docker-deploys/later.tar.xz";
 
 #[track_caller]
 fn open_problems(evidence: &str, object: &str, options: &[&str]) -> Vec<Value> {
@@ -45,12 +45,12 @@ fn no_repair_is_printed_without_evidence() {
         (VAULT_NIGHT, "kafka-bridge", "its variable has not been written again"),
         (VAULT_NIGHT, "orders", "its service is still down"),
         (LONG_NIGHT, "log-shipper", "its version explains only an earlier stage"),
-        ("night-3/server.tar.gz", "oneshot", "its allocation failed before it was collected"),
-        ("night-2/backup.snap", "search", "the scheduler is paused"),
+        ("incidents/night-3/server.tar.gz", "oneshot", "its allocation failed before it was collected"),
+        ("incidents/night-2/backup.snap", "search", "the scheduler is paused"),
         (VAULT_NIGHT, "sentinel", "its last version only changed a count"),
         (CLOCKS, "web", "the node's disk is full"),
         (CLOCKS, "billing", "the registry refuses a login that has not changed"),
-        ("docker-deploys/backup.snap", "sessions", "its version worked, and changed only its environment"),
+        ("incidents/docker-deploys/backup.snap", "sessions", "its version worked, and changed only its environment"),
         ("reports/drain-during-crash-loop/raft.tar.gz", "pay", "the old version would find no node"),
         ("reports/plans-rejected/raft.tar.gz", "encoder", "the leader found its node to be faulty"),
     ] {
@@ -146,10 +146,10 @@ fn a_wrong_clock_changes_neither_the_repair_nor_the_next_attempt() {
 
 #[test]
 fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
-    let note = &open_problems("disasters/one-server-old.tar.xz", "api", &[])[0]["repair"]["note"];
+    let note = &open_problems("servers/disasters/one-server-old.tar.xz", "api", &[])[0]["repair"]["note"];
     assert!(note.as_str().unwrap().contains("\"disk swap TCK-9\""), "{note}");
-    assert_eq!(repairs("disasters/one-server-old.tar.xz", "oak", &[]), [""; 0]);
-    let in_wave = problems("fleet-operations/raft.tar.zst", &["--until", "4500"]);
+    assert_eq!(repairs("servers/disasters/one-server-old.tar.xz", "oak", &[]), [""; 0]);
+    let in_wave = problems("incidents/fleet-operations/raft.tar.zst", &["--until", "4500"]);
     assert!(in_wave.iter().any(|problem| problem["cause"]["operation"]["kind"] == "drains"));
     assert!(in_wave.iter().all(|problem| problem["repair"]["kind"] != "make_eligible"));
 }

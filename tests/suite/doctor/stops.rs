@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::problems;
 use crate::support::commands::{fixture, run};
 
-const BULK_STOPS: &str = "bulk-stops/raft.tar.zst";
+const BULK_STOPS: &str = "incidents/bulk-stops/raft.tar.zst";
 
 /// The job, the sender and the last entry of each warning, sorted by job.
 fn warnings(problems: &[Value]) -> Value {

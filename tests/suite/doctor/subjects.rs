@@ -61,7 +61,7 @@ fn a_filter_or_damage_that_can_hide_a_problem_gives_no_all_clear() {
 fn a_ledger_of_an_earlier_release_knows_who_scaled_or_stopped_a_job() {
     let dir = tempfile::tempdir().unwrap();
     let (packed, ledger) =
-        (std::fs::File::open(fixture("long-night/ledger-9.db.xz")).unwrap(), dir.path().join("ledger.db"));
+        (std::fs::File::open(fixture("incidents/long-night/ledger-9.db.xz")).unwrap(), dir.path().join("ledger.db"));
     std::io::copy(&mut lzma_rust2::XzReader::new(packed, false), &mut std::fs::File::create(&ledger).unwrap()).unwrap();
     let ask = |job| first_line(job, &[], ledger.to_str().unwrap());
     assert_eq!(ask("payments"), "shop/payments was scaled to 0 by intern-kai at 2026-12-25 18:45:18 UTC, entry 2096.");

@@ -55,7 +55,7 @@ fn every_command_names_vault_and_consul() {
 fn nomads_log_wins_over_a_longer_one_of_vault() {
     let dir = tempdir().unwrap();
     put(&dir, "vault/raft/raft.db", &fs::read(unpack("vault-raft.tar.gz").path().join("raft/raft.db")).unwrap());
-    let nomad = put(&dir, "nomad/server/raft/raft.db", &bytes("healthy/raft.db"));
+    let nomad = put(&dir, "nomad/server/raft/raft.db", &bytes("oracles/healthy/raft.db"));
     assert_eq!(info(&dir)["path"], nomad);
 }
 
@@ -71,7 +71,7 @@ fn logs_and_info_name_enterprise_entries() {
 
 #[test]
 fn a_write_ahead_log_that_ends_before_its_snapshot_is_incomplete() {
-    let path = fixture("production/wal-zeroed-tail.tar.xz");
+    let path = fixture("servers/production/wal-zeroed-tail.tar.xz");
     for command in ["audit", "info", "logs", "state"] {
         let ran = run_to(3, &[command, &path]);
         assert!(

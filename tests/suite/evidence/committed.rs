@@ -37,7 +37,7 @@ fn write(dir: &TempDir, name: &str, entries: &[Entry]) -> String {
 
 #[test]
 fn a_majority_of_servers_proves_what_one_log_leaves_open() {
-    let case = cases::below(&cases::fixtures()).into_iter().find(|c| c.name == "real-2.0.5").unwrap();
+    let case = cases::named("oracles/real-2.0.5");
     let (paths, _unpacked): (Vec<_>, Vec<_>) = ["s1", "s2", "s3"].iter().map(|s| case.evidence(Some(s))).unzip();
     let paths: Vec<&str> = paths.iter().map(|path| path.to_str().unwrap()).collect();
     let (alone, together) = (audited(0, &paths[..1]), audited(0, &paths));
@@ -91,7 +91,7 @@ fn committed_only_ends_at_the_last_entry_that_a_later_one_or_a_snapshot_proves()
     assert!(timeline.iter().all(|row| row["index"].as_u64() <= Some(entries)));
 
     // Its snapshot proves all of a compacted log up to it, whatever the entries say.
-    let unpacked = cases::below(&cases::fixtures()).into_iter().find(|c| c.name == "compacted_with_overlap").unwrap();
+    let unpacked = cases::named("oracles/compacted_with_overlap");
     let (path, _keep) = unpacked.evidence(None);
     let document = audited(0, &["--exit-zero", "--committed-only", path.to_str().unwrap()]);
     assert!(document["evidence"]["entries"].as_u64() > Some(0));
@@ -108,7 +108,7 @@ fn a_log_that_proves_nothing_gives_no_committed_state() {
 
 #[test]
 fn servers_of_other_clusters_and_paths_that_are_not_there_are_no_witnesses() {
-    let (new, old) = (fixture("real-2.0.5/s1"), fixture("real-1.0.4/s2"));
+    let (new, old) = (fixture("oracles/real-2.0.5/s1"), fixture("oracles/real-1.0.4/s2"));
     refused(&["audit", &new, &old], &["different clusters"]);
     refused(&["audit", &new, &new], &["twice"]);
     refused(&["audit", "5", &new], &["--until 5"]);

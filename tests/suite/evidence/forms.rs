@@ -43,8 +43,8 @@ fn open(path: &Path) -> Evidence {
 
 #[test]
 fn a_write_ahead_log_in_a_tar_equals_the_raft_db_of_another_server() {
-    let wal = open(&fixture("real-2.0.5/s3.tar.gz"));
-    let db = open(&fixture("real-2.0.5/s1"));
+    let wal = open(&fixture("oracles/real-2.0.5/s3.tar.gz"));
+    let db = open(&fixture("oracles/real-2.0.5/s1"));
     let (wal_rows, db_rows) = (rows(&wal), rows(&db));
     let shared = wal_rows.len().min(db_rows.len());
     assert!(shared > 280, "{shared}");
@@ -59,7 +59,7 @@ fn a_write_ahead_log_in_a_tar_equals_the_raft_db_of_another_server() {
 
 #[test]
 fn a_compacted_log_has_its_snapshots_beside_it() {
-    let evidence = open(&fixture("real-2.0.5/s2.tar.gz"));
+    let evidence = open(&fixture("oracles/real-2.0.5/s2.tar.gz"));
     let indexes: Vec<u64> = evidence.snapshots.iter().map(|snapshot| snapshot.info().index.0).collect();
     assert_eq!(indexes, [227, 292]);
     for snapshot in &evidence.snapshots {
@@ -79,11 +79,11 @@ fn a_compacted_log_has_its_snapshots_beside_it() {
 #[test]
 fn archives_and_bare_states_are_snapshots_without_a_log() {
     for version in ["1.0.4", "2.0.5"] {
-        let evidence = open(&fixture(&format!("real-{version}/backup.snap")));
+        let evidence = open(&fixture(&format!("oracles/real-{version}/backup.snap")));
         assert_eq!((evidence.log.bounds(), evidence.snapshots.len()), (None, 1));
         assert_eq!(evidence.snapshots[0].verify(), &Integrity::Good);
     }
-    let dir = fixture("timetable_snapshot/snapshots");
+    let dir = fixture("oracles/timetable_snapshot/snapshots");
     let inner = fs::read_dir(&dir).unwrap().next().unwrap().unwrap().path();
     for path in [dir.clone(), inner.clone(), inner.join("state.bin")] {
         let evidence = open(&path);
@@ -100,15 +100,15 @@ fn archives_and_bare_states_are_snapshots_without_a_log() {
 
 #[test]
 fn a_write_ahead_log_wins_over_an_old_raft_db_and_a_note_names_both() {
-    let evidence = open(&fixture("wal_and_stale_db"));
+    let evidence = open(&fixture("oracles/wal_and_stale_db"));
     let rows = rows(&evidence);
     assert_eq!((rows.first().unwrap().index, rows.last().unwrap().index, rows.len()), (1, 45, 45));
     let notes = evidence.window.notes.join("\n");
     assert!(notes.contains("ends at entry 45") && notes.contains("ends at entry 20"), "{notes}");
     // The directory itself, and the same log without its list of segments.
-    assert_eq!(open(&fixture("wal_and_stale_db/wal")).log.bounds(), Some((Index(1), Index(45))));
+    assert_eq!(open(&fixture("oracles/wal_and_stale_db/wal")).log.bounds(), Some((Index(1), Index(45))));
     let dir = tempfile::tempdir().unwrap();
-    for entry in fs::read_dir(fixture("wal_and_stale_db/wal")).unwrap() {
+    for entry in fs::read_dir(fixture("oracles/wal_and_stale_db/wal")).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "wal") {
             fs::copy(&path, dir.path().join(path.file_name().unwrap())).unwrap();
@@ -124,11 +124,11 @@ fn a_write_ahead_log_wins_over_an_old_raft_db_and_a_note_names_both() {
 fn a_migration_that_did_not_end_leaves_the_raft_db_in_charge() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("wal")).unwrap();
-    for entry in fs::read_dir(fixture("wal_and_stale_db/wal")).unwrap() {
+    for entry in fs::read_dir(fixture("oracles/wal_and_stale_db/wal")).unwrap() {
         let path = entry.unwrap().path();
         fs::copy(&path, dir.path().join("wal").join(path.file_name().unwrap())).unwrap();
     }
-    fs::copy(fixture("wal_and_stale_db/raft.db"), dir.path().join("raft.db")).unwrap();
+    fs::copy(fixture("oracles/wal_and_stale_db/raft.db"), dir.path().join("raft.db")).unwrap();
     fs::write(dir.path().join(".migration-in-progress"), "2026-11-30T14:05:00Z").unwrap();
     let evidence = open(dir.path());
     assert_eq!(evidence.log.bounds(), Some((Index(1), Index(20))));
@@ -146,13 +146,16 @@ fn tarred(files: &[(&str, &str)]) -> Vec<u8> {
 
 #[test]
 fn a_parcel_of_any_packing_reads_like_the_directory() {
-    let plain = tarred(&[("healthy/raft.db", "case/server/raft/raft.db"), ("healthy/case.json", "case/notes.json")]);
+    let plain = tarred(&[
+        ("oracles/healthy/raft.db", "case/server/raft/raft.db"),
+        ("oracles/healthy/case.json", "case/notes.json"),
+    ]);
     let mut gz = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gz.write_all(&plain).unwrap();
     let mut xz = lzma_rust2::XzWriter::new(Vec::new(), lzma_rust2::XzOptions::with_preset(1)).unwrap();
     xz.write_all(&plain).unwrap();
     let zstd = zstd::encode_all(&plain[..], 1).unwrap();
-    let want = rows(&open(&fixture("healthy")));
+    let want = rows(&open(&fixture("oracles/healthy")));
     let dir = tempfile::tempdir().unwrap();
     for bytes in [plain, gz.finish().unwrap(), xz.finish().unwrap(), zstd] {
         let path = dir.path().join("evidence");
@@ -201,8 +204,10 @@ fn compare(a: &Value, b: &Value, path: &str, differ: &mut dyn FnMut(&str)) {
 
 #[test]
 fn the_json_of_raft_logs_gives_the_entries_of_the_raft_db_but_for_bytes() {
-    for (json, db) in [("real-1.0.4/logs.json.gz", "real-1.0.4/s2"), ("real-2.0.5/s1.logs.ndjson.gz", "real-2.0.5/s1")]
-    {
+    for (json, db) in [
+        ("oracles/real-1.0.4/logs.json.gz", "oracles/real-1.0.4/s2"),
+        ("oracles/real-2.0.5/s1.logs.ndjson.gz", "oracles/real-2.0.5/s1"),
+    ] {
         let (json, db) = (open(&fixture(json)), open(&fixture(db)));
         assert_eq!(json.log.bounds(), db.log.bounds());
         assert!(json.window.notes.iter().any(|note| note.contains("AppendedAt")), "{:?}", json.window.notes);

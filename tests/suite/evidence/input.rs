@@ -40,20 +40,20 @@ fn zipped(name: &str, content: &[u8]) -> Vec<u8> {
 
 #[test]
 fn zip_and_bzip2_archives_are_read() {
-    let [zip, bzip2] = ["raft.zip", "raft.tar.bz2"].map(|name| fixture(&format!("production/{name}")));
+    let [zip, bzip2] = ["raft.zip", "raft.tar.bz2"].map(|name| fixture(&format!("servers/production/{name}")));
     let entries = run_to(0, &["logs", "--json", &zip]).json();
     assert_eq!(entries[0]["LogType"], "LogConfiguration");
     assert_eq!(entries, run_to(0, &["logs", "--json", &bzip2]).json());
     let dir = tempdir().unwrap();
-    let windows = put(&dir, "a.zip", &zipped(r"server\raft\raft.db", &bytes("healthy/raft.db")));
+    let windows = put(&dir, "a.zip", &zipped(r"server\raft\raft.db", &bytes("oracles/healthy/raft.db")));
     assert_eq!(info(&windows)["path"], format!("{windows}/server/raft/raft.db"));
-    let nested = put(&dir, "b.zip", &zipped("raft.tar.xz", &bytes("production/run-1.tar.xz")));
+    let nested = put(&dir, "b.zip", &zipped("raft.tar.xz", &bytes("servers/production/run-1.tar.xz")));
     assert_eq!(info(nested)["last_index"], 765);
 }
 
 #[test]
 fn a_zip_with_bzip2_and_a_long_zstd_window_are_read() {
-    let (dir, log) = (tempdir().unwrap(), bytes("healthy/raft.db"));
+    let (dir, log) = (tempdir().unwrap(), bytes("oracles/healthy/raft.db"));
     let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
     zip.start_file("raft.db", SimpleFileOptions::default().compression_method(zip::CompressionMethod::Bzip2)).unwrap();
     zip.write_all(&log).unwrap();
@@ -65,14 +65,14 @@ fn a_zip_with_bzip2_and_a_long_zstd_window_are_read() {
     }
     zstd.extend([1, 0, 0]);
     let entries = |path: &str| run_to(0, &["logs", "--json", path]).json();
-    let expected = entries(&fixture("healthy/raft.db"));
+    let expected = entries(&fixture("oracles/healthy/raft.db"));
     assert_eq!(entries(&put(&dir, "raft.zip", &zip.finish().unwrap().into_inner())), expected);
     assert_eq!(entries(&put(&dir, "raft.db.zst", &zstd)), expected);
 }
 
 #[test]
 fn a_bad_zip_is_refused_or_incomplete() {
-    let (dir, log) = (tempdir().unwrap(), bytes("healthy/raft.db"));
+    let (dir, log) = (tempdir().unwrap(), bytes("oracles/healthy/raft.db"));
     let mut whole = zipped("raft.db", &log);
     refused(&["audit", &put(&dir, "cut", &whole[..whole.len() / 2])], &["cut off"]);
     refused(&["audit", &put(&dir, "outside", &zipped("../raft.db", &log))], &["no raft log in this archive"]);
@@ -85,11 +85,11 @@ fn a_bad_zip_is_refused_or_incomplete() {
 
 #[test]
 fn a_folder_of_backups_means_the_newest_one_of_nomad() {
-    assert_eq!(info(fixture("production/backups"))["snapshots"][0]["index"], 95);
+    assert_eq!(info(fixture("servers/production/backups"))["snapshots"][0]["index"], 95);
     let dir = tempdir().unwrap();
     put(&dir, "a", &bytes("reports/not-nomad/vault.snap"));
     refused(&["audit", dir.path().to_str().unwrap()], &["Vault"]);
-    put(&dir, "b", &bytes("production/backups/b1.snap"));
+    put(&dir, "b", &bytes("servers/production/backups/b1.snap"));
     assert_eq!(info(&dir)["snapshots"][0]["index"], 19);
 }
 
@@ -97,15 +97,15 @@ fn a_folder_of_backups_means_the_newest_one_of_nomad() {
 fn a_folder_with_one_json_log_is_read_and_several_are_named() {
     let dir = tempdir().unwrap();
     put(&dir, "notes.txt", b"the cluster is down");
-    let first = put(&dir, "s1.gz", &bytes("real-2.0.5/s1.logs.ndjson.gz"));
+    let first = put(&dir, "s1.gz", &bytes("oracles/real-2.0.5/s1.logs.ndjson.gz"));
     assert_eq!(info(&dir)["last_index"], 303);
-    let second = put(&dir, "s2.json", &bytes("production/first-line.ndjson"));
+    let second = put(&dir, "s2.json", &bytes("servers/production/first-line.ndjson"));
     refused(&["audit", dir.path().to_str().unwrap()], &["several logs", &first, &second]);
 }
 
 #[test]
 fn a_compressed_log_keeps_the_snapshots_beside_it() {
-    let (dir, packed) = (tempdir().unwrap(), bytes("production/run-1.tar.xz"));
+    let (dir, packed) = (tempdir().unwrap(), bytes("servers/production/run-1.tar.xz"));
     tar::Archive::new(lzma_rust2::XzReader::new(&packed[..], true)).unpack(&dir).unwrap();
     let plain = dir.path().join("raft.db");
     let mut gzip = GzEncoder::new(Vec::new(), flate2::Compression::fast());
@@ -119,7 +119,8 @@ fn a_compressed_log_keeps_the_snapshots_beside_it() {
 
 #[test]
 fn stray_first_lines_are_skipped() {
-    let (dir, text) = (tempdir().unwrap(), fs::read_to_string(fixture("production/first-line.ndjson")).unwrap());
+    let (dir, text) =
+        (tempdir().unwrap(), fs::read_to_string(fixture("servers/production/first-line.ndjson")).unwrap());
     let (warning, log) = text.split_once('\n').unwrap();
     for stray in [warning, "Password:", "$ nomad operator raft logs ${DATA}", "==> \"unclosed {"] {
         let path = put(&dir, "log", format!("{stray}\n{log}").as_bytes());
@@ -129,7 +130,7 @@ fn stray_first_lines_are_skipped() {
 
 #[test]
 fn other_files_are_called_what_they_are() {
-    refused(&["audit", &fixture("production/snapshot-state.json")], &["printed state", ".snap"]);
+    refused(&["audit", &fixture("servers/production/snapshot-state.json")], &["printed state", ".snap"]);
     let dir = tempdir().unwrap();
     refused(&["audit", &put(&dir, "a", b"7z\xbc\xaf\x27\x1c\0\x04")], &["7z", "unpack"]);
     refused(&["audit", &put(&dir, "b", br#"{"Job": {}}"#)], &["without JSON log entries"]);
@@ -138,7 +139,7 @@ fn other_files_are_called_what_they_are() {
 
 #[test]
 fn commands_read_standard_input_like_a_file() {
-    let path = fixture("production/small.tar.xz");
+    let path = fixture("servers/production/small.tar.xz");
     for line in [
         "",
         "audit",
@@ -190,7 +191,7 @@ fn moments_are_read_as_people_type_them() {
     ] {
         assert!(text.parse::<LogMoment>().expect_err(text).contains(cause), "{text}");
     }
-    refused(&["audit", "--since", "10", "minutes", "ago", &fixture("healthy")], &["--since '10 minutes ago'"]);
+    refused(&["audit", "--since", "10", "minutes", "ago", &fixture("oracles/healthy")], &["--since '10 minutes ago'"]);
     for since in ["10 minutes ago", "yesterday"] {
         assert!(run_to(1, &["audit", "--since", since, &fixture("horizontal_hey")]).stdout.contains("-18"));
     }
@@ -218,13 +219,13 @@ fn filters_ignore_case_and_refuse_what_cannot_match() {
 
 #[test]
 fn zeros_that_a_user_wrote_are_not_a_lost_sector() {
-    let found = info(fixture("production/zeros-in-meta.tar.xz"));
+    let found = info(fixture("servers/production/zeros-in-meta.tar.xz"));
     assert_eq!((&found["entries"], &found["damage"]), (&json!(98), &json!([])));
 }
 
 #[test]
 fn a_restore_is_not_damage() {
-    let path = fixture("production/after-restore.tar.xz");
+    let path = fixture("servers/production/after-restore.tar.xz");
     let found = info(&path);
     assert_eq!((&found["restores"], &found["gaps"]), (&json!([92]), &json!([])));
     assert_eq!(found["window"]["base"], json!({"kind": "empty", "index": 0}));
@@ -250,5 +251,5 @@ fn servers_come_from_the_snapshot_if_no_entry_has_them() {
     assert_eq!(recovered.get("restores"), None);
     let old = info(fixture("reports/peers-recovery/old-peer.tar.gz"));
     assert_eq!(old["servers"]["servers"].as_array().unwrap().len(), 3);
-    assert_eq!(info(fixture("production/run-4.tar.xz"))["servers_snapshot"], 1038);
+    assert_eq!(info(fixture("servers/production/run-4.tar.xz"))["servers_snapshot"], 1038);
 }

@@ -310,33 +310,33 @@ fn unpacked(path: &str) -> Vec<u8> {
 
 #[test]
 fn bolt_files() {
-    sample(&bolt("real-1.0.4/s2/raft.db"), 150);
+    sample(&bolt("oracles/real-1.0.4/s2/raft.db"), 150);
     sample(&bolt("horizontal_hey/raft.db"), 80);
-    sample(&bolt("healthy/raft.db"), 300);
-    sample(&server("real-1.0.4 s3", &unpack("real-1.0.4/s3.tar.gz").path().join("s3")), 80);
+    sample(&bolt("oracles/healthy/raft.db"), 300);
+    sample(&server("real-1.0.4 s3", &unpack("oracles/real-1.0.4/s3.tar.gz").path().join("s3")), 80);
 }
 
 #[test]
 fn write_ahead_logs() {
-    sample(&wal("wal_and_stale_db", &fixture("wal_and_stale_db/wal")), 400);
-    let dir = unpack("real-2.0.5/s3.tar.gz");
+    sample(&wal("oracles/wal_and_stale_db", &fixture("oracles/wal_and_stale_db/wal")), 400);
+    let dir = unpack("oracles/real-2.0.5/s3.tar.gz");
     sample(&wal("real-2.0.5 s3", &dir.path().join("s3/wal")), 60);
 }
 
 #[test]
 fn json() {
-    let array = unpacked("real-1.0.4/logs.json.gz");
+    let array = unpacked("oracles/real-1.0.4/logs.json.gz");
     // Its last entries, in an array of their own.
     let start = array.len() - 30_000 + array[array.len() - 30_000..].windows(4).position(|at| at == b"\n  {").unwrap();
     sample(&one_file("an array", "logs.json", [b"[", &array[start..]].concat()), 300);
-    let lines = unpacked("real-2.0.5/s1.logs.ndjson.gz");
+    let lines = unpacked("oracles/real-2.0.5/s1.logs.ndjson.gz");
     let end = 20_000 + lines[20_000..].iter().position(|byte| *byte == b'\n').unwrap();
     sample(&one_file("lines", "logs.ndjson", lines[..end + 1].to_vec()), 300);
 }
 
 #[test]
 fn packed_logs() {
-    let db = fs::read(fixture("healthy/raft.db")).unwrap();
+    let db = fs::read(fixture("oracles/healthy/raft.db")).unwrap();
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&db).unwrap();
     sample(&one_file("gzip", "raft.db.gz", gzip.finish().unwrap()), 200);
@@ -355,7 +355,7 @@ fn known_damage_is_told() {
         let told = got.damage.join("\n");
         assert!(got.entries.len() == entries && told.contains(word), "{word}: {} entries, {told}", got.entries.len());
     };
-    let db = bolt("real-1.0.4/s2/raft.db");
+    let db = bolt("oracles/real-1.0.4/s2/raft.db");
     for (at, bit, word) in [(643_270, 1, "is read as \"logs\""), (634_890, 0x80, ""), (806_922, 4, "")] {
         let mut files = db.files.clone();
         files[0].1[at] ^= bit;
@@ -385,18 +385,18 @@ fn known_damage_is_told() {
     assert!(got.damage.join("").contains("it is a copy of the other one"), "{:?}", got.damage);
 
     // The number of the first leaf, in the branch above it.
-    let healthy = bolt("healthy/raft.db");
+    let healthy = bolt("oracles/healthy/raft.db");
     let mut files = healthy.files.clone();
     files[0].1[53_279] ^= 1;
     check(&healthy, &files, 13, "entries 1 to 9 are missing");
 
     // The number of elements of a leaf, and the place of the first, which tells the number as well.
-    let short = bolt("switch_reset_on_create/raft.db");
+    let short = bolt("oracles/switch_reset_on_create/raft.db");
     let mut files = short.files.clone();
     files[0].1[16_393..16_409].fill(0);
     check(&short, &files, 6, "page 4 has lost its elements");
 
-    let wal = wal("wal_and_stale_db", &fixture("wal_and_stale_db/wal"));
+    let wal = wal("oracles/wal_and_stale_db", &fixture("oracles/wal_and_stale_db/wal"));
     let mut files = wal.files.clone();
     files[2].1[8440] ^= 1;
     check(&wal, &files, 45, "wal-meta.db");
@@ -423,12 +423,12 @@ fn known_damage_is_told() {
     files[1].1.pop();
     check(&wal, &files, 33, "entries from 34 on may be missing: there is no frame at byte");
 
-    let array = String::from_utf8(unpacked("real-1.0.4/logs.json.gz")).unwrap();
+    let array = String::from_utf8(unpacked("oracles/real-1.0.4/logs.json.gz")).unwrap();
     let cut = array.replacen("\n  },", "\n", 11).replacen("\n\n", "\n  },\n", 10);
     let json = one_file("json", "logs.json", array.into_bytes());
     check(&json, &[("logs.json".into(), cut.into_bytes())], 301, "breaks off at byte");
 
-    let packed = fs::read(fixture("real-1.0.4/logs.json.gz")).unwrap();
+    let packed = fs::read(fixture("oracles/real-1.0.4/logs.json.gz")).unwrap();
     let gzip = one_file("gzip", "logs.json.gz", packed);
     let mut files = gzip.files.clone();
     let sum = files[0].1.len() - 8;
@@ -438,7 +438,7 @@ fn known_damage_is_told() {
 
 #[test]
 fn text_with_a_byte_order_mark_is_read() {
-    let lines = String::from_utf8(unpacked("real-2.0.5/s1.logs.ndjson.gz")).unwrap();
+    let lines = String::from_utf8(unpacked("oracles/real-2.0.5/s1.logs.ndjson.gz")).unwrap();
     let marked = format!("\u{feff}{lines}");
     let wide = |bytes: fn(u16) -> [u8; 2]| marked.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
     let dir = tempfile::tempdir().unwrap();
@@ -460,7 +460,7 @@ fn unpack(archive: &str) -> tempfile::TempDir {
 
 #[test]
 fn what_lies_before_a_hole_and_after_the_next_snapshot_is_audited() {
-    let dir = unpack("real-1.0.4/s3.tar.gz");
+    let dir = unpack("oracles/real-1.0.4/s3.tar.gz");
     let path = dir.path().join("s3/raft.db");
     let mut bytes = fs::read(&path).unwrap();
     bytes[91 * PAGE..92 * PAGE].fill(0);
@@ -483,7 +483,7 @@ fn a_damaged_snapshot_leaves_an_audit_unsure() {
     let dir = tempfile::tempdir().unwrap();
     let snapshot = dir.path().join("snapshots/3-90-1610953454943");
     fs::create_dir_all(&snapshot).unwrap();
-    let from = fixture("compacted_old_rules");
+    let from = fixture("oracles/compacted_old_rules");
     fs::copy(from.join("raft.db"), dir.path().join("raft.db")).unwrap();
     let audit = |code| run_to(code, &["audit", "--json", dir.path().to_str().unwrap()]).json();
     for (harmed, place, other, word) in [
@@ -502,7 +502,7 @@ fn a_damaged_snapshot_leaves_an_audit_unsure() {
         assert!(report["complete"] == false && report["findings"].to_string().contains(word), "{report}");
     }
 
-    let dir = unpack("real-2.0.5/s2.tar.gz");
+    let dir = unpack("oracles/real-2.0.5/s2.tar.gz");
     let path = dir.path().join("s2");
     fs::write(path.join("snapshots/3-292-1796047682289/state.bin"), "").unwrap();
     let report = run_to(3, &["audit", "--json", path.to_str().unwrap()]).json();
@@ -512,7 +512,7 @@ fn a_damaged_snapshot_leaves_an_audit_unsure() {
 
 #[test]
 fn snapshots_without_the_log_beside_them_are_not_all() {
-    let dir = unpack("real-2.0.5/s2.tar.gz");
+    let dir = unpack("oracles/real-2.0.5/s2.tar.gz");
     let path = dir.path().join("s2");
     fs::remove_file(path.join("raft.db")).unwrap();
     let path = path.to_str().unwrap();
@@ -522,7 +522,7 @@ fn snapshots_without_the_log_beside_them_are_not_all() {
 
 #[test]
 fn a_hole_in_a_write_ahead_log_ends_a_stretch() {
-    let dir = unpack("real-2.0.5/s3.tar.gz");
+    let dir = unpack("oracles/real-2.0.5/s3.tar.gz");
     let names = fs::read_dir(dir.path().join("s3/wal")).unwrap().map(|entry| entry.unwrap().path());
     let segment = names.filter(|path| path.extension().is_some_and(|extension| extension == "wal")).min().unwrap();
     let mut bytes = fs::read(&segment).unwrap();

@@ -27,12 +27,12 @@ fn refusal(path: &Path) -> String {
 #[test]
 fn a_log_is_found_from_every_directory_above_it_and_under_any_name() {
     let dir = tempfile::tempdir().unwrap();
-    put("healthy/raft.db", &dir.path().join("server/raft/raft.db"));
+    put("oracles/healthy/raft.db", &dir.path().join("server/raft/raft.db"));
     for path in ["", "server", "server/raft", "server/raft/raft.db"] {
         assert_eq!(last(&replay::open(&dir.path().join(path)).unwrap()), 22, "{path}");
     }
     let other = tempfile::tempdir().unwrap();
-    put("healthy/raft.db", &other.path().join("case 17/copy of the log.txt"));
+    put("oracles/healthy/raft.db", &other.path().join("case 17/copy of the log.txt"));
     let evidence = replay::open(other.path()).unwrap();
     assert_eq!((last(&evidence), evidence.window.notes.len()), (22, 0));
 }
@@ -40,9 +40,9 @@ fn a_log_is_found_from_every_directory_above_it_and_under_any_name() {
 #[test]
 fn of_several_logs_the_one_with_the_newest_entry_is_read_and_a_note_says_so() {
     let dir = tempfile::tempdir().unwrap();
-    put("healthy/raft.db", &dir.path().join("a/server/raft/raft.db"));
+    put("oracles/healthy/raft.db", &dir.path().join("a/server/raft/raft.db"));
     put("horizontal_hey/raft.db", &dir.path().join("b/server/raft/raft.db"));
-    put("last_index/raft.db", &dir.path().join("c/server/raft/raft.db"));
+    put("oracles/last_index/raft.db", &dir.path().join("c/server/raft/raft.db"));
     let evidence = replay::open(dir.path()).unwrap();
     assert_eq!(last(&evidence), 3045);
     assert_eq!(evidence.window.notes.len(), 1);
@@ -53,7 +53,7 @@ fn of_several_logs_the_one_with_the_newest_entry_is_read_and_a_note_says_so() {
 #[test]
 fn a_log_beside_the_servers_own_is_named_in_a_note() {
     let dir = tempfile::tempdir().unwrap();
-    put("healthy/raft.db", &dir.path().join("raft.db"));
+    put("oracles/healthy/raft.db", &dir.path().join("raft.db"));
     put("horizontal_hey/raft.db", &dir.path().join("raft.db.migrated.20260101-000000"));
     let evidence = replay::open(dir.path()).unwrap();
     assert_eq!(last(&evidence), 22);
@@ -66,7 +66,7 @@ fn a_link_that_leads_round_in_a_circle_ends() {
     let dir = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(dir.path(), dir.path().join("again")).unwrap();
     assert!(refusal(dir.path()).contains("no raft log in this directory"));
-    put("healthy/raft.db", &dir.path().join("z/log"));
+    put("oracles/healthy/raft.db", &dir.path().join("z/log"));
     assert_eq!(last(&replay::open(dir.path()).unwrap()), 22);
 }
 
@@ -98,7 +98,7 @@ fn what_is_no_log_is_said_in_one_line_with_the_next_step() {
 
 #[test]
 fn a_bolt_file_of_another_program_is_named_by_its_buckets() {
-    let message = refusal(&fixture("wal_and_stale_db/wal/wal-meta.db"));
+    let message = refusal(&fixture("oracles/wal_and_stale_db/wal/wal-meta.db"));
     assert!(message.contains("buckets stable, wal-meta") && message.contains("write-ahead log"), "{message}");
 }
 
@@ -106,7 +106,7 @@ fn a_bolt_file_of_another_program_is_named_by_its_buckets() {
 fn a_file_whose_meta_pages_are_both_bad_names_the_reason_and_salvage() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
-    let mut bytes = fs::read(fixture("healthy/raft.db")).unwrap();
+    let mut bytes = fs::read(fixture("oracles/healthy/raft.db")).unwrap();
     bytes[40] ^= 1;
     bytes[4096 + 40] ^= 1;
     fs::write(&path, bytes).unwrap();
@@ -119,7 +119,7 @@ fn a_log_cut_to_its_first_page_says_how_much_is_missing() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
     for len in [100, 4096, 5000, 8192, 12000] {
-        fs::write(&path, &fs::read(fixture("healthy/raft.db")).unwrap()[..len]).unwrap();
+        fs::write(&path, &fs::read(fixture("oracles/healthy/raft.db")).unwrap()[..len]).unwrap();
         let message = refusal(&path);
         assert!(message.contains("beyond the end of the file") || message.contains("cannot be read"), "{message}");
     }
@@ -140,7 +140,7 @@ fn reading_changes_neither_content_nor_times() {
     use std::os::unix::fs::MetadataExt;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft.db");
-    put("healthy/raft.db", &path);
+    put("oracles/healthy/raft.db", &path);
     let look = || {
         let (a, b) = (fs::metadata(&path).unwrap(), fs::metadata(dir.path()).unwrap());
         let times = [&a, &b].map(|m| (m.mtime(), m.mtime_nsec(), m.ctime(), m.ctime_nsec()));

@@ -1,6 +1,6 @@
 //! Real servers' raft.db files, whole and damaged.
 
-use crate::support::cases::fixture;
+use crate::support::cases::{self, fixture};
 use std::fs;
 use std::io::Read;
 use std::ops::ControlFlow;
@@ -52,8 +52,7 @@ fn recorded(case: &Path) -> Vec<Row> {
 #[test]
 fn every_entry_of_each_recorded_case_is_read() {
     let mut cases = 0;
-    for entry in fs::read_dir(fixture("")).unwrap() {
-        let case = entry.unwrap().path();
+    for case in cases::folders() {
         if !case.join("raft.db").is_file() || case.join("wal").exists() {
             continue;
         }
@@ -69,7 +68,7 @@ fn every_entry_of_each_recorded_case_is_read() {
 /// Every byte of the log is what raft handed out: payloads by index equal those of the walk.
 #[test]
 fn an_entry_asked_for_by_index_equals_the_walks() {
-    let evidence = replay::open(&fixture("real-1.0.4/s2/raft.db")).unwrap();
+    let evidence = replay::open(&fixture("oracles/real-1.0.4/s2/raft.db")).unwrap();
     let mut all = Vec::new();
     evidence
         .log
@@ -105,7 +104,7 @@ fn terms_and_servers_are_known_without_a_walk() {
     let window = replay::open(&fixture("horizontal_hey")).unwrap().window;
     let terms: Vec<_> = window.terms.iter().map(|span| (span.term.0, span.first_index.0, span.last_index.0)).collect();
     assert_eq!(terms, [(1, 1, 1), (2, 2, 1560), (3, 1561, 3045)]);
-    let real = replay::open(&fixture("real-1.0.4/s2")).unwrap().window;
+    let real = replay::open(&fixture("oracles/real-1.0.4/s2")).unwrap().window;
     assert_eq!(real.servers.unwrap().servers.len(), 3);
     assert!(real.stable.current_term >= real.terms.last().map(|span| span.term));
 }

@@ -211,7 +211,7 @@ fn run(file: &str, seeds: u64) {
 
 #[test]
 fn a_damaged_log_of_a_real_server_gives_what_is_whole() {
-    run("real-1.0.4/s2/raft.db", 30);
+    run("oracles/real-1.0.4/s2/raft.db", 30);
 }
 
 #[test]
@@ -221,5 +221,5 @@ fn a_damaged_log_of_several_levels_gives_what_is_whole() {
 
 #[test]
 fn a_damaged_log_of_few_entries_gives_what_is_whole() {
-    run("healthy/raft.db", 200);
+    run("oracles/healthy/raft.db", 200);
 }

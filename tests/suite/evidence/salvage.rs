@@ -45,7 +45,7 @@ fn carved(bytes: &[u8], code: i32) -> (Vec<Value>, Vec<Value>) {
 
 #[test]
 fn what_no_tree_reaches_is_carved_as_it_was() {
-    let path = fixture("healthy/raft.db");
+    let path = fixture("oracles/healthy/raft.db");
     let original = whole(&path);
     let bytes = fs::read(&path).unwrap();
     let newest = if u64_at(&bytes, 64) > u64_at(&bytes, PAGE + 64) { 0 } else { PAGE };

@@ -109,10 +109,14 @@ fn an_archive_that_ends_inside_of_a_segment_is_missed() {
 #[test]
 fn a_whole_log_misses_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let text = cases::read_text(&cases::fixtures().join("real-2.0.5/s1.logs.ndjson"));
+    let text = cases::read_text(&cases::fixtures().join("oracles/real-2.0.5/s1.logs.ndjson"));
     let printed = dir.path().join("logs.ndjson");
     fs::write(&printed, text.trim_end()).unwrap();
-    for path in [fixture("real-2.0.5/s1"), fixture("real-2.0.5/s3.tar.gz"), printed.to_str().unwrap().to_owned()] {
+    for path in [
+        fixture("oracles/real-2.0.5/s1"),
+        fixture("oracles/real-2.0.5/s3.tar.gz"),
+        printed.to_str().unwrap().to_owned(),
+    ] {
         run_to(0, &["info", "--types", &path]);
         run_to(0, &["logs", "--limit", "1000", &path]);
         run_to(0, &["timeline", &path]);
@@ -130,7 +134,7 @@ fn a_whole_log_misses_nothing() {
 #[test]
 fn a_list_of_segments_without_them_is_no_empty_log() {
     let dir = tempfile::tempdir().unwrap();
-    fs::copy(fixture("wal_and_stale_db/wal/wal-meta.db"), dir.path().join("wal-meta.db")).unwrap();
+    fs::copy(fixture("oracles/wal_and_stale_db/wal/wal-meta.db"), dir.path().join("wal-meta.db")).unwrap();
     for command in ["info", "logs", "audit", "state"] {
         let told = run_to(2, &[command, dir.path().to_str().unwrap()]);
         assert!(told.stdout.is_empty() && told.stderr.contains("none of its segments can be read"), "{}", told.stderr);

@@ -31,7 +31,7 @@ fn behind(rows: &[Value], index: u64, last: u64) -> Vec<&Value> {
 #[test]
 fn bolt_a_compacted_log_and_a_write_ahead_log_of_one_cluster_give_the_same_timeline() {
     let [s1, s2, s3] =
-        ["s1", "s2.tar.gz", "s3.tar.gz"].map(|server| rows(&[&fixture(&format!("real-2.0.5/{server}"))]));
+        ["s1", "s2.tar.gz", "s3.tar.gz"].map(|server| rows(&[&fixture(&format!("oracles/real-2.0.5/{server}"))]));
     assert!(s1.len() > 100, "{}", s1.len());
     assert_eq!(s1, s3, "both logs begin at 1");
     let base: Vec<&Value> = s2.iter().take_while(|row| row["entry"] == "snapshot").collect();
@@ -52,7 +52,7 @@ fn bolt_a_compacted_log_and_a_write_ahead_log_of_one_cluster_give_the_same_timel
     assert_eq!(at(&s1), at(&s2));
 
     let [s1, s2, s3] =
-        ["s1.tar.gz", "s2", "s3.tar.gz"].map(|server| rows(&[&fixture(&format!("real-1.0.4/{server}"))]));
+        ["s1.tar.gz", "s2", "s3.tar.gz"].map(|server| rows(&[&fixture(&format!("oracles/real-1.0.4/{server}"))]));
     let last = |rows: &[Value]| rows.last().unwrap()["index"].as_u64().unwrap();
     let shared = last(&s1).min(last(&s2)).min(last(&s3));
     assert!(shared > 250, "{shared}");
@@ -63,7 +63,10 @@ fn bolt_a_compacted_log_and_a_write_ahead_log_of_one_cluster_give_the_same_timel
 #[test]
 fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
     let dir = tempfile::tempdir().unwrap();
-    for (json, db) in [("real-1.0.4/logs.json", "real-1.0.4/s2"), ("real-2.0.5/s1.logs.ndjson", "real-2.0.5/s1")] {
+    for (json, db) in [
+        ("oracles/real-1.0.4/logs.json", "oracles/real-1.0.4/s2"),
+        ("oracles/real-2.0.5/s1.logs.ndjson", "oracles/real-2.0.5/s1"),
+    ] {
         let plain = dir.path().join("printed");
         fs::write(&plain, cases::read_text(&cases::fixtures().join(json))).unwrap();
         let (plain, packed, db) = (plain.to_str().unwrap(), fixture(&format!("{json}.gz")), fixture(db));
@@ -97,7 +100,7 @@ fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
 
 #[test]
 fn a_backup_is_the_state_at_its_index() {
-    for (case, server) in [("real-1.0.4", "s2"), ("real-2.0.5", "s1")] {
+    for (case, server) in [("oracles/real-1.0.4", "s2"), ("oracles/real-2.0.5", "s1")] {
         let backup = fixture(&format!("{case}/backup.snap"));
         let base = rows(&[&backup]);
         let index = base[0]["index"].as_u64().unwrap();

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::support::commands::{fixture, run_to};
 
 fn thawed() -> String {
-    fixture("disasters/frozen-leader-thawed.tar.xz")
+    fixture("servers/disasters/frozen-leader-thawed.tar.xz")
 }
 
 #[test]

@@ -41,16 +41,16 @@ fn commands(elsewhere: &Path) -> Vec<Vec<String>> {
 fn tree() -> (TempDir, Vec<PathBuf>) {
     let dir = tempdir().unwrap();
     let raft = dir.path().join("bolt/server/raft");
-    copy(&fixtures().join("compacted_with_overlap"), &raft, &["raft.db", "snapshots"]);
+    copy(&fixtures().join("oracles/compacted_with_overlap"), &raft, &["raft.db", "snapshots"]);
     fs::write(raft.join("version"), "3").unwrap();
     fs::write(dir.path().join("bolt/server/node-id"), "8beab86a-50b2-f8ef-dd7b-1c81ab8d2d16").unwrap();
     let both = dir.path().join("both");
-    copy(&fixtures().join("wal_and_stale_db"), &both, &["raft.db", "wal"]);
+    copy(&fixtures().join("oracles/wal_and_stale_db"), &both, &["raft.db", "wal"]);
     let (parcel, backup) = (dir.path().join("parcel.tar.gz"), dir.path().join("backup.snap"));
-    fs::copy(fixtures().join("real-2.0.5/s2.tar.gz"), &parcel).unwrap();
-    fs::copy(fixtures().join("real-1.0.4/backup.snap"), &backup).unwrap();
+    fs::copy(fixtures().join("oracles/real-2.0.5/s2.tar.gz"), &parcel).unwrap();
+    fs::copy(fixtures().join("oracles/real-1.0.4/backup.snap"), &backup).unwrap();
     let printed = dir.path().join("logs.json");
-    let log = raftscope(["logs", "--json", fixtures().join("healthy").to_str().unwrap()]);
+    let log = raftscope(["logs", "--json", fixtures().join("oracles/healthy").to_str().unwrap()]);
     fs::write(&printed, log.expect_code(0).stdout).unwrap();
     let state = fs::read_dir(raft.join("snapshots")).unwrap().next().unwrap().unwrap().path().join("state.bin");
     let forms = vec![
@@ -158,7 +158,7 @@ fn only_earlier_files_of_raftscope_are_replaced() {
 
     let dir = tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);
-    fs::copy(fixtures().join("healthy/raft.db"), path("raft.db")).unwrap();
+    fs::copy(fixtures().join("oracles/healthy/raft.db"), path("raft.db")).unwrap();
     fs::hard_link(path("raft.db"), path("hard")).unwrap();
     fs::write(path("notes"), "mine").unwrap();
     symlink(path("raft.db"), path("link")).unwrap();

@@ -190,13 +190,13 @@ fn run(name: &str, whole: &[(String, Vec<u8>)], seeds: u64) {
 
 #[test]
 fn a_damaged_log_of_two_segments_gives_every_whole_batch() {
-    run("wal_and_stale_db", &load(&fixture("wal_and_stale_db/wal"), usize::MAX), 300);
+    run("oracles/wal_and_stale_db", &load(&fixture("oracles/wal_and_stale_db/wal"), usize::MAX), 300);
 }
 
 #[test]
 fn a_damaged_log_of_a_real_server_gives_every_whole_batch() {
     let dir = tempfile::tempdir().unwrap();
-    let packed = fs::File::open(fixture("real-2.0.5/s3.tar.gz")).unwrap();
+    let packed = fs::File::open(fixture("oracles/real-2.0.5/s3.tar.gz")).unwrap();
     tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir.path()).unwrap();
     // The rest of the 64 MiB is zeros.
     run("real-2.0.5 s3", &load(&dir.path().join("s3/wal"), 1 << 20), 15);

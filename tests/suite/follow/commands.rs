@@ -37,7 +37,7 @@ fn logs_prints_each_entry_once_and_warns_of_overwritten_ones() {
 
 #[test]
 fn restarts_prints_the_steps_of_every_restart_once() {
-    let name = "real-2.0.5/s1";
+    let name = "oracles/real-2.0.5/s1";
     let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
     let restarts = run_to(0, &["restarts", "--format", "ndjson", &fixture(name)]).ndjson();
     playback.play(restarts[0]["last_index"].as_u64().unwrap() as usize - 1, &mut server, u64::MAX);

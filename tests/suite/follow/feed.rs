@@ -86,7 +86,7 @@ fn a_directory_that_is_away_for_a_while_is_followed_on() {
 
 #[test]
 fn what_cannot_be_followed_is_refused() {
-    let log = fixture("healthy");
+    let log = fixture("oracles/healthy");
     for command in ["history", "logs", "restarts"] {
         refused(&[command, "--follow", "--json", &log], &["table or ndjson"]);
         refused(&[command, "--follow", "--until", "5", &log], &["leave out --until"]);

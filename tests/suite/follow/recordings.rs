@@ -159,9 +159,12 @@ fn assert_same(ours: &[String], theirs: &[String], what: &str) {
 
 #[test]
 fn a_night_and_restores_are_followed_from_the_first_entry() {
-    for name in
-        ["night-1/server.tar.gz", "production/after-restore.tar.xz", "restored_fault/raft.tar.xz", "real-2.0.5/s1"]
-    {
+    for name in [
+        "night-1/server.tar.gz",
+        "servers/production/after-restore.tar.xz",
+        "servers/restored_fault/raft.tar.xz",
+        "oracles/real-2.0.5/s1",
+    ] {
         for (backend, step) in BACKENDS.into_iter().zip([7, 3]) {
             assert_same(
                 &lines(&follow(&[name], backend, step).events),
@@ -175,7 +178,7 @@ fn a_night_and_restores_are_followed_from_the_first_entry() {
 #[test]
 fn the_version_becomes_clear_and_changes_with_an_upgrade() {
     for versions in ["1.3.14", "1.7.7", "1.11.2", "no-client", "1.5.6-to-1.7.7", "1.7.7-to-1.11.3"] {
-        let name = format!("versions/{versions}/raft.tar.xz");
+        let name = format!("replay/versions/{versions}/raft.tar.xz");
         let followed = follow(&[&name], Backend::Bolt, 2);
         let last = whole_log(&fixture(&name)).chosen.rules.version;
         assert!(
@@ -187,8 +190,12 @@ fn the_version_becomes_clear_and_changes_with_an_upgrade() {
     }
 }
 
-const RUNS: [&str; 4] =
-    ["production/run-1.tar.xz", "production/run-2-missed.tar.xz", "production/run-3.tar.xz", "production/run-4.tar.xz"];
+const RUNS: [&str; 4] = [
+    "servers/production/run-1.tar.xz",
+    "servers/production/run-2-missed.tar.xz",
+    "servers/production/run-3.tar.xz",
+    "servers/production/run-4.tar.xz",
+];
 
 #[test]
 fn six_real_compactions_need_no_new_start_and_each_copy_has_the_same_ids() {
@@ -213,7 +220,7 @@ fn six_real_compactions_need_no_new_start_and_each_copy_has_the_same_ids() {
 
 #[test]
 fn an_act_has_the_same_id_without_any_state() {
-    for name in ["night-1/server.tar.gz", "acts/1.11.3.tar.xz", "acts/1.7.7.tar.xz"] {
+    for name in ["night-1/server.tar.gz", "history/acts/1.11.3.tar.xz", "history/acts/1.7.7.tar.xz"] {
         let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
         playback.snapshots.clear();
         playback.entries.remove(&1);
@@ -236,7 +243,7 @@ fn an_act_has_the_same_id_without_any_state() {
 
 #[test]
 fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
-    for name in ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "real-1.10.5/raft.db.xz"] {
+    for name in ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "history/real-1.10.5/raft.db.xz"] {
         let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));
         let last = playback.entries.last_key_value().unwrap().1.clone();
         // A month in which nothing happens.

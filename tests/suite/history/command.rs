@@ -151,11 +151,11 @@ fn text(row: &Value, key: &str) -> String {
 }
 
 /// The promotion that the state machine of a real Nomad 1.10.5 refused.
-const REFUSED: (&str, u64) = ("real-1.10.5/raft.db.xz", 356);
+const REFUSED: (&str, u64) = ("history/real-1.10.5/raft.db.xz", 356);
 
 #[test]
 fn every_act_of_a_real_cluster_is_one_line() {
-    let servers = ["real-2.0.5/s1", "real-1.0.4/s2", "real-1.10.5/raft.db.xz"];
+    let servers = ["oracles/real-2.0.5/s1", "oracles/real-1.0.4/s2", "history/real-1.10.5/raft.db.xz"];
     for server in &servers[..if crate::support::full() { 3 } else { 2 }] {
         let path = fixture(server);
         let act = |row: &Value| {
@@ -184,7 +184,7 @@ pub fn lines(args: &[&str]) -> Vec<String> {
 
 #[test]
 fn an_update_is_told_in_the_words_of_an_audit_log() {
-    let path = fixture("real-2.0.5/s1");
+    let path = fixture("oracles/real-2.0.5/s1");
     let all = lines(&[&path]);
     for line in [
         "15 | web | registered: front ×4 | Bootstrap Token",
@@ -202,7 +202,7 @@ fn an_update_is_told_in_the_words_of_an_audit_log() {
 
 #[test]
 fn anything_at_hand_names_what_is_asked_for() {
-    let path = fixture("real-2.0.5/s1");
+    let path = fixture("oracles/real-2.0.5/s1");
     assert_eq!(lines(&["prod/etl", &path]), lines(&["etl", "--namespace", "prod", &path]));
     let purged = lines(&["etl", &path]);
     assert!(purged.contains(&"156 | etl | purged | Bootstrap Token".to_owned()), "{purged:#?}");
@@ -220,7 +220,7 @@ fn anything_at_hand_names_what_is_asked_for() {
 
 #[test]
 fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
-    let web = lines(&["web", &fixture("real-2.0.5/s1")]);
+    let web = lines(&["web", &fixture("oracles/real-2.0.5/s1")]);
     assert_eq!(
         web,
         [
@@ -237,7 +237,7 @@ fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
             "261 | web | evaluation d42cdfba complete; front not placed: no node is available | server",
         ]
     );
-    let busy = lines(&["svc-a", &fixture("real-1.10.5/raft.db.xz")]);
+    let busy = lines(&["svc-a", &fixture("history/real-1.10.5/raft.db.xz")]);
     for line in [
         "1817 | svc-a | 1 of 2 running for 3 s, during the drain of node c2",
         "4187 | svc-a | reverted to version 7 by the failed deployment 1c12a538 | server",
@@ -245,13 +245,13 @@ fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
     ] {
         assert!(busy.iter().any(|told| told == line), "{line}: {busy:#?}");
     }
-    let older = lines(&["web", &fixture("real-2.0.5/s2.tar.gz")]);
+    let older = lines(&["web", &fixture("oracles/real-2.0.5/s2.tar.gz")]);
     assert!(older[0].contains("submitted, before the log begins | Bootstrap Token"), "{older:#?}");
 }
 
 #[test]
 fn a_ledger_keeps_the_history() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("real-2.0.5/s1"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--exit-zero", "--db", &db, &log]);
     let web = lines(&["web", &db]);

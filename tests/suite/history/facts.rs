@@ -95,7 +95,7 @@ fn a_run_says_that_it_timed_out() {
 
 #[test]
 fn the_cluster_has_forced_launches_and_expired_tokens() {
-    let cluster = of(&[], "acts/1.11.3.tar.xz");
+    let cluster = of(&[], "history/acts/1.11.3.tar.xz");
     let expected = [
         "70 | cron | launched periodic-1798162152 by force | server",
         "155 | ACL token short deleted after it expired | server",

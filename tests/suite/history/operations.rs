@@ -2,7 +2,7 @@
 
 use crate::support::commands::{check_schema, fixture, run, run_to};
 
-const FLEET: &str = "fleet-operations/raft.tar.zst";
+const FLEET: &str = "incidents/fleet-operations/raft.tar.zst";
 
 const FLEET_OPERATIONS: [&str; 5] = [
     "autoscaler drained 20 nodes of pool compute: ",
@@ -41,9 +41,9 @@ fn the_clusters_history_has_one_line_for_each_operation() {
 #[test]
 fn routine_work_is_no_operation() {
     let of = |name: &str| history(&[], &fixture(&format!("{name}/raft.tar.zst")));
-    assert_operations(&of("client-upgrade"), &["24 nodes came back with nomad.version 1.11.3"]);
+    assert_operations(&of("incidents/client-upgrade"), &["24 nodes came back with nomad.version 1.11.3"]);
     assert_operations(&of("mass-stop"), &["batch-janitor purged 12 jobs", "cleanup-script stopped 8 jobs"]);
-    assert_operations(&of("flapping-datacenter"), &[]);
+    assert_operations(&of("incidents/flapping-datacenter"), &[]);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn a_ledger_has_the_operations_of_its_log() {
 
 #[test]
 fn a_reports_timeline_has_one_line_for_an_operation() {
-    let log = fixture("client-upgrade/raft.tar.zst");
+    let log = fixture("incidents/client-upgrade/raft.tar.zst");
     let folder = tempfile::tempdir().unwrap();
     for format in ["markdown", "html"] {
         let file = folder.path().join(format).display().to_string();

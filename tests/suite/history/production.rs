@@ -13,8 +13,8 @@ use crate::support::commands::{check_schema, fixture, run_to};
 use crate::support::run::cost;
 
 const NIGHT: &str = "night-1/server.tar.gz";
-const RUN: &str = "production/run-4.tar.xz";
-const RESTORED: &str = "production/after-restore.tar.xz";
+const RUN: &str = "servers/production/run-4.tar.xz";
+const RESTORED: &str = "servers/production/after-restore.tar.xz";
 
 /// The lines of `history ARGUMENTS CASE`.
 fn of(arguments: &[&str], case: &str) -> Vec<String> {
@@ -61,7 +61,7 @@ fn every_act_of_the_night_has_its_own_sender_or_none() {
 #[test]
 fn a_version_that_inherits_its_token_names_nobody() {
     assert_eq!(
-        of(&["web"], "production/stopped-by-bob.snap"),
+        of(&["web"], "servers/production/stopped-by-bob.snap"),
         [
             "11 | web | version 0 submitted, before the log begins | alice",
             "12 | web | version 1 created (g 1 → 0), before the log begins",
@@ -92,7 +92,7 @@ fn an_act_is_the_same_with_and_without_a_state() {
         events.iter().map(facts).collect::<Vec<_>>()
     };
     assert_eq!(acts(RUN).len(), 24);
-    assert_eq!(acts(RUN), acts("production/run-3.tar.xz"));
+    assert_eq!(acts(RUN), acts("servers/production/run-3.tar.xz"));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_log_without_its_snapshots_is_read_and_called_incomplete() {
 
 #[test]
 fn a_restore_is_an_event_and_the_time_before_it_stays_readable() {
-    let (before, after) = (of(&[], "production/before-restore.tar.xz"), of(&[], RESTORED));
+    let (before, after) = (of(&[], "servers/production/before-restore.tar.xz"), of(&[], RESTORED));
     let [restore, next] = after.strip_prefix(&before[..]).unwrap() else { panic!("{after:#?}") };
     assert!(restore.starts_with("92 | snapshot restored, with the state of entry 19; brought back job one;"));
     assert_eq!(next, "95 | after | registered: g ×1 | alice");
@@ -172,7 +172,7 @@ fn an_act_says_what_it_changed_and_no_more() {
     assert!(why("271", NIGHT).contains("sent by client"));
     assert!(run_to(0, &["history", "contractor", &fixture(NIGHT)]).stdout.contains("data/etl"));
     assert_has(
-        &of(&[], "acts/1.11.3.tar.xz"),
+        &of(&[], "history/acts/1.11.3.tar.xz"),
         &[
             // It enforces an index, as a scaling does.
             "65 | two | reverted to version 0: meta m changed | carol",
@@ -181,7 +181,7 @@ fn an_act_says_what_it_changed_and_no_more() {
         ],
     );
     // The evaluation of a dispatch has an entry of its own.
-    assert!(!why("78", "acts/1.7.7.tar.xz").contains("submitted again"));
+    assert!(!why("78", "history/acts/1.7.7.tar.xz").contains("submitted again"));
 }
 
 #[test]
@@ -193,7 +193,7 @@ fn any_object_can_be_looked_up() {
     );
     assert_eq!(of(&["policy:vendor"], NIGHT), vendor);
     assert_has(&of(&["nomad/jobs/mailer"], NIGHT), &["208 | variable nomad/jobs/mailer deleted | contractor"]);
-    assert_eq!(of(&["data"], "acts/1.11.3.tar.xz"), ["117 | host volume data created | alice"]);
+    assert_eq!(of(&["data"], "history/acts/1.11.3.tar.xz"), ["117 | host volume data created | alice"]);
     assert_eq!(of(&["ops"], "night-1/backup.snap"), ["19 | ACL policy ops created, before the log begins"]);
     let replicated = "14 | ACL policy deployers deleted, by replication | server";
     assert_has(&of(&["deployers"], "reports/server-error-text/raft.tar.gz"), &[replicated]);
@@ -217,17 +217,17 @@ fn an_error_is_found_as_the_server_logs_it() {
 #[test]
 fn every_error_that_real_servers_logged_is_found() {
     for version in ["1.3.14", "1.7.7", "1.11.3"] {
-        let logged = fs::read_to_string(fixture(&format!("versions/{version}/errors.log"))).unwrap();
+        let logged = fs::read_to_string(fixture(&format!("replay/versions/{version}/errors.log"))).unwrap();
         assert!(logged.lines().count() >= 3);
         for line in logged.lines() {
-            assert!(why(line, &format!("versions/{version}/raft.tar.xz")).contains("request refused"), "{line}");
+            assert!(why(line, &format!("replay/versions/{version}/raft.tar.xz")).contains("request refused"), "{line}");
         }
     }
 }
 
 #[test]
 fn everything_is_in_order_and_listed_once() {
-    for case in [NIGHT, RUN, RESTORED, "real-2.0.5/s1", "real-2.0.5/s2.tar.gz"] {
+    for case in [NIGHT, RUN, RESTORED, "oracles/real-2.0.5/s1", "oracles/real-2.0.5/s2.tar.gz"] {
         let all = history(&["--all", &fixture(case)]);
         assert!(all.is_sorted_by_key(|event| event["index"].as_u64()), "{case}");
         assert_eq!(all.iter().map(Value::to_string).collect::<BTreeSet<_>>().len(), all.len(), "{case}");
@@ -242,7 +242,7 @@ fn everything_is_in_order_and_listed_once() {
 
 #[test]
 fn a_namespace_narrows_the_history() {
-    let path = fixture("production/small.tar.xz");
+    let path = fixture("servers/production/small.tar.xz");
     let mut expected = history(&[&path]);
     expected.retain(|event| event["namespace"] == "prod");
     assert!(!expected.is_empty());
@@ -251,7 +251,7 @@ fn a_namespace_narrows_the_history() {
 
 #[test]
 fn standard_input_is_read_like_a_file() {
-    let path = fixture("production/small.tar.xz");
+    let path = fixture("servers/production/small.tar.xz");
     for command in [&["history"][..], &["spec", "one"], &["why", "18"]] {
         let piped = cost(&[command, &["-"]].concat(), Some(Path::new(&path))).output.expect_code(0);
         assert_eq!(piped.stdout, run_to(0, &[command, &[&path]].concat()).stdout);
@@ -271,13 +271,13 @@ fn a_run_of_nomad_restart_has_its_sender_and_its_ending() {
 #[test]
 fn a_revert_to_a_dropped_version_does_not_name_its_author() {
     let reverted = "205 | web | version 6 created (meta mark changed), before the log begins";
-    assert_has(&of(&["default/web"], "acts/reverted-by-workload.snap"), &[reverted]);
+    assert_has(&of(&["default/web"], "history/acts/reverted-by-workload.snap"), &[reverted]);
 }
 
 #[test]
 fn a_follower_that_caught_up_by_a_snapshot_has_a_gap_and_no_restore() {
     assert_eq!(
-        of(&["a"], "three_servers/lagged.tar.xz"),
+        of(&["a"], "servers/three_servers/lagged.tar.xz"),
         [
             "10 | a | registered or updated: g ×1 | alice",
             "13 | a | evaluation 5d85554f complete; g not placed: no node is available | server",
@@ -291,7 +291,7 @@ fn a_follower_that_caught_up_by_a_snapshot_has_a_gap_and_no_restore() {
 
 #[test]
 fn a_restore_stays_an_event_after_the_server_deleted_its_snapshot() {
-    let acts = of(&[], "three_servers/restore-deleted.tar.xz");
+    let acts = of(&[], "servers/three_servers/restore-deleted.tar.xz");
     assert_has(&acts, &["127 | b | purged | alice", "133 | snapshot restored", "136 | e | registered: g ×1 | alice"]);
     assert!(!acts.concat().contains("elected"));
 }

@@ -52,7 +52,7 @@ fn a_state_shows_who_holds_a_volume() {
 
 #[test]
 fn a_host_volume_is_held_by_the_live_allocations_that_ask_for_it() {
-    let log = fixture("night-2/claim/server.tar.gz");
+    let log = fixture("incidents/night-2/claim/server.tar.gz");
     let held =
         |last| run_to(0, &["state", "--claims", "--until", last, "--jq", "map(.VolumeName) | sort", &log]).json();
     assert_eq!(held("28"), json!(["minio-data", "postgres-data"]));

@@ -30,15 +30,15 @@ fn an_audit_keeps_entries_counts_and_findings_and_a_second_run_adds_nothing() {
 fn a_ledger_of_another_log_or_of_a_history_that_did_not_happen_is_refused() {
     let dir = tempdir().unwrap();
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
-    run_to(0, &["audit", "--rules", "2.0.5", "--db", &db, &fixture("healthy")]);
-    refused(&["audit", "--rules", "2.0.5", "--db", &db, &fixture("last_index")], &[&db, "name another file"]);
+    run_to(0, &["audit", "--rules", "2.0.5", "--db", &db, &fixture("oracles/healthy")]);
+    refused(&["audit", "--rules", "2.0.5", "--db", &db, &fixture("oracles/last_index")], &[&db, "name another file"]);
     // A question about other rules changes nothing that is known.
-    run_to(1, &["audit", "--rules", "1.0.3", "--db", &db, &fixture("healthy")]);
+    run_to(1, &["audit", "--rules", "1.0.3", "--db", &db, &fixture("oracles/healthy")]);
     assert_eq!(
         ask(&db, "SELECT count(*) || ' ' || (SELECT value FROM meta WHERE key = 'rules') FROM finding"),
         ["0 2.0.5"]
     );
-    refused(&["audit", "--skip", "9", "--db", &db, &fixture("healthy")], &["--skip", "--db"]);
+    refused(&["audit", "--skip", "9", "--db", &db, &fixture("oracles/healthy")], &["--skip", "--db"]);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn what_is_printed_does_not_depend_on_what_the_ledger_knows() {
 
 #[test]
 fn state_timeline_and_report_save_the_whole_log_and_answer_as_without_a_ledger() {
-    let log = fixture("real-2.0.5/s1");
+    let log = fixture("oracles/real-2.0.5/s1");
     for command in [&["state"][..], &["timeline", "--limit", "2"], &["report", "-o", "-"]] {
         let dir = tempfile::tempdir().unwrap();
         let db = dir.path().join("ledger.db");

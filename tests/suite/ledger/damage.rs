@@ -11,7 +11,7 @@ use crate::support::commands::{fixture, refused, run_to};
 fn a_flipped_bit_in_an_index_is_named_and_nothing_is_added() {
     let (_dir, db) = released(9, "one-bit");
     let before = fs::read(&db).unwrap();
-    for args in [&["history", &db][..], &["info", &db], &["audit", "--db", &db, &fixture("healthy")]] {
+    for args in [&["history", &db][..], &["info", &db], &["audit", "--db", &db, &fixture("oracles/healthy")]] {
         refused(args, &["the ledger is damaged", "event_by_idx"]);
     }
     assert!(fs::read(&db).unwrap() == before);

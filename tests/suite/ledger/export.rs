@@ -8,15 +8,15 @@ use crate::support::commands::{fixture, refused, run_to};
 fn a_file_is_not_taken_for_the_folder_to_write_to() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("raft.db");
-    fs::copy(fixture("healthy/raft.db"), &file).unwrap();
+    fs::copy(fixture("oracles/healthy/raft.db"), &file).unwrap();
     let before = fs::read(&file).unwrap();
-    refused(&["export", "-o", file.to_str().unwrap(), &fixture("healthy")], &["raft.db", "name a folder"]);
+    refused(&["export", "-o", file.to_str().unwrap(), &fixture("oracles/healthy")], &["raft.db", "name a folder"]);
     assert!(fs::read(&file).unwrap() == before);
 }
 
 #[test]
 fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("real-2.0.5/s1"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let args = |format| ["export", "--format", format, "-o", dir.path().to_str().unwrap(), &log];
     let read = |name| fs::read_to_string(dir.path().join(name)).unwrap();
     for format in ["csv", "ndjson", "csv", "ndjson"] {
@@ -34,7 +34,7 @@ fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
 
 #[test]
 fn a_sqlite_export_replaces_an_export_but_not_a_kept_ledger() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("real-2.0.5/s1"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let db = dir.path().join("ledger.db");
     let db = db.to_str().unwrap();
     let last = || -> i64 {
@@ -56,6 +56,6 @@ fn a_program_without_parquet_says_how_to_build_one_with_it() {
     let dir = tempfile::tempdir().unwrap();
     let output = dir.path().to_str().unwrap();
     let words = ["built without Parquet", "cargo install --path . --features parquet"];
-    refused(&["export", "--cluster", "global", "-o", output, &fixture("healthy")], &words);
+    refused(&["export", "--cluster", "global", "-o", output, &fixture("oracles/healthy")], &words);
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
 }

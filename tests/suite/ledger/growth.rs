@@ -114,7 +114,7 @@ fn a_ledger_keeps_what_a_compacted_log_has_lost() {
 
 #[test]
 fn a_gap_between_ledger_and_log_is_marked_and_the_state_after_it_is_right() {
-    let evidence = replay::open(Path::new(&fixture("real-2.0.5/s1"))).unwrap();
+    let evidence = replay::open(Path::new(&fixture("oracles/real-2.0.5/s1"))).unwrap();
     let log = &*evidence.log;
     let last = log.bounds().unwrap().1.0;
     let (end, base) = (last / 3, last / 2);

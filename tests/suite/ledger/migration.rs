@@ -107,6 +107,6 @@ fn a_users_table_with_the_name_of_a_new_one_stops_the_migration_but_no_reader() 
     ask(&db, "CREATE TABLE health AS SELECT 'good' AS opinion");
     let before = fs::read(&db).unwrap();
     run_to(0, &["history", &db]);
-    refused(&["audit", "--db", &db, &fixture("real-2.0.5/s1")], &["table health", "column opinion"]);
+    refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["table health", "column opinion"]);
     assert!(fs::read(&db).unwrap() == before);
 }

@@ -38,7 +38,7 @@ fn two_clusters() -> (tempfile::TempDir, PathBuf) {
     let dir = tempfile::tempdir().unwrap();
     let fleet = dir.path().join("fleet");
     export(0, &fleet, ["prod-eu", "s1"], &fixture("horizontal_hey"));
-    export(0, &fleet, ["prod-us", "s2"], &fixture("real-1.0.4/s2"));
+    export(0, &fleet, ["prod-us", "s2"], &fixture("oracles/real-1.0.4/s2"));
     (dir, fleet)
 }
 
@@ -83,7 +83,7 @@ fn the_rows_are_those_of_the_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let (fleet, ledger) = (dir.path().join("fleet"), dir.path().join("ledger.db"));
     // Its entries have clocks.
-    let evidence = fixture("real-2.0.5/s1");
+    let evidence = fixture("oracles/real-2.0.5/s1");
     // Some are of types that 1.0.4 does not know.
     export(3, &fleet, ["prod-eu", "s1"], &evidence);
     run(&["audit", "--rules", "1.0.4", "--db", path(&ledger), &evidence]);
@@ -147,7 +147,7 @@ fn a_ledger_is_exported_with_its_gaps_and_without_hashes_of_secrets() {
         rows(&dir.path().join(table).join("c.s.parquet")).remove(0)
     };
     assert_eq!(exported("gap")[2], ("first_idx".to_owned(), Value::Integer(766)));
-    run(&["audit", "--db", &db, &fixture("production/run-2-missed.tar.xz")]).expect_code(0);
+    run(&["audit", "--db", &db, &fixture("servers/production/run-2-missed.tar.xz")]).expect_code(0);
     assert_eq!(exported("gap")[2].1, Value::Integer(924));
     let columns: Vec<String> = exported("token").into_iter().map(|(name, _)| name).collect();
     assert_eq!(columns, ["cluster", "server", "idx", "accessor", "name", "until_idx"]);
@@ -162,14 +162,14 @@ fn an_export_to_parquet_leaves_a_file_for_each_table_and_replaces_only_its_own()
         .collect();
     let before = files(&fleet);
     assert_eq!(before.keys().cloned().collect::<Vec<_>>(), names);
-    export(0, &fleet, ["prod-eu", "s1"], &fixture("healthy"));
+    export(0, &fleet, ["prod-eu", "s1"], &fixture("oracles/healthy"));
     let after = files(&fleet);
     assert_eq!(after.keys().collect::<Vec<_>>(), before.keys().collect::<Vec<_>>());
     assert!(after["entry/prod-eu.s1.parquet"] < before["entry/prod-eu.s1.parquet"]);
     assert_eq!(after["entry/prod-us.s2.parquet"], before["entry/prod-us.s2.parquet"]);
 
     let args = |cluster| ["export", "--server", "s1", "--cluster", cluster, "-o", path(&fleet)];
-    let healthy = fixture("healthy");
+    let healthy = fixture("oracles/healthy");
     let refused = |cluster, words: &[&str]| refused(&[&args(cluster)[..], &[&healthy]].concat(), words);
     // Another program's file, and another server's.
     fs::write(fleet.join("finding/other.s1.parquet"), "PAR1").unwrap();
@@ -189,7 +189,7 @@ fn parquet_rows_are_named_by_the_path_and_the_cluster_or_not_at_all() {
     let fleet = dir.path().join("fleet");
     let server = dir.path().join("prod-eu/s7/server/raft");
     fs::create_dir_all(&server).unwrap();
-    fs::copy(fixture("real-2.0.5/s1/raft.db"), server.join("raft.db")).unwrap();
+    fs::copy(fixture("oracles/real-2.0.5/s1/raft.db"), server.join("raft.db")).unwrap();
     // It knows its cluster's ID.
     run_to(0, &["export", "-o", path(&fleet), path(&server)]);
     // A log too short for a cluster to have one.
@@ -207,7 +207,7 @@ fn parquet_rows_are_named_by_the_path_and_the_cluster_or_not_at_all() {
 fn no_secret_of_the_secrets_case_is_in_parquet() {
     let dir = tempfile::tempdir().unwrap();
     // Its last entry cannot be decoded.
-    export(3, dir.path(), ["prod", "s1"], &fixture("secrets"));
+    export(3, dir.path(), ["prod", "s1"], &fixture("oracles/secrets"));
     // Pages are compressed, so what is in them is looked at, and the rest of the file as it is.
     for name in files(dir.path()).keys() {
         let file = dir.path().join(name);
@@ -266,7 +266,7 @@ fn duckdb_reads_two_clusters_of_parquet_as_one_table_and_names_the_first_negativ
 fn every_query_of_the_parquet_page_gives_what_it_says() {
     let (dir, fleet) = two_clusters();
     let third = ["--cluster", "prod-ap", "--server", "s1", "-o", path(&fleet)];
-    run_to(0, &[&["export"], &third[..], &[&fixture("real-2.0.5/s1")]].concat());
+    run_to(0, &[&["export"], &third[..], &[&fixture("oracles/real-2.0.5/s1")]].concat());
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/ledger.md");
     let text = fs::read_to_string(&page).unwrap();
     let mut parts = text.split("```sql\n");

@@ -10,7 +10,7 @@ use crate::ledger::file::released;
 use crate::support::commands::{fixture, run_to};
 
 fn copy(name: &str) -> String {
-    fixture(&format!("production/{name}.tar.xz"))
+    fixture(&format!("servers/production/{name}.tar.xz"))
 }
 
 fn ledger_of(copies: &[&str]) -> (TempDir, String) {
@@ -75,7 +75,7 @@ fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
     run_to(2, &["audit", "--db", &db, &copy("run-4")]);
     assert!(fs::read(&db).unwrap() == bytes);
 
-    run_to(0, &["audit", "--exit-zero", "--db", &db, &fixture("real-2.0.5/s2.tar.gz")]);
+    run_to(0, &["audit", "--exit-zero", "--db", &db, &fixture("oracles/real-2.0.5/s2.tar.gz")]);
     assert_eq!((number("PRAGMA user_version"), rows()), (raftscope::ledger::SCHEMA_VERSION, counts));
     assert_eq!(history(&["--by", "Bootstrap Token", "--until", "292", &db]), events);
 }
@@ -84,8 +84,8 @@ fn schema_7_is_read_unchanged_and_migrated_by_a_writer() {
 fn a_ledger_follows_the_restore_of_another_clusters_backup() {
     let (_dir, db) = ledger_of(&[]);
     for name in ["restore-deleted", "other-backup", "other-backup"] {
-        run_to(0, &["audit", "--db", &db, &fixture(&format!("three_servers/{name}.tar.xz"))]);
+        run_to(0, &["audit", "--db", &db, &fixture(&format!("servers/three_servers/{name}.tar.xz"))]);
     }
-    assert_eq!(lines(&["e", &db]), lines(&["e", &fixture("three_servers/other-backup.tar.xz")]));
+    assert_eq!(lines(&["e", &db]), lines(&["e", &fixture("servers/three_servers/other-backup.tar.xz")]));
     assert_eq!(lines(&["e", &db]).last().unwrap(), "438 | e | removed by a snapshot restore");
 }

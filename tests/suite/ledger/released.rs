@@ -18,29 +18,29 @@ use crate::support::synth::put;
 const LEDGERS: [(i64, &str, &str); 4] = [
     (4, "horizontal_hey", "horizontal_hey"),
     (7, "horizontal_hey", "horizontal_hey"),
-    (4, "real-2.0.5-s1", "real-2.0.5/s1"),
-    (7, "real-2.0.5-s1", "real-2.0.5/s1"),
+    (4, "real-2.0.5-s1", "oracles/real-2.0.5/s1"),
+    (7, "real-2.0.5-s1", "oracles/real-2.0.5/s1"),
 ];
 
 /// It lacks neither events nor accessors.
-const SCHEMA_8: (i64, &str, &str) = (8, "real-2.0.5-s1", "real-2.0.5/s1");
+const SCHEMA_8: (i64, &str, &str) = (8, "real-2.0.5-s1", "oracles/real-2.0.5/s1");
 
 const SCHEMA_9: [(i64, &str, &str); 2] =
-    [(9, "horizontal_hey", "horizontal_hey"), (9, "real-2.0.5-s1", "real-2.0.5/s1")];
+    [(9, "horizontal_hey", "horizontal_hey"), (9, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
 
 const SCHEMA_10: [(i64, &str, &str); 2] =
-    [(10, "horizontal_hey", "horizontal_hey"), (10, "real-2.0.5-s1", "real-2.0.5/s1")];
+    [(10, "horizontal_hey", "horizontal_hey"), (10, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
 
 const SCHEMA_11: [(i64, &str, &str); 2] =
-    [(11, "horizontal_hey", "horizontal_hey"), (11, "real-2.0.5-s1", "real-2.0.5/s1")];
+    [(11, "horizontal_hey", "horizontal_hey"), (11, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
 
 /// Ledgers of schemas 10 and 11 with their logs. The last two have incidents with causes, and a history that a rebuild
 /// undid.
 const WITH_IDS: [(&str, &str); 4] = [
     ("horizontal_hey", "horizontal_hey"),
-    ("real-2.0.5-s1", "real-2.0.5/s1"),
+    ("real-2.0.5-s1", "oracles/real-2.0.5/s1"),
     ("night-1", "night-1/server.tar.gz"),
-    ("one-server", "disasters/one-server-new.tar.xz"),
+    ("one-server", "servers/disasters/one-server-new.tar.xz"),
 ];
 
 fn ask(db: &str, sql: &str) -> String {
@@ -155,7 +155,7 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
     );
     let before = answers(&db, &queries);
     assert_eq!(before.iter().filter(|rows| !rows.is_empty()).count(), 4);
-    audit(&db, &fixture("real-2.0.5/s1"));
+    audit(&db, &fixture("oracles/real-2.0.5/s1"));
     assert!(answers(&db, &queries) == before);
 }
 
@@ -170,7 +170,7 @@ fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_and_1
         let promised = columns(&migrated);
         assert!(promised.len() > 300);
         for db in [dir.path().join("new.db").to_str().unwrap(), &migrated] {
-            audit(db, &fixture("real-2.0.5/s1"));
+            audit(db, &fixture("oracles/real-2.0.5/s1"));
             assert_eq!(&promised - &columns(db), BTreeSet::new(), "{db} lacks these of schema {schema}");
         }
     }
@@ -223,7 +223,7 @@ fn assert_keeps_acts_and_ids(schema: i64) {
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
     for schema in [4, 7, 9, 10, 11] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
-        audit(&db, &fixture("real-2.0.5/s1"));
+        audit(&db, &fixture("oracles/real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
         let queries = "SELECT * FROM v_timeline ORDER BY idx, namespace, job
                        SELECT kind, job, counter, idx, until_idx, cause_idx FROM finding ORDER BY 1, 2, 3, 4";
@@ -235,7 +235,7 @@ fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
 fn what_the_log_has_lost_stays_not_recorded_after_a_migration() {
     for (schema, what) in [(4, "events"), (7, "accessors")] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
-        let args = ["audit", "--keep-specs", "--db", &db, &fixture("real-2.0.5/s2.tar.gz")];
+        let args = ["audit", "--keep-specs", "--db", &db, &fixture("oracles/real-2.0.5/s2.tar.gz")];
         if schema == 4 {
             // Nothing links this log to the ledger, so the user confirms it with the statement in the error.
             ask(&db, run_to(2, &args).stderr.split('"').nth(1).unwrap());
@@ -283,7 +283,7 @@ fn a_kill_during_a_migration_loses_nothing() {
 fn another_clusters_log_migrates_nothing() {
     let (_dir, db) = released(4, "real-2.0.5-s1-until-180");
     let before = fs::read(&db).unwrap();
-    for log in ["horizontal_hey", "real-1.0.4/s2", "production/run-4.tar.xz"] {
+    for log in ["horizontal_hey", "oracles/real-1.0.4/s2", "servers/production/run-4.tar.xz"] {
         refused(&["audit", "--db", &db, &fixture(log)], &["cluster"]);
         assert!(fs::read(&db).unwrap() == before);
     }
@@ -295,7 +295,7 @@ fn rules_that_no_release_has_never_share_a_ledger_with_those_of_a_release() {
     let writer = Ledger::open(db.as_ref()).unwrap().writer("reset-child-status".into(), MessageTypes::new());
     assert!(writer.is_err_and(|error| error.to_string().contains("--rules 2.0.5")));
     ask(&db, "UPDATE meta SET value = 'reset-child-status' WHERE key = 'rules'");
-    refused(&["audit", "--db", &db, &fixture("real-2.0.5/s1")], &["--rules reset-child-status"]);
+    refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["--rules reset-child-status"]);
 }
 
 #[test]
@@ -304,14 +304,14 @@ fn a_newer_schema_is_refused_and_left_as_it_is() {
     ask(&db, &format!("PRAGMA user_version = {}", SCHEMA_VERSION + 1));
     let before = fs::read(&db).unwrap();
     refused(&["history", &db], &["newer raftscope", "upgrade"]);
-    refused(&["audit", "--db", &db, &fixture("real-2.0.5/s1")], &["newer raftscope", "upgrade"]);
+    refused(&["audit", "--db", &db, &fixture("oracles/real-2.0.5/s1")], &["newer raftscope", "upgrade"]);
     assert!(fs::read(&db).unwrap() == before);
 }
 
 #[test]
 fn a_child_job_links_schema_4_to_a_later_snapshot() {
     let (dir, db) = released(4, "real-2.0.5-s1-until-180");
-    let packed = fs::File::open(fixture("real-2.0.5/s2.tar.gz")).unwrap();
+    let packed = fs::File::open(fixture("oracles/real-2.0.5/s2.tar.gz")).unwrap();
     tar::Archive::new(flate2::read::GzDecoder::new(packed)).unpack(dir.path()).unwrap();
     audit(&db, dir.path().join("s2/snapshots/3-227-1796047640477").to_str().unwrap());
     assert_eq!(ask(&db, "SELECT idx, role FROM snapshot ORDER BY idx"), "0|base\n227|gap\n");

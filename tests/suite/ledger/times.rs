@@ -55,19 +55,20 @@ fn assert_same_entries(path: &str) {
 
 #[test]
 fn in_whole_compacted_and_restored_logs() {
-    for name in ["post-mortem/acl.tar.xz", "production/run-1.tar.xz", "production/after-restore.tar.xz"] {
+    for name in ["post-mortem/acl.tar.xz", "servers/production/run-1.tar.xz", "servers/production/after-restore.tar.xz"]
+    {
         assert_same_entries(&fixture(name));
     }
 }
 
 #[test]
 fn where_entries_have_no_times_of_their_own() {
-    for name in ["real-1.0.4/s2", "compacted_old_rules"] {
+    for name in ["oracles/real-1.0.4/s2", "oracles/compacted_old_rules"] {
         assert_same_entries(&fixture(name));
     }
     // The first entries of this copy have no state either.
     let dir = tempfile::tempdir().unwrap();
-    Playback::of(&["compacted_old_rules"]).play(160, &mut StandInServer::new(dir.path(), Backend::Bolt), 60);
+    Playback::of(&["oracles/compacted_old_rules"]).play(160, &mut StandInServer::new(dir.path(), Backend::Bolt), 60);
     assert_same_entries(dir.path().to_str().unwrap());
 }
 
@@ -106,7 +107,7 @@ fn a_time_before_a_restore_does_not_get_the_restored_state() {
 
 #[test]
 fn a_time_in_a_gap_is_answered_from_before_it_and_is_incomplete() {
-    let log = fixture("disasters/frozen-leader-thawed.tar.xz");
+    let log = fixture("servers/disasters/frozen-leader-thawed.tar.xz");
     let last = run(&["logs", "--jq", ".[0].AppendedAt", "-r", "--since", "1578", "--until", "1578", &log]).stdout;
     let error = run_to(3, &["state", "--tables", "Jobs", "--until", &format!("@{}", last.trim()), &log]).stderr;
     assert!(error.contains("the answer is for entry 1578") && error.contains("1579 to 1783"), "{error}");

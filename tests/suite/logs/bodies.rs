@@ -81,25 +81,28 @@ fn same_as_printed(log: &Path, printed: Vec<Value>) {
 
 #[test]
 fn bodies_are_what_nomad_2_0_5_printed() {
-    let printed = unzipped(&fixture("real-2.0.5/s1.logs.ndjson.gz"));
-    same_as_printed(&fixture("real-2.0.5/s1"), printed.lines().map(|l| serde_json::from_str(l).unwrap()).collect());
+    let printed = unzipped(&fixture("oracles/real-2.0.5/s1.logs.ndjson.gz"));
+    same_as_printed(
+        &fixture("oracles/real-2.0.5/s1"),
+        printed.lines().map(|l| serde_json::from_str(l).unwrap()).collect(),
+    );
 }
 
 #[test]
 fn bodies_are_what_nomad_1_0_4_printed() {
-    let printed: Value = serde_json::from_str(&unzipped(&fixture("real-1.0.4/logs.json.gz"))).unwrap();
-    same_as_printed(&fixture("real-1.0.4/s2"), printed.as_array().unwrap().clone());
+    let printed: Value = serde_json::from_str(&unzipped(&fixture("oracles/real-1.0.4/logs.json.gz"))).unwrap();
+    same_as_printed(&fixture("oracles/real-1.0.4/s2"), printed.as_array().unwrap().clone());
 }
 
 #[test]
 fn no_secret_of_the_secrets_case_is_printed() {
-    let case: Value = serde_json::from_slice(&std::fs::read(fixture("secrets/case.json")).unwrap()).unwrap();
+    let case: Value = serde_json::from_slice(&std::fs::read(fixture("oracles/secrets/case.json")).unwrap()).unwrap();
     let expected = &case["expected"];
     let texts = |key: &str| {
         expected[key].as_array().unwrap().iter().map(|s| s.as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
     let secrets = [texts("secrets"), texts("secrets_base64"), texts("secret_prefixes")].concat();
-    for folder in ["secrets", "secrets/with_snapshot"] {
+    for folder in ["oracles/secrets", "oracles/secrets/with_snapshot"] {
         for (index, body) in bodies(&fixture(folder), Redactor::hiding()) {
             let text = body.map_or_else(|e| e, Option::unwrap_or_default);
             for secret in &secrets {
@@ -107,13 +110,14 @@ fn no_secret_of_the_secrets_case_is_printed() {
             }
         }
     }
-    let shown: Vec<_> = bodies(&fixture("secrets"), Redactor::showing()).into_values().flatten().flatten().collect();
+    let shown: Vec<_> =
+        bodies(&fixture("oracles/secrets"), Redactor::showing()).into_values().flatten().flatten().collect();
     assert!(shown.join("\n").contains("SECRET-ENV-0016"));
 }
 
 #[test]
 fn names_ids_and_words_stay_when_secrets_are_hidden() {
-    let bodies = bodies(&fixture("secrets"), Redactor::hiding());
+    let bodies = bodies(&fixture("oracles/secrets"), Redactor::hiding());
     let body =
         |index: u64| -> Value { serde_json::from_str(bodies[&index].as_ref().unwrap().as_deref().unwrap()).unwrap() };
     let job = &body(17)["Job"];

@@ -31,7 +31,7 @@ fn the_jq_filter_of_the_investigation_prints_the_same_list() {
 
 #[test]
 fn the_four_formats_say_the_same() {
-    let case = fixture("unknown_types");
+    let case = fixture("oracles/unknown_types");
     let json = run_to(3, &["logs", "--json", "--quiet", &case]).json();
     check_schema("logs", &json);
     let ndjson = run_to(3, &["logs", "--format", "ndjson", &case]).ndjson();
@@ -55,7 +55,7 @@ fn the_four_formats_say_the_same() {
 
 #[test]
 fn what_cannot_be_decoded_is_listed_and_ends_with_3() {
-    let rows = run_to(3, &["logs", "--format", "ndjson", &fixture("unknown_types")]).ndjson();
+    let rows = run_to(3, &["logs", "--format", "ndjson", &fixture("oracles/unknown_types")]).ndjson();
     let at = |index: u64| rows.iter().find(|r| r["Index"] == index).unwrap();
     assert_eq!(at(12)["CommandType"], "78");
     assert_eq!(at(13)["CommandType"], "72");
@@ -64,15 +64,15 @@ fn what_cannot_be_decoded_is_listed_and_ends_with_3() {
     assert!(at(19)["Error"].as_str().unwrap().contains("ends early"));
     assert!(at(19).get("Body").is_none());
     // Left out by a filter that would have had to read it: told, and no success.
-    let filtered = run_to(3, &["logs", "--filter", "job=nightly_rollup", &fixture("unknown_types")]);
+    let filtered = run_to(3, &["logs", "--filter", "job=nightly_rollup", &fixture("oracles/unknown_types")]);
     assert!(filtered.stderr.contains("cannot be decoded") && filtered.stderr.contains("19"), "{}", filtered.stderr);
     // A filter that needs no body is not unsure.
-    run_to(0, &["logs", "--filter", "type=EvalUpdate", &fixture("unknown_types")]);
+    run_to(0, &["logs", "--filter", "type=EvalUpdate", &fixture("oracles/unknown_types")]);
 }
 
 #[test]
 fn a_message_type_can_be_named() {
-    let case = fixture("unknown_types");
+    let case = fixture("oracles/unknown_types");
     let args = ["logs", "--message-type", "78=QuotaUsage", "--filter", "type=QuotaUsage", "--format", "ndjson", &case];
     let rows = run_to(0, &args).ndjson();
     assert_eq!(rows.len(), 1);
@@ -82,7 +82,7 @@ fn a_message_type_can_be_named() {
 
 #[test]
 fn ranges_mean_what_nomad_documents() {
-    let case = fixture("last_index");
+    let case = fixture("oracles/last_index");
     let indexes = |args: &[&str], code: i32| -> Vec<u64> {
         let all = [&["logs", "--format", "ndjson"], args, &[&case]].concat();
         run_to(code, &all).ndjson().iter().map(|r| r["Index"].as_u64().unwrap()).collect()
@@ -107,7 +107,7 @@ fn ranges_mean_what_nomad_documents() {
 
 #[test]
 fn times_find_entries_where_the_log_knows_them() {
-    let case = fixture("unknown_types");
+    let case = fixture("oracles/unknown_types");
     let rows = run_to(0, &["logs", "--format", "ndjson", "--until", "2026-02-03 03:50", &case]).ndjson();
     assert_eq!(rows.last().unwrap()["Index"], 10);
     let since = run_to(3, &["logs", "--format", "ndjson", "--since", "2026-02-03T04:00:01Z", &case]).ndjson();
@@ -124,7 +124,7 @@ fn times_find_entries_where_the_log_knows_them() {
 
 #[test]
 fn secrets_are_markers_unless_they_are_asked_for() {
-    let case = fixture("secrets");
+    let case = fixture("oracles/secrets");
     let hidden = run_to(3, &["logs", "--format", "ndjson", &case]).stdout;
     let shown = run_to(3, &["logs", "--format", "ndjson", "--unsafe-show-secrets", &case]).stdout;
     assert!(hidden.contains("[AuthToken#"), "{hidden}");
@@ -174,7 +174,7 @@ fn what_holds_no_log_gets_one_line() {
         refused(&[command, &path("sub")], &["sub", "no raft log"]);
         refused(&[command, &path("empty")], &["empty", "the file is empty"]);
         refused(&[command, &path("text.db")], &["text.db", "text file"]);
-        refused(&[command, &fixture("wal_and_stale_db/wal/wal-meta.db")], &["wal-meta.db"]);
+        refused(&[command, &fixture("oracles/wal_and_stale_db/wal/wal-meta.db")], &["wal-meta.db"]);
     }
 }
 
@@ -182,7 +182,12 @@ fn what_holds_no_log_gets_one_line() {
 fn a_runtime_error_of_jq_comes_after_the_output_before_it() {
     let ran = run_to(
         2,
-        &["logs", "--jq", ".[] | .Index, (if .Index == 3 then error(\"three\") else empty end)", &fixture("healthy")],
+        &[
+            "logs",
+            "--jq",
+            ".[] | .Index, (if .Index == 3 then error(\"three\") else empty end)",
+            &fixture("oracles/healthy"),
+        ],
     );
     assert_eq!(ran.stdout, "1\n2\n3\n");
     assert_eq!(ran.stderr, "error: --jq: three\n");
@@ -190,14 +195,14 @@ fn a_runtime_error_of_jq_comes_after_the_output_before_it() {
 
 #[test]
 fn colour_is_used_only_where_it_is_wanted() {
-    let case = fixture("unknown_types");
+    let case = fixture("oracles/unknown_types");
     assert!(!run_to(3, &["logs", &case]).stdout.contains('\u{1b}'));
     assert!(run_to(3, &["logs", "--color", "always", &case]).stdout.contains('\u{1b}'));
 }
 
 #[test]
 fn info_tells_what_a_log_is() {
-    let s2 = fixture("real-1.0.4/s2");
+    let s2 = fixture("oracles/real-1.0.4/s2");
     let info = run_to(0, &["info", "--json", "--types", &s2]).json();
     check_schema("info", &info);
     assert_eq!((&info["store"], &info["first_index"], &info["last_index"]), (&json!("boltdb"), &json!(1), &json!(302)));
@@ -218,7 +223,7 @@ fn info_tells_what_a_log_is() {
     assert_eq!(Value::from(types), info["types"]);
     let table = run_to(0, &["info", "--types", &s2]).stdout;
     assert!(table.contains("before 1.1.3") && table.contains("ReconcileJobSummaries"), "{table}");
-    let damaged = run_to(3, &["info", "--json", &fixture("unknown_types")]).json();
+    let damaged = run_to(3, &["info", "--json", &fixture("oracles/unknown_types")]).json();
     check_schema("info", &damaged);
     assert_eq!(damaged["undecodable_first"], json!([17, 19, 20]));
 }
@@ -252,7 +257,7 @@ fn entries_that_name_only_ids_are_resolved_through_the_state() {
     let table = run_to(0, &[&children[..], &[&hey]].concat()).stdout;
     assert!(table.contains("horizontal_hey/periodic-"), "{table}");
     // Without a filter nothing is lost, also where a replay cannot go on.
-    for case in ["horizontal_hey", "unknown_types"] {
+    for case in ["horizontal_hey", "oracles/unknown_types"] {
         let rows =
             |more: &[&str]| commands::run(&[&["logs", "--format", "ndjson"], more, &[&fixture(case)]].concat()).stdout;
         assert!(rows(&["--resolve"]) == rows(&[]), "{case}");
@@ -265,7 +270,7 @@ fn entries_that_name_only_ids_are_resolved_through_the_state() {
 fn a_plain_listing_does_not_read_every_snapshot() {
     const SIZE: u64 = 64 << 20;
     let dir = tempfile::tempdir().unwrap();
-    commands::copy_tree(fixture("compacted_with_overlap").as_ref(), dir.path());
+    commands::copy_tree(fixture("oracles/compacted_with_overlap").as_ref(), dir.path());
     let snapshot = dir.path().join("snapshots/2-91-1");
     commands::copy_tree(&dir.path().join("snapshots/2-90-1770105875943"), &snapshot);
     std::fs::File::options().write(true).open(snapshot.join("state.bin")).unwrap().set_len(SIZE).unwrap();

@@ -30,11 +30,11 @@ const RECORDINGS: [&str; 8] = [
     WHOLE,
     "horizontal_hey",
     "night-1/server.tar.gz",
-    "production/run-4.tar.xz",
+    "servers/production/run-4.tar.xz",
     "reports/stale-service/raft.tar.gz",
-    "tables/eval-filter/raft.tar.xz",
-    "tables/live-1.11.3/raft.tar.xz",
-    "tables/simulated-1.9.7/raft.tar.xz",
+    "replay/tables/eval-filter/raft.tar.xz",
+    "replay/tables/live-1.11.3/raft.tar.xz",
+    "replay/tables/simulated-1.9.7/raft.tar.xz",
 ];
 
 /// For each filter, the entries that it has to find.
@@ -193,7 +193,7 @@ fn entries_of_a_log_without_any_state_are_found_or_counted() {
     let tail = dir.path().join("tail.ndjson");
     let tail = tail.to_str().unwrap();
     let mut checked = 0;
-    for name in [WHOLE, "tables/simulated-1.9.7/raft.tar.xz"] {
+    for name in [WHOLE, "replay/tables/simulated-1.9.7/raft.tar.xz"] {
         let expected = expected(name);
         let first = 2 + dice.below(150) as u64;
         let export = ["logs", "--unsafe-show-secrets", "--format", "ndjson", "--since", &first.to_string()];
@@ -246,7 +246,7 @@ fn negations_patterns_ranges_and_limits_select_from_the_same_entries() {
 
 #[test]
 fn following_finds_the_same_entries_across_compactions() {
-    for name in [WHOLE, COMPACTED, "production/run-4.tar.xz"] {
+    for name in [WHOLE, COMPACTED, "servers/production/run-4.tar.xz"] {
         let dir = tempfile::tempdir().unwrap();
         let (mut server, mut playback) = (StandInServer::new(dir.path(), Backend::Bolt), Playback::of(&[name]));
         // A copy that begins after entry 1 has no state until its first snapshot comes.

@@ -86,7 +86,7 @@ fn a_restarted_recorder_serves_the_ids_that_its_ledger_had() {
         [("first-problem-ended", "aab16dea0380"), ("collected", "1bd3c1aab819"), ("rebuilt", "2b4b8cbe149d")]
     {
         let (dir, ledger) = released(10, case);
-        let archive = fs::File::open(fixture(&format!("paging/{case}.tar.xz"))).unwrap();
+        let archive = fs::File::open(fixture(&format!("ledgers/paging/{case}.tar.xz"))).unwrap();
         tar::Archive::new(lzma_rust2::XzReader::new(archive, true)).unpack(dir.path()).unwrap();
         assert!(Metrics::of(&[&ledger]).by("incident_open", "incident").contains_key(paged));
         // The first recorder migrates the ledger, and the second resumes from a checkpoint.

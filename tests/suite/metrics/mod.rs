@@ -12,7 +12,7 @@ mod following;
 #[cfg(target_os = "linux")]
 mod released_recorder;
 
-const FLEET: &str = "fleet-100/raft.tar.zst";
+const FLEET: &str = "incidents/fleet-100/raft.tar.zst";
 
 #[derive(Clone, Debug, PartialEq)]
 struct Sample {
@@ -87,7 +87,8 @@ fn the_metrics_say_what_the_json_says() {
     assert_eq!(metrics.by("open_incidents", "severity"), [("error".into(), 5.0), ("warning".into(), 0.0)].into());
     assert_eq!(metrics.value("last_index"), report["at"]["index"].as_f64());
 
-    let truth: Value = serde_json::from_slice(&std::fs::read(fixture("fleet-100/truth.json")).unwrap()).unwrap();
+    let truth: Value =
+        serde_json::from_slice(&std::fs::read(fixture("incidents/fleet-100/truth.json")).unwrap()).unwrap();
     let [wanted, working] =
         ["job_wanted_allocations", "job_working_allocations"].map(|name| metrics.by(name, "job_id"));
     assert_eq!(Some(wanted.len() as u64), truth["jobs"].as_u64());
@@ -127,7 +128,7 @@ fn a_drain_that_hits_a_broken_job_names_a_page_of_its_own() {
 fn the_first_index_is_the_end_of_the_last_gap() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").display().to_string();
-    let copy = |name: &str| fixture(&format!("production/{name}.tar.xz"));
+    let copy = |name: &str| fixture(&format!("servers/production/{name}.tar.xz"));
     let first_index = |path: &str| Metrics::of(&[path]).value("first_index").unwrap();
     let after_adding = |names: &[&str]| {
         for name in names {
@@ -140,7 +141,7 @@ fn the_first_index_is_the_end_of_the_last_gap() {
     assert_eq!(after_adding(&["run-4"]), first_index(&copy("run-4")));
     assert!(after_adding(&["run-2-missed", "run-3"]) <= first_index(&copy("run-4")));
     // This log lacks entries 128 to 231.
-    assert_eq!(first_index(&fixture("stores/invented-restore.tar.xz")), 231.0);
+    assert_eq!(first_index(&fixture("servers/stores/invented-restore.tar.xz")), 231.0);
 }
 
 #[test]
@@ -174,7 +175,7 @@ fn a_ledger_and_a_name_narrow_the_metrics() {
 fn wrong_counts_and_elections_are_counted_and_names_stay_text() {
     let metrics = Metrics::of(&[&fixture("horizontal_hey")]);
     assert_eq!(metrics.value("wrong_counts"), Some(1.0));
-    let real = Metrics::of(&[&fixture("real-1.10.5/raft.db.xz")]);
+    let real = Metrics::of(&[&fixture("history/real-1.10.5/raft.db.xz")]);
     assert_eq!([real.value("recent_elections"), real.value("raft_term")], [Some(3.0), Some(5.0)]);
     let (_dir, log) = log_of("a\"} 1\nraftscope_x{b=\"\\");
     let hostile = Metrics::of(&["--rules", "1.0.4", &log]);
@@ -184,7 +185,7 @@ fn wrong_counts_and_elections_are_counted_and_names_stay_text() {
 
 #[test]
 fn mistakes_are_told_what_to_type_instead() {
-    let path = fixture("healthy");
+    let path = fixture("oracles/healthy");
     refused(&["doctor", "--metrics-listen", "127.0.0.1:0", &path], &["--follow"]);
     refused(&["audit", "--follow", "--metrics-listen", "127.0.0.1:0", &path], &["--db"]);
     refused(&["doctor", "--follow", "--format", "prometheus", &path], &["--metrics-listen"]);

@@ -1,5 +1,5 @@
 //! A ledger that the recorder of 0.4.0 wrote continues with the same problems, incidents and pages.
-//! `fixtures/recorder-174e3611/README.md` describes the recording.
+//! `fixtures/ledgers/recorder-174e3611/README.md` describes the recording.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +11,7 @@ use crate::ledger::file::released;
 use crate::support::commands::{fixture, run_to};
 use crate::support::readable::readable_files;
 
-const LOG: &str = "recorder-174e3611/raft.tar.xz";
+const LOG: &str = "ledgers/recorder-174e3611/raft.tar.xz";
 const END_OF_LEDGER: f64 = 2379.0;
 const END_OF_LOG: f64 = 2407.0;
 
@@ -51,7 +51,7 @@ fn assert_released_pages(metrics: &Metrics) {
 
 #[track_caller]
 fn assert_released_ids(ledger: &str, last_index: f64) {
-    let recorded = fs::read_to_string(fixture("recorder-174e3611/ids.txt")).unwrap();
+    let recorded = fs::read_to_string(fixture("ledgers/recorder-174e3611/ids.txt")).unwrap();
     let listed = run_to(1, &["doctor", "--all", "-r", "--jq", IDS_AND_STARTS, ledger]).stdout;
     assert_eq!(BTreeSet::from_iter(listed.lines()), BTreeSet::from_iter(recorded.lines()));
 

@@ -106,7 +106,7 @@ fn recorders() -> [Deployment; 2] {
 fn each_deployed_audit_fails_where_a_count_is_wrong_and_only_there() {
     for audit in audits() {
         audit.exits(1, &fixture("horizontal_hey"));
-        audit.exits(0, &fixture("healthy"));
+        audit.exits(0, &fixture("oracles/healthy"));
     }
 }
 
@@ -145,7 +145,7 @@ fn every_deployment_reads_the_log_of_another_user() {
     let data = tempfile::tempdir().unwrap();
     let log = data.path().join("server/raft");
     std::fs::create_dir(data.path().join("server")).unwrap();
-    copy_tree(Path::new(&fixture("real-2.0.5/s1")), &log);
+    copy_tree(Path::new(&fixture("oracles/real-2.0.5/s1")), &log);
     validate(Command::new("chmod").args(["-R", "go="]).arg(data.path()));
     validate(Command::new("chown").args(["-R", "4646:4646"]).arg(data.path()));
     // The checkout may be in a home directory that root cannot enter without capabilities.

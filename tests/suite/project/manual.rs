@@ -148,8 +148,7 @@ fn every_section_that_the_code_cites_is_there() {
 
 #[test]
 fn the_manual_has_the_right_number_of_recorded_logs() {
-    let folders = std::fs::read_dir(root().join("fixtures")).unwrap().map(|entry| entry.unwrap().path());
-    let cases = folders.filter(|path| path.join("case.json").is_file()).count();
+    let cases = crate::support::cases::folders().len();
     let random = crate::support::cases::random();
     let histories = crate::support::cases::below(random.path()).len();
     let page = std::fs::read_to_string(root().join("docs/architecture.md")).unwrap();

@@ -28,7 +28,7 @@ impl Runner {
             assert!(made.success());
         };
         program("raftscope", format!("exec '{}' \"$@\"", env!("CARGO_BIN_EXE_raftscope")));
-        let snapshot = fixture("real-2.0.5/backup.snap");
+        let snapshot = fixture("oracles/real-2.0.5/backup.snap");
         program("nomad", format!("[ \"$1 $2 $3\" = 'operator snapshot save' ]\ncp '{snapshot}' \"$4\""));
         program(
             "cargo",
@@ -104,7 +104,7 @@ fn script(data: &TempDir, rest: &str) -> String {
 
 #[test]
 fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
-    for (case, code) in [("healthy", 0), ("horizontal_hey", 1), ("unknown_types", 3)] {
+    for (case, code) in [("oracles/healthy", 0), ("horizontal_hey", 1), ("oracles/unknown_types", 3)] {
         let (runner, data) = (Runner::new(), data_dir(case));
         // The second time the ledger is there.
         for _ in 0..2 {
@@ -193,7 +193,7 @@ fn the_pipelines_are_yaml_and_every_command_in_them_runs() {
     assert!(runner.path(uploaded).exists());
 
     let job = &gitlab["nomad-audit"];
-    let (runner, data) = (Runner::without_raftscope(), data_dir("healthy"));
+    let (runner, data) = (Runner::without_raftscope(), data_dir("oracles/healthy"));
     for line in job["script"].as_array().unwrap() {
         runner.run_to(0, line.as_str().unwrap(), data.path().to_str().unwrap());
     }

@@ -75,7 +75,10 @@ fn diff_reads_each_row_from_its_own_evidence() {
 #[test]
 fn diff_of_a_log_and_a_backup_ignores_what_only_one_form_records() {
     let line = ["diff", "--json", "--allow-incomplete", "--tables", "NodePools,AutopilotConfig"];
-    assert_eq!(run_to(0, &[&line[..], &[&fixture("secrets/raft.db"), &backups()[0]]].concat()).json(), json!([]));
+    assert_eq!(
+        run_to(0, &[&line[..], &[&fixture("oracles/secrets/raft.db"), &backups()[0]]].concat()).json(),
+        json!([])
+    );
 }
 
 #[test]

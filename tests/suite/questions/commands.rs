@@ -55,9 +55,9 @@ fn why_tells_what_the_guilty_entry_did() {
 #[test]
 fn why_explains_every_kind_of_entry() {
     for (case, index, outcome) in [
-        ("rejected_entries", None, "refused"),
-        ("unknown_types", Some("12"), "unknown_type"),
-        ("healthy", Some("1"), "raft"),
+        ("oracles/rejected_entries", None, "refused"),
+        ("oracles/unknown_types", Some("12"), "unknown_type"),
+        ("oracles/healthy", Some("1"), "raft"),
     ] {
         let path = fixture(case);
         let index = index.map(str::to_owned).unwrap_or_else(|| {
@@ -70,13 +70,13 @@ fn why_explains_every_kind_of_entry() {
         check_schema("why", &told);
         assert_eq!(told["outcome"], outcome, "{case}");
     }
-    refused(&["why", &fixture("healthy")], &["WHAT is missing"]);
+    refused(&["why", &fixture("oracles/healthy")], &["WHAT is missing"]);
     refused(&["why"], &["WHAT is missing"]);
 }
 
 #[test]
 fn why_names_the_sender_and_hides_its_token() {
-    let case = fixture("secrets");
+    let case = fixture("oracles/secrets");
     let mut senders = 0;
     for entry in commands::run(&["logs", "--format", "ndjson", &case]).ndjson() {
         let index = entry["Index"].to_string();
@@ -91,7 +91,7 @@ fn why_names_the_sender_and_hides_its_token() {
 
 #[test]
 fn why_follows_an_allocation_from_the_request_to_its_replacement() {
-    let path = fixture("real-2.0.5/s1");
+    let path = fixture("oracles/real-2.0.5/s1");
     let state = run_to(0, &["state", "--tables", "Allocs", "--last-index", "250", &path]).json();
     // It was replaced by the update at 210.
     let replaced =
@@ -109,11 +109,12 @@ fn why_follows_an_allocation_from_the_request_to_its_replacement() {
 
 #[test]
 fn why_names_a_scaling_that_puts_an_old_job_back() {
-    let path = fixture("corners/scale_reverts");
+    let path = fixture("replay/corners/scale_reverts");
     let told = run_to(0, &["why", "3", "--rules", "2.0.0", &path]).stdout;
     assert!(told.starts_with("shop put back to version 0 by a scaling with an old copy (nomad#27832)"), "{told}");
     // By the newest rules it is refused. Other requests are refused for other reasons.
-    let [reverted, others] = [&path, &fixture("rejected_entries")].map(|path| run_to(0, &["history", path]).stdout);
+    let [reverted, others] =
+        [&path, &fixture("oracles/rejected_entries")].map(|path| run_to(0, &["history", path]).stdout);
     assert!(reverted.contains("request refused: ") && reverted.contains("nomad#27832"), "{reverted}");
     assert!(others.contains("request refused: ") && !others.contains("nomad#27832"), "{others}");
 }
@@ -140,11 +141,11 @@ fn apply(document: &mut Value, patch: &Value) {
 fn a_diff_applied_to_one_state_gives_the_other() {
     let cases = [
         ("horizontal_hey", 3045),
-        ("healed_by_reconcile", 20),
-        ("restart_inplace", 20),
-        ("switch_purge_removes_allocs", 12),
-        ("real-2.0.5/s1", 300),
-        ("real-1.0.4/s2", 200),
+        ("oracles/healed_by_reconcile", 20),
+        ("oracles/restart_inplace", 20),
+        ("oracles/switch_purge_removes_allocs", 12),
+        ("oracles/real-2.0.5/s1", 300),
+        ("oracles/real-1.0.4/s2", 200),
     ];
     // The first and the real clusters are long.
     let cases = if crate::support::full() { &cases[..] } else { &cases[1..4] };
@@ -184,8 +185,8 @@ fn a_diff_of_equal_states_is_empty_and_ends_with_0() {
         (&running["was"], &running["value"], &running["row"]),
         (&json!(0), &json!(-1), &json!("default/horizontal_hey"))
     );
-    refused(&["diff", "5", &fixture("healthy")], &["B"]);
-    refused(&["diff", "1", "2", "--last-index", "5", &fixture("healthy")], &["A and B are the range"]);
+    refused(&["diff", "5", &fixture("oracles/healthy")], &["B"]);
+    refused(&["diff", "1", "2", "--last-index", "5", &fixture("oracles/healthy")], &["A and B are the range"]);
 }
 
 #[test]
@@ -211,7 +212,7 @@ fn rule_books_part_where_the_recordings_do() {
 
 #[test]
 fn rule_books_that_leave_a_job_with_another_specification_part() {
-    let path = fixture("corners/scale_reverts");
+    let path = fixture("replay/corners/scale_reverts");
     let args = ["diff", "--rules", "2.0.0", "--rules", "2.0.1"];
     let told = run_to(1, &[&args[..], &["--json", &path]].concat()).json();
     check_schema("diff-rules", &told);
@@ -260,7 +261,7 @@ fn find_lists_every_value_that_an_expression_had() {
     assert_eq!(found, want);
     assert!(found.len() > 20);
     // A whole table, and a row that comes and goes.
-    let path = fixture("real-2.0.5/s1");
+    let path = fixture("oracles/real-2.0.5/s1");
     let of = |expression: &str| {
         let rows = run_to(0, &["find", "--changes", expression, "--format", "ndjson", &path]).ndjson();
         rows.into_iter().map(|row| (row["index"].as_u64().unwrap(), row["value"].clone())).collect::<Vec<_>>()
@@ -276,10 +277,10 @@ fn find_lists_every_value_that_an_expression_had() {
 fn find_tells_when_nothing_is_found_and_what_no_expression_is() {
     let nothing = on_hey(1, &["find", ".Jobs[] | .ID == \"nobody\"", "--json"]);
     assert_eq!(nothing.json(), json!([]));
-    run_to(3, &["find", ".Jobs[] | .ID == \"nobody\"", &fixture("unknown_types")]);
-    refused(&["find", ".jobs[] | .ID", &fixture("healthy")], &["`jobs`", "`Jobs`"]);
-    refused(&["find", ".Jobs[", &fixture("healthy")], &["find: "]);
-    refused(&["find", ".Jobs[] | .ID | tonumber", &fixture("healthy")], &["after entry"]);
+    run_to(3, &["find", ".Jobs[] | .ID == \"nobody\"", &fixture("oracles/unknown_types")]);
+    refused(&["find", ".jobs[] | .ID", &fixture("oracles/healthy")], &["`jobs`", "`Jobs`"]);
+    refused(&["find", ".Jobs[", &fixture("oracles/healthy")], &["find: "]);
+    refused(&["find", ".Jobs[] | .ID | tonumber", &fixture("oracles/healthy")], &["after entry"]);
     refused(&["find"], &["EXPR is missing"]);
     let late = on_hey(0, &["find", ".Jobs[] | .ID == \"horizontal_hey\"", "--since", "2000", "--json"]).json();
     assert_eq!(late[0]["index"], 2000, "true already, so at the first entry that counts");
@@ -288,12 +289,13 @@ fn find_tells_when_nothing_is_found_and_what_no_expression_is() {
 #[test]
 fn an_expression_may_call_itself_thousands_of_times() {
     let deep = "def f($n): if $n == 0 then .Jobs[0].Version else 1 + f($n - 1) end; f(5000) == 5000";
-    run_to(0, &["find", deep, "--last-index", "20", &fixture("healthy")]);
+    run_to(0, &["find", deep, "--last-index", "20", &fixture("oracles/healthy")]);
 }
 
 #[test]
 fn endless_recursion_is_an_error_that_the_expression_cannot_catch() {
-    let output = run_to(2, &["state", "--jq", "def f($x): try (1 + f([$x])) catch f(0); f(0)", &fixture("healthy")]);
+    let output =
+        run_to(2, &["state", "--jq", "def f($x): try (1 + f([$x])) catch f(0); f(0)", &fixture("oracles/healthy")]);
     assert!(output.stderr.contains("the recursion is too deep"), "{}", output.stderr);
 }
 

@@ -38,7 +38,7 @@ fn jq_reaches_tables_that_state_does_not_print() {
 
 #[test]
 fn find_sees_the_rows_that_a_restore_removes() {
-    let path = fixture("production/after-restore.tar.xz");
+    let path = fixture("servers/production/after-restore.tar.xz");
     let hits = run_to(0, &["find", "--changes", r#".Jobs[] | select(.ID == "late") | .ID"#, "--json", &path]).json();
     assert_eq!(json!([hits[1]["index"], hits[1]["entry"], hits[1]["value"]]), json!([92, "restore", null]));
 }

@@ -25,7 +25,7 @@ fn lean(value: &Value) -> Value {
 
 #[test]
 fn a_file_comes_back_byte_for_byte_until_the_job_is_changed_beside_it() {
-    let path = fixture("real-2.0.5/s1");
+    let path = fixture("oracles/real-2.0.5/s1");
     let registers = registers(&path);
     let source = |index: u64| {
         let entry = registers.iter().find(|entry| entry["Index"] == index).unwrap();
@@ -56,7 +56,7 @@ fn a_file_comes_back_byte_for_byte_until_the_job_is_changed_beside_it() {
 
 #[test]
 fn json_says_what_the_register_said_and_nothing_that_servers_write() {
-    let path = fixture("real-1.0.4/s2");
+    let path = fixture("oracles/real-1.0.4/s2");
     let mut compared = 0;
     for register in registers(&path).iter().rev().filter(|entry| entry["Body"]["Job"]["ParentID"] == "") {
         let mut body = register["Body"]["Job"].clone();
@@ -79,14 +79,14 @@ fn json_says_what_the_register_said_and_nothing_that_servers_write() {
 
 #[test]
 fn a_sysbatch_job_has_no_reschedule_policy_since_nomad_refuses_one() {
-    let printed = run_to(0, &["spec", "sysb", &fixture("real-1.10.5/raft.db.xz")]).json();
+    let printed = run_to(0, &["spec", "sysb", &fixture("history/real-1.10.5/raft.db.xz")]).json();
     let group = &printed["Job"]["TaskGroups"][0];
     assert!(group["RestartPolicy"].is_object() && group["ReschedulePolicy"].is_null(), "{group}");
 }
 
 #[test]
 fn a_job_keeps_its_secrets_and_loses_those_of_its_submitter() {
-    let path = fixture("secrets");
+    let path = fixture("oracles/secrets");
     let printed = run_to(0, &["spec", "invoice_mailer", "--allow-incomplete", &path]);
     let shown: Vec<String> = planted_secrets().into_iter().filter(|secret| printed.stdout.contains(secret)).collect();
     assert!(shown.iter().any(|secret| secret.contains("ENV")), "{shown:?}");
@@ -98,7 +98,7 @@ fn a_job_keeps_its_secrets_and_loses_those_of_its_submitter() {
 
 #[test]
 fn a_job_with_markers_is_said_not_to_run() {
-    let path = fixture("real-2.0.5/s1");
+    let path = fixture("oracles/real-2.0.5/s1");
     for (args, is_said) in [
         (&["state", "--tables", "Jobs", "--json"][..], true),
         (&["state", "--tables", "Jobs", "--json", "--unsafe-show-secrets"], false),
@@ -114,14 +114,14 @@ fn a_job_with_markers_is_said_not_to_run() {
 
 #[test]
 fn a_ledger_gives_back_what_the_log_gives() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("real-2.0.5/s1"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     let audit = ["audit", "--exit-zero", "--db", &db];
     // A server whose log was compacted knows the rest.
     run_to(0, &[&audit[..], &[&log]].concat());
     refused(&["spec", "web", &db], &["keeps no specifications", "audit --keep-specs --db"]);
     run_to(0, &[&audit[..], &["--keep-specs", &log]].concat());
-    run_to(0, &[&audit[..], &["--keep-specs", &fixture("real-2.0.5/s2.tar.gz")]].concat());
+    run_to(0, &[&audit[..], &["--keep-specs", &fixture("oracles/real-2.0.5/s2.tar.gz")]].concat());
     for args in [
         &["web"][..],
         &["web", "--hcl"],

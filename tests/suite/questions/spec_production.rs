@@ -40,7 +40,7 @@ fn a_file_that_would_give_another_job_is_replaced_by_json() {
 
 #[test]
 fn a_snapshot_is_enough_to_judge_a_file() {
-    let (old, new) = (fixture("spec_flags/1.7.7.snap"), fixture("spec_flags/1.11.3.snap"));
+    let (old, new) = (fixture("history/spec_flags/1.7.7.snap"), fixture("history/spec_flags/1.11.3.snap"));
     for (path, job, reason) in [
         (&new, "uuid", "calls uuidv4()"),
         (&new, "heredoc-file", "calls file()"),
@@ -65,7 +65,7 @@ fn a_snapshot_is_enough_to_judge_a_file() {
 
 #[test]
 fn json_keeps_what_the_submitter_set_and_drops_what_the_server_adds_again() {
-    let json = |job| spec(&fixture("spec_flags/1.11.3.snap"), &[job, "--json"]);
+    let json = |job| spec(&fixture("history/spec_flags/1.11.3.snap"), &[job, "--json"]);
     assert_eq!(json("system").json()["Job"]["Update"], json!({"MaxParallel": 3, "Stagger": 7_000_000_000_u64}));
     assert_eq!(group(&json("stopped"))["Scaling"]["Enabled"], true);
     assert_eq!(group(&json("id-change"))["Constraints"], json!([]));
@@ -91,7 +91,7 @@ fn hostile_files_are_not_trusted() {
 
 #[test]
 fn entries_before_the_base_give_what_an_earlier_copy_replays() {
-    let (earlier, later) = (fixture("production/run-3.tar.xz"), fixture("production/run-4.tar.xz"));
+    let (earlier, later) = (fixture("servers/production/run-3.tar.xz"), fixture("servers/production/run-4.tar.xz"));
     // Registered, reverted twice, and before a later version or a purge.
     for (job, until) in
         [("job4", "946"), ("job4", "952"), ("job4", "968"), ("job2", "970"), ("job3", "1020"), ("job1", "1014")]
@@ -130,9 +130,9 @@ fn without_a_snapshot_preserved_counts_come_from_earlier_entries() {
 
 #[test]
 fn a_restore_hides_no_job_and_puts_old_versions_back() {
-    let path = fixture("production/after-restore.tar.xz");
+    let path = fixture("servers/production/after-restore.tar.xz");
     let late = spec(&path, &["late"]);
-    assert_eq!(late.stdout, spec(&fixture("production/before-restore.tar.xz"), &["late"]).stdout);
+    assert_eq!(late.stdout, spec(&fixture("servers/production/before-restore.tar.xz"), &["late"]).stdout);
     assert!(late.stderr.contains("removed by the snapshot restore at index 92"), "{}", late.stderr);
     assert_eq!(group(&spec(&path, &["default/web", "--json"]))["Count"], 3);
     assert_eq!(group(&spec(&path, &["default/web", "--json", "--until", "91"]))["Count"], 2);

@@ -19,7 +19,7 @@ fn the_first_negative_count_is_in_the_row_of_its_entry() {
 
 #[test]
 fn the_formats_say_the_same_and_fit_the_schema() {
-    let case = fixture("rejected_entries");
+    let case = fixture("oracles/rejected_entries");
     let json = run_to(0, &["timeline", "--json", &case]).json();
     check_schema("timeline", &json);
     let rows = run_to(0, &["timeline", "--format", "ndjson", &case]).ndjson();
@@ -30,7 +30,7 @@ fn the_formats_say_the_same_and_fit_the_schema() {
     assert_eq!(reader.records().count(), json.as_array().unwrap().len());
     let table = run_to(0, &["timeline", &case]).stdout;
     assert_eq!(table.lines().count(), json.as_array().unwrap().len() + 1);
-    for case in ["child_comes_back", "healed_by_reconcile", "switch_purge_removes_allocs"] {
+    for case in ["oracles/child_comes_back", "oracles/healed_by_reconcile", "oracles/switch_purge_removes_allocs"] {
         check_schema("timeline", &run_to(0, &["timeline", "--json", &fixture(case)]).json());
     }
 }
@@ -61,7 +61,7 @@ fn ranges_filters_and_limits_choose_rows_and_never_change_them() {
 
 #[test]
 fn a_deleted_job_keeps_its_parent_for_the_filter() {
-    let case = fixture("switch_purge_removes_allocs");
+    let case = fixture("oracles/switch_purge_removes_allocs");
     let rows = run_to(0, &["timeline", "--format", "ndjson", &case]).ndjson();
     let gone: Vec<&Value> = rows.iter().filter(|r| r["deleted"] == true).collect();
     assert!(!gone.is_empty());
@@ -69,7 +69,7 @@ fn a_deleted_job_keeps_its_parent_for_the_filter() {
 
 #[test]
 fn unreadable_entries_make_the_answer_unsure() {
-    let case = fixture("unknown_types");
+    let case = fixture("oracles/unknown_types");
     let unsure = run_to(3, &["timeline", &case]);
     for words in ["decoded, at index 17, 19, 20:", "Enterprise, at index 12:", "do not know, at index 15:"] {
         assert!(unsure.stderr.contains(words), "{}", unsure.stderr);
@@ -80,7 +80,7 @@ fn unreadable_entries_make_the_answer_unsure() {
 
 #[test]
 fn rules_are_versions() {
-    let case = fixture("healthy");
+    let case = fixture("oracles/healthy");
     refused(&["timeline", "--rules", "newest", &case], &["--rules", "1.6.2"]);
     run_to(0, &["timeline", "--rules", "auto", &case]);
     let future = run_to(0, &["timeline", "--rules", "9.0.0", &case]);

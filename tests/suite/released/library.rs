@@ -1,6 +1,7 @@
 //! Released library items keep compiling.
 //!
-//! The examples of db9b751, and `synth.rs` of 00c6aac, are still those in `examples/`, which `cargo test` builds.
+//! `scan_log.rs` of db9b751, and `synth.rs` of both 00c6aac and db9b751, are still those in `examples/`, which
+//! `cargo test` builds.
 
 // The examples are compiled, but not run.
 #![allow(dead_code, deprecated)]
@@ -19,6 +20,8 @@ use crate::support::cases::fixture;
 
 #[path = "library/00c6aac/examples/fuzz_seeds.rs"]
 mod fuzz_seeds;
+#[path = "library/db9b751/examples/fuzz_seeds.rs"]
+mod fuzz_seeds_db9b751;
 mod paths;
 #[path = "library/00c6aac/examples/scan_log.rs"]
 mod scan_log;
@@ -46,7 +49,7 @@ fn the_compiled_examples_are_the_released_ones() {
     for (file, released) in [
         ("tests/suite/released/library/00c6aac/examples/fuzz_seeds.rs", "f3cde6b0bec93098"),
         ("tests/suite/released/library/00c6aac/examples/scan_log.rs", "1043451137aaa054"),
-        ("examples/fuzz_seeds.rs", "d8d8e82399038b5d"),
+        ("tests/suite/released/library/db9b751/examples/fuzz_seeds.rs", "d8d8e82399038b5d"),
         ("examples/scan_log.rs", "af671a9cff417f2c"),
         ("examples/synth.rs", "de569aa378f88217"),
     ] {

@@ -18,7 +18,8 @@ impl Scratch {
     /// `$LOG` is a real log in which `prod/etl` is counted wrong at entry 200, and heals later.
     #[track_caller]
     fn run(&self, exit: i32, line: &str) -> Output {
-        let line = line.replace("$LOG", "fixtures/real-2.0.5/s1").replace("$BASE", "fixtures/released/base.json");
+        let line =
+            line.replace("$LOG", "fixtures/oracles/real-2.0.5/s1").replace("$BASE", "fixtures/released/base.json");
         run_line(&format!("raftscope {line}"), self.0.path()).expect_code(exit)
     }
 
@@ -39,10 +40,10 @@ fn run(exit: i32, line: &str) -> Output {
 #[test]
 fn a_severity_fails_from_its_level_up_even_if_the_fault_healed() {
     let logs = [
-        ("fixtures/healed_by_reconcile", [1, 1, 1]),
-        ("fixtures/rejected_entries", [0, 1, 1]),
+        ("fixtures/oracles/healed_by_reconcile", [1, 1, 1]),
+        ("fixtures/oracles/rejected_entries", [0, 1, 1]),
         ("--last-index 157 $LOG", [0, 0, 1]),
-        ("fixtures/healthy", [0, 0, 0]),
+        ("fixtures/oracles/healthy", [0, 0, 0]),
     ];
     for (log, exits) in logs {
         for (severity, exit) in ["error", "warning", "note"].into_iter().zip(exits) {
@@ -140,7 +141,7 @@ fn an_appended_reconcile_does_what_the_preview_says() {
 
 #[test]
 fn a_log_with_its_own_tail_appended_has_the_same_timeline() {
-    for log in ["$LOG", "fixtures/switch_batch_deregister_evals"] {
+    for log in ["$LOG", "fixtures/oracles/switch_batch_deregister_evals"] {
         let scratch = Scratch::new();
         for (name, range) in [("head", "--last-index 3"), ("tail", "--from-index 4")] {
             scratch.write(name, &run(0, &format!("logs {range} --unsafe-show-secrets --format ndjson {log}")).stdout);
@@ -159,7 +160,7 @@ fn the_first_finding_of_a_kind_counts_the_later_ones() {
 
 #[test]
 fn a_diff_of_rules_lists_the_jobs_that_differ() {
-    let document = run(1, "diff --rules 1.0.3 --rules 2.0.5 --json fixtures/old_double_pending").json();
+    let document = run(1, "diff --rules 1.0.3 --rules 2.0.5 --json fixtures/oracles/old_double_pending").json();
     check_schema("diff-rules", &document);
     let [job] = document["jobs"].as_array().unwrap().as_slice() else { panic!("{document}") };
     assert_eq!(job["since"]["index"], 11);

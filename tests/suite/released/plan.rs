@@ -9,7 +9,7 @@ const RESET: &str = "reset-child-status";
 
 /// At entry 100, three allocations of `web` can be restarted, three are replaced and one is pending.
 fn plan(code: i32, options: &str) -> Output {
-    let log = fixture("real-2.0.5/s1");
+    let log = fixture("oracles/real-2.0.5/s1");
     let line = ["restarts", &log, "--plan", "--job", "web", "--last-index", "100"];
     run_to(code, &line.into_iter().chain(options.split(' ')).collect::<Vec<_>>())
 }
@@ -90,7 +90,7 @@ fn a_ledger_keeps_the_rejected_fix_apart_from_a_release() {
 fn an_emitted_plan_replays_as_a_restart() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, plan(0, "--emit --cancel-after 2").stdout).unwrap();
-    let (log, file) = (fixture("real-2.0.5/s1"), file.path().to_str().unwrap());
+    let (log, file) = (fixture("oracles/real-2.0.5/s1"), file.path().to_str().unwrap());
     let found = r#".restarts[] | select(.kind == "entry") | [.status, (.batches | length)]"#;
     let line = ["restarts", "--append", file, "--message-type", "100=JobRestartRequestType", "--jq", found, &log];
     assert_eq!(run_to(0, &line).json(), json!(["cancelled", 2]));

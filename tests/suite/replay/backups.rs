@@ -83,7 +83,7 @@ fn state_at(source: ReplaySource, at: u64, purpose: Purpose) -> (Value, Version)
 fn a_backup_and_a_compacted_log_give_the_states_of_the_whole_log() {
     let mut dice = Dice(seed(0x5eed_bac0));
     for folder in ["live-1.7.7", "live-1.11.3", "simulated-1.5.6", "simulated-1.9.7", "host-volume-states"] {
-        let folder = fixture(&format!("tables/{folder}"));
+        let folder = fixture(&format!("replay/tables/{folder}"));
         let log = folder.join("raft.tar.xz");
         let files = fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
         let mut backups: Vec<_> =

@@ -28,7 +28,7 @@ const OUTCOMES: &[(&str, u64, &str, &str)] = &[
 #[test]
 fn entries_come_to_what_real_servers_made_of_them() {
     for (case, index, rules, outcome) in OUTCOMES {
-        let path = fixture(&format!("corners/{case}"));
+        let path = fixture(&format!("replay/corners/{case}"));
         let why = run(&["why", &index.to_string(), "--rules", rules, "--json", &path]).json();
         assert_eq!(why["outcome"], *outcome, "{case} under {rules}: {}", why["detail"]);
         let crashes = why["detail"].as_str().is_some_and(|detail| detail.contains("crashes on it"));
@@ -41,7 +41,7 @@ fn entries_come_to_what_real_servers_made_of_them() {
 
 #[test]
 fn a_refused_tag_leaves_the_jobs_status_and_its_parents_counts_alone() {
-    let path = fixture("corners/tag_after_upgrade");
+    let path = fixture("replay/corners/tag_after_upgrade");
     let rows = run(&["timeline", "--format", "ndjson", &path]).ndjson();
     assert!(rows.iter().all(|row| row["index"] == 4), "{rows:?}");
 }

@@ -55,7 +55,7 @@ fn printed(recording: &Recording) -> BTreeSet<(u64, &'static str)> {
 
 #[test]
 fn what_no_state_machine_can_use_is_listed_counted_and_passed_and_the_crash_is_told() {
-    let path = fixture("unknown_types");
+    let path = fixture("oracles/unknown_types");
     // Unknown types without and with the ignore flag, an empty command, half a body, no body.
     let entries = [(12, true), (13, false), (15, true), (17, true), (19, true), (20, true)];
     let listed = run_to(3, &["logs", "--format", "ndjson", &path]).ndjson();

@@ -154,30 +154,32 @@ fn hold(of: &Path, with: &Path, version: &str) -> usize {
 
 #[test]
 fn every_row_of_a_snapshot_is_that_of_a_replay_to_its_index() {
-    let case = |name: &str| cases::below(&fixtures()).into_iter().find(|case| case.name == name);
     let mut held = 0;
-    for (name, of, with, version) in
-        [("real-2.0.5", "s1", "s2", "2.0.5"), ("real-2.0.5", "s1", "s3", "2.0.5"), ("real-1.0.4", "s2", "s3", "1.0.4")]
-    {
-        let Some(case) = case(name) else { continue };
+    for (name, of, with, version) in [
+        ("oracles/real-2.0.5", "s1", "s2", "2.0.5"),
+        ("oracles/real-2.0.5", "s1", "s3", "2.0.5"),
+        ("oracles/real-1.0.4", "s2", "s3", "1.0.4"),
+    ] {
+        let case = cases::named(name);
         let (of, with) = (case.evidence(Some(of)), case.evidence(Some(with)));
         held += hold(&of.0, &with.0, version);
         held += hold(&of.0, &case.dir.join("backup.snap"), version);
     }
-    for (name, version) in
-        [("compacted_with_overlap", "2.0.5"), ("compacted_old_rules", "1.0.3"), ("compacted_mismatch", "1.0.4")]
-    {
-        if let Some(case) = case(name) {
-            held += hold(&case.dir, &case.dir, version);
-        }
+    for (name, version) in [
+        ("oracles/compacted_with_overlap", "2.0.5"),
+        ("oracles/compacted_old_rules", "1.0.3"),
+        ("oracles/compacted_mismatch", "1.0.4"),
+    ] {
+        let case = cases::named(name);
+        held += hold(&case.dir, &case.dir, version);
     }
-    assert!(held >= 10 || std::env::var_os("RAFTSCOPE_CASE").is_some(), "{held} held");
+    assert!(held >= 10, "{held} held");
 }
 
 #[test]
 fn the_snapshot_with_secrets_goes_on_as_its_log_does() {
-    let evidence = replay::open(&fixtures().join("secrets/with_snapshot")).unwrap();
-    let whole = replay::open(&fixtures().join("secrets")).unwrap();
+    let evidence = replay::open(&fixtures().join("oracles/secrets/with_snapshot")).unwrap();
+    let whole = replay::open(&fixtures().join("oracles/secrets")).unwrap();
     let rules = rules("2.0.5");
     let restored = restore(&evidence.snapshots[0], &rules);
     let mut fsm = Fsm::from_state(rules.clone(), restored.state);

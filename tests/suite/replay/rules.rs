@@ -44,7 +44,7 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
         let told = run_to(0, &[command, &hey]).stderr;
         let note = "replaying as Nomad 1.0.5 (1.0.0 to 1.0.5 fit); 1.0.0 to 1.0.3 would count differently at entry 15";
         assert!(told.contains(note), "{told}");
-        for case in ["healthy", "compacted_mismatch", "compacted_old_rules"] {
+        for case in ["oracles/healthy", "oracles/compacted_mismatch", "oracles/compacted_old_rules"] {
             let told = run_to(0, &[command, &fixture(case)]).stderr;
             assert!(!told.contains("replaying as"), "{case}: {told}");
         }
@@ -55,7 +55,7 @@ fn the_rules_are_mentioned_only_if_others_are_possible_and_would_count_different
 #[test]
 fn a_number_that_is_named_for_another_table_tells_nothing_of_the_writer() {
     // The log is of a build of 1.2 with a message of its own under 47, which 1.3 has as something else.
-    let case = fixture("job_restart_request");
+    let case = fixture("oracles/job_restart_request");
     let named = ["audit", "--json", "--exit-zero", "--message-type", "47=JobRestartRequestType", &case];
     assert_eq!(run_to(0, &named).json()["evidence"]["rules"], "1.2.3");
     let info = run_to(0, &["info", "--message-type", "47=JobRestartRequestType", "--json", &case]).json();

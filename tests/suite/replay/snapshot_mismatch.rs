@@ -22,7 +22,7 @@ struct Server {
 impl Server {
     fn unpack() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let archive = File::open(fixture("tables/live-1.11.3/raft.tar.xz")).unwrap();
+        let archive = File::open(fixture("replay/tables/live-1.11.3/raft.tar.xz")).unwrap();
         tar::Archive::new(lzma_rust2::XzReader::new(archive, false)).unpack(dir.path()).unwrap();
         let index = |path: &Path| -> u64 { path.to_str().unwrap().rsplit('-').nth(1).unwrap().parse().unwrap() };
         let snapshots = fs::read_dir(dir.path().join("raft/snapshots")).unwrap().map(|entry| entry.unwrap().path());
@@ -106,7 +106,8 @@ fn a_follower_checks_each_new_snapshot() {
 
 #[test]
 fn a_host_volume_outlives_its_node_unless_the_node_asks_otherwise() {
-    let [log, backup] = ["raft.tar.gz", "backup.snap"].map(|name| fixture(&format!("tables/host-volume-kept/{name}")));
+    let [log, backup] =
+        ["raft.tar.gz", "backup.snap"].map(|name| fixture(&format!("replay/tables/host-volume-kept/{name}")));
     assert_eq!(run_to(0, &["state", "--jq", "[.HostVolumes[].Name]", &log]).stdout, "[\"vol-keeps\"]\n");
     run_to(0, &["diff", &log, &backup]);
     let events = run_to(0, &["history", "--json", "vol-drops", &log]).json();
@@ -117,7 +118,7 @@ fn a_host_volume_outlives_its_node_unless_the_node_asks_otherwise() {
 #[test]
 fn services_stay_until_the_client_reports_their_end() {
     let count = ["state", "--until", "933", "--jq", ".ServiceRegistrations | length"];
-    assert_eq!(run_to(0, &[&count[..], &[&fixture("tables/stopped-service.tar.xz")]].concat()).stdout, "2\n");
-    let audit = run_to(0, &["audit", "--all", "--json", &fixture("tables/healthy-2.0.5-wal.tar.xz")]);
+    assert_eq!(run_to(0, &[&count[..], &[&fixture("replay/tables/stopped-service.tar.xz")]].concat()).stdout, "2\n");
+    let audit = run_to(0, &["audit", "--all", "--json", &fixture("replay/tables/healthy-2.0.5-wal.tar.xz")]);
     assert!(!audit.stdout.contains("registration not found"), "{}", audit.stdout);
 }

@@ -72,7 +72,7 @@ fn versions(replay: &Replay) -> Vec<String> {
 
 /// Compares the replay's jobs with what the server's API said when the log was copied.
 fn assert_live_jobs(replay: &Replay, case: &str) {
-    let live = cases::read_ndjson(&cases::fixture(&format!("versions/{case}/jobs.ndjson")));
+    let live = cases::read_ndjson(&cases::fixture(&format!("replay/versions/{case}/jobs.ndjson")));
     let mut jobs: Vec<_> = replay.state().jobs().collect();
     jobs.sort_by_key(|job| &job.key);
     let rows = jobs.iter().map(|job| {
@@ -94,20 +94,20 @@ fn unpacked(name: &str) -> (TempDir, PathBuf) {
 #[test]
 fn each_release_is_recognised_by_its_log_and_by_its_snapshot() {
     for version in RECORDED {
-        let (replay, _) = inferred(&format!("versions/{version}/raft.tar.xz"));
+        let (replay, _) = inferred(&format!("replay/versions/{version}/raft.tar.xz"));
         assert_eq!(versions(&replay), [version]);
         assert_live_jobs(&replay, version);
-        assert_eq!(versions(&inferred(&format!("versions/{version}/backup.snap")).0), [version]);
+        assert_eq!(versions(&inferred(&format!("replay/versions/{version}/backup.snap")).0), [version]);
     }
 }
 
 #[test]
 fn real_servers_get_the_answers_of_their_own_version() {
     for (name, version) in [
-        ("real-1.10.5/raft.db.xz", "1.10.5"),
+        ("history/real-1.10.5/raft.db.xz", "1.10.5"),
         ("night-1/server.tar.gz", "1.11.3"),
-        ("production/run-4.tar.xz", "1.11.3"),
-        ("production/after-restore.tar.xz", "1.11.3"),
+        ("servers/production/run-4.tar.xz", "1.11.3"),
+        ("servers/production/after-restore.tar.xz", "1.11.3"),
         ("reports/duplicate-index/raft.tar.gz", "1.3.14"),
         ("reports/login-senders/raft.tar.gz", "1.11.3"),
         ("reports/peers-recovery/old-peer.tar.gz", "1.11.3"),
@@ -127,7 +127,7 @@ fn real_servers_get_the_answers_of_their_own_version() {
 #[test]
 fn a_scaling_is_applied_even_as_the_last_entry_and_without_a_client() {
     let web = JobKey::new("default", "web");
-    for name in ["reports/scale-called-refused/raft.tar.gz", "versions/no-client/raft.tar.xz"] {
+    for name in ["reports/scale-called-refused/raft.tar.gz", "replay/versions/no-client/raft.tar.xz"] {
         let whole = inferred(name).0;
         let mut cut = source(name);
         let scaling = whole.state().job(&web).unwrap().job_modify_index;
@@ -138,7 +138,7 @@ fn a_scaling_is_applied_even_as_the_last_entry_and_without_a_client() {
             assert_eq!(replay.chosen.versions(), "1.11.3 (1.11.1 to 2.0.0 fit)", "{name}");
         }
     }
-    assert_live_jobs(&inferred("versions/no-client/raft.tar.xz").0, "no-client");
+    assert_live_jobs(&inferred("replay/versions/no-client/raft.tar.xz").0, "no-client");
 }
 
 /// Removes the indexes by which a scaling itself shows its writer.
@@ -175,7 +175,7 @@ fn a_later_evaluation_or_plan_proves_that_a_scaling_was_applied() {
 
 #[test]
 fn a_disagreement_on_a_refusal_is_mentioned_if_the_answer_includes_it() {
-    let log = fixture("versions/1.5.6/raft.tar.xz");
+    let log = fixture("replay/versions/1.5.6/raft.tar.xz");
     let notes = run_to(0, &["timeline", &log]).stderr;
     assert!(notes.contains("1.5.6 (1.5.0 to 1.5.17 fit); 1.5.13 to 1.5.17 would refuse entry 44"), "{notes}");
     assert!(!run_to(0, &["timeline", "--until", "20", &log]).stderr.contains("replaying as"));
@@ -205,7 +205,7 @@ fn each_side_of_an_upgrade_has_its_own_rules() {
     // 1.11.2 and 1.11.3 write the same keys: only the snapshots show that upgrade.
     for (old, new) in [("1.5.6", "1.7.7"), ("1.7.7", "1.11.3"), ("1.11.2", "1.11.3")] {
         let case = format!("{old}-to-{new}");
-        let name = format!("versions/{case}/raft.tar.xz");
+        let name = format!("replay/versions/{case}/raft.tar.xz");
         let (replay, answers) = inferred(&name);
         assert_eq!(versions(&replay), [old, new]);
         assert_eq!(answers.indexes, (1..=replay.last().0).collect::<Vec<_>>());
@@ -219,7 +219,7 @@ fn each_side_of_an_upgrade_has_its_own_rules() {
 const UPGRADED: [(&str, &[(u64, &str)]); 3] = [
     ("reports/upgrade-three-times/raft.tar.gz", &[(1, "1.4.9"), (25, "1.6.3"), (36, "1.7.7"), (59, "1.9.7")]),
     (
-        "versions/six-upgrades/raft.tar.xz",
+        "replay/versions/six-upgrades/raft.tar.xz",
         &[(1, "1.3.14"), (17, "1.4.9"), (20, "1.5.6"), (33, "1.6.3"), (40, "1.7.7"), (42, "1.9.7"), (48, "1.11.3")],
     ),
     ("reports/panic-after-downgrade/raft.tar.gz", &[(1, "1.11.3"), (102, "1.9.7")]),
@@ -303,7 +303,7 @@ fn every_range_of_versions_stays_true_while_following() {
 
 #[test]
 fn an_upgraded_server_applies_the_entries_after_its_snapshot_again() {
-    let log = fixture("versions/1.7.7-to-1.11.3/raft.tar.xz");
+    let log = fixture("replay/versions/1.7.7-to-1.11.3/raft.tar.xz");
     let rows = run_to(0, &["timeline", "--format", "ndjson", &log]).ndjson();
     let last = |job: &str| rows.iter().rfind(|row| row["job"] == job).map(|row| json!([row["index"], row["status"]]));
     // Both jobs did the same under 1.7.7, one before the snapshot and one after it.
@@ -313,7 +313,7 @@ fn an_upgraded_server_applies_the_entries_after_its_snapshot_again() {
 
 #[test]
 fn the_snapshot_of_a_follower_that_was_upgraded_before_its_leader_is_no_mismatch() {
-    let name = "versions/upgraded-follower/raft.tar.xz";
+    let name = "replay/versions/upgraded-follower/raft.tar.xz";
     let stretches = inferred(name).0.chosen.stretches;
     assert!(matches!(&*stretches, [old, _] if old.fitting.contains(&Version::new(1, 5, 6))), "{stretches:?}");
     assert_eq!(run_to(0, &["audit", "--all", "--json", &fixture(name)]).json()["findings"], json!([]));
@@ -323,8 +323,8 @@ fn the_snapshot_of_a_follower_that_was_upgraded_before_its_leader_is_no_mismatch
 #[test]
 fn refusals_begin_with_the_error_in_the_log_of_the_server() {
     for version in RECORDED {
-        let answers = inferred(&format!("versions/{version}/raft.tar.xz")).1;
-        let log = fs::read_to_string(fixture(&format!("versions/{version}/errors.log"))).unwrap();
+        let answers = inferred(&format!("replay/versions/{version}/raft.tar.xz")).1;
+        let log = fs::read_to_string(fixture(&format!("replay/versions/{version}/errors.log"))).unwrap();
         assert!(!log.is_empty());
         for line in log.lines() {
             let fields = serde_json::Deserializer::from_str(line.split_once("error=").unwrap().1);
@@ -345,15 +345,15 @@ fn compare_invents_no_upgrade_after_a_recovery() {
 
 #[test]
 fn compare_takes_a_restore_for_no_damage_even_without_its_snapshot() {
-    let (_dir, raft) = unpacked("production/after-restore.tar.xz");
+    let (_dir, raft) = unpacked("servers/production/after-restore.tar.xz");
     fs::remove_dir_all(raft.join("snapshots")).unwrap();
-    let before = fixture("production/before-restore.tar.xz");
+    let before = fixture("servers/production/before-restore.tar.xz");
     assert_eq!(run_to(0, &["compare", "--json", &before, raft.to_str().unwrap()]).json()["complete"], true);
 }
 
 #[test]
 fn of_two_backups_the_newer_is_audited() {
-    let [b1, b2] = ["b1", "b2"].map(|name| fixture(&format!("production/backups/{name}.snap")));
+    let [b1, b2] = ["b1", "b2"].map(|name| fixture(&format!("servers/production/backups/{name}.snap")));
     assert_eq!(run_to(0, &["audit", "--json", &b1, &b2]).json()["evidence"]["base"]["index"], 95);
 }
 
@@ -372,7 +372,7 @@ fn append_to_snapshots(raft: &Path, bytes: &[u8]) {
 fn a_snapshot_that_cannot_be_decoded_in_full_makes_answers_incomplete() {
     let (job_with_a_list_as_id, cut_off) = (&b"\x01\x81\xa2ID\x91\x01"[..], &b"\x01\x82\xa2ID"[..]);
     // The replay starts from a snapshot in the first, and only passes one in the second.
-    for name in ["production/run-4.tar.xz", "production/before-restore.tar.xz"] {
+    for name in ["servers/production/run-4.tar.xz", "servers/production/before-restore.tar.xz"] {
         for bytes in [job_with_a_list_as_id, cut_off] {
             let (_dir, raft) = unpacked(name);
             append_to_snapshots(&raft, bytes);
@@ -396,7 +396,7 @@ fn enterprise_entries_and_records_are_called_that() {
         ["entries of Nomad Enterprise, at index 3: what they did is not in the answer"]
     );
 
-    let (_dir, raft) = unpacked("production/run-4.tar.xz");
+    let (_dir, raft) = unpacked("servers/production/run-4.tar.xz");
     append_to_snapshots(&raft, b"\x42\x80");
     let warnings = run_to(0, &["audit", raft.to_str().unwrap()]).stderr;
     assert!(warnings.contains("Nomad Enterprise records are left out: 1 of type 66"), "{warnings}");

@@ -190,9 +190,9 @@ fn an_audit_of_an_altered_log_lists_what_was_altered() {
 
 #[test]
 fn without_the_purge_the_parent_keeps_its_counts() {
-    for (case, purge) in [("healed_by_reconcile", 16), ("real-2.0.5/s1", 156)] {
-        let (folder, server) = case.split_once('/').map_or((case, None), |(case, server)| (case, Some(server)));
-        let case = cases::all().into_iter().find(|c| c.name == folder).unwrap();
+    for (folder, server, purge) in [("oracles/healed_by_reconcile", None, 16), ("oracles/real-2.0.5", Some("s1"), 156)]
+    {
+        let case = cases::named(folder);
         let (path, _unpacked) = case.evidence(server);
         let log = replay::open(&path).unwrap().log;
         assert!(!faults(&*log, "2.0.5").is_empty());
@@ -235,7 +235,7 @@ fn every_command_that_replays_takes_a_history_that_did_not_happen() {
         &["export", "--cluster", "c", "--server", "s", "-o", &path("fleet")],
         &["report", "-o", &page],
     ];
-    let case = fixture("waiting_child_stopped");
+    let case = fixture("oracles/waiting_child_stopped");
     for command in commands {
         for alteration in [["--skip", "11"], ["--patch", "11: .Job.Status = \"\""]] {
             let ran = run(&[command, &alteration[..], &[case.as_str()]].concat());

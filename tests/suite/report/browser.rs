@@ -86,11 +86,15 @@ fn no_label_lies_over_another_at_any_width_and_in_any_light() {
     let mut cases = vec![
         ("horizontal_hey", 0),
         ("night-1/server.tar.gz", 0),
-        ("real-2.0.5/s1", 0),
-        ("compacted_mismatch", 0),
-        ("reconcile_namesakes", 0),
+        ("oracles/real-2.0.5/s1", 0),
+        ("oracles/compacted_mismatch", 0),
+        ("oracles/reconcile_namesakes", 0),
     ];
-    cases.extend([("snapshot_already_drifted", 0), ("rejected_entries", 0), ("unknown_types", 3)]);
+    cases.extend([
+        ("oracles/snapshot_already_drifted", 0),
+        ("oracles/rejected_entries", 0),
+        ("oracles/unknown_types", 3),
+    ]);
     let mut sizes = vec![(500, 900), (1280, 800), (1920, 1080)];
     if !crate::support::full() {
         cases.truncate(2);
@@ -228,7 +232,7 @@ fn a_printed_page_is_light_and_without_buttons() {
 #[ignore = "needs Chromium"]
 fn a_lane_opens_by_keyboard_and_200_jobs_take_two_screens() {
     let mut browser = Browser::start();
-    let (_dir, file) = page_of(0, &fixture("night-2/many-jobs/server.tar.xz"), &[]);
+    let (_dir, file) = page_of(0, &fixture("incidents/night-2/many-jobs/server.tar.xz"), &[]);
     browser.resize(1280, 800);
     browser.open(&file);
     let bottom = browser.eval("document.querySelector('#timeline').getBoundingClientRect().bottom");

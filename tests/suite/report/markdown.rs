@@ -89,7 +89,7 @@ fn the_time_at_the_fewest_is_that_of_the_states() {
 /// While the server is frozen, `slow` seems to recover. Its crashes before and after still add up.
 #[test]
 fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task() {
-    let report = markdown(&[&fixture("frozen-server/raft.tar.xz")]);
+    let report = markdown(&[&fixture("incidents/frozen-server/raft.tar.xz")]);
     let slow = rows(section(&report, "Impact by job")).into_iter().find(|row| row[0] == "slow").unwrap();
     assert_eq!(slow[1..3], ["0 of 1", "70 s"]);
     assert!(report.contains("task main waits for the prestart task wait-db to finish"), "{report}");
@@ -113,7 +113,7 @@ fn a_ledger_gives_the_same_report_as_its_log() {
 
 #[test]
 fn it_says_what_a_backup_and_a_gap_leave_unknown() {
-    let backup = markdown(&[&fixture("long-night/backup.snap")]);
+    let backup = markdown(&[&fixture("incidents/long-night/backup.snap")]);
     let unknown = section(&backup, "What is unknown");
     assert!(unknown.contains("Which problems had ended by entry") && unknown.contains("the latest possible time"));
     let lengths = Vec::from_iter(rows(section(&backup, "Impact by job")).into_iter().map(|row| row[2].clone()));
@@ -122,7 +122,7 @@ fn it_says_what_a_backup_and_a_gap_leave_unknown() {
         lengths.iter().all(|length| ["", "unknown"].contains(&&**length) || length.starts_with("at least")),
         "{lengths:?}"
     );
-    let incomplete = run_to(3, &["report", "--format", "markdown", &fixture("unknown_types")]).stdout;
+    let incomplete = run_to(3, &["report", "--format", "markdown", &fixture("oracles/unknown_types")]).stdout;
     assert!(incomplete.contains("**The evidence is incomplete.**") && !incomplete.contains("No incident is open"));
     assert!(section(&incomplete, "What is unknown").contains("A problem could hide"), "{incomplete}");
 }
@@ -151,12 +151,12 @@ fn names_stay_text() {
 
 #[test]
 fn routine_acts_fold_and_a_large_report_fits_a_comment() {
-    let night = markdown(&[&fixture("long-night/server.tar.gz")]);
+    let night = markdown(&[&fixture("incidents/long-night/server.tar.gz")]);
     assert_eq!(night.matches("data/thumbnail dispatched").count(), 1, "{night}");
-    let fleet = markdown(&[&fixture("fleet-100/raft.tar.zst")]);
+    let fleet = markdown(&[&fixture("incidents/fleet-100/raft.tar.zst")]);
     assert_eq!(fleet.matches("\n### Incident ").count(), 5);
     assert!(rows(section(&fleet, "Timeline")).len() < 120, "{fleet}");
-    let busy = run(&["report", "--format", "markdown", &fixture("real-1.10.5/raft.db.xz")]).stdout;
+    let busy = run(&["report", "--format", "markdown", &fixture("history/real-1.10.5/raft.db.xz")]).stdout;
     assert!(busy.len() < 65_536, "{}", busy.len());
 }
 
@@ -180,7 +180,7 @@ fn a_report_that_cuts_its_lists_says_so() {
 
 #[test]
 fn the_report_on_a_fleet_is_short_and_has_every_incident() {
-    let report = markdown(&[&fixture("fleet-operations/raft.tar.zst")]);
+    let report = markdown(&[&fixture("incidents/fleet-operations/raft.tar.zst")]);
     assert!(report.lines().count() <= 150, "{} lines: {report}", report.lines().count());
     let (summary, causes) = (section(&report, "Summary"), section(&report, "Causes"));
     for words in [
@@ -215,13 +215,17 @@ fn neither_format_has_a_local_path_or_a_second_zone() {
             assert!(!report.contains(unwanted), "{format}: {:?}", report.split(unwanted).nth(1).unwrap().get(..80));
         }
     }
-    let report = markdown(&["--backup", &fixture("long-night/backup.snap"), &fixture("long-night/server.tar.gz")]);
+    let report = markdown(&[
+        "--backup",
+        &fixture("incidents/long-night/backup.snap"),
+        &fixture("incidents/long-night/server.tar.gz"),
+    ]);
     assert!(report.contains(" PATH`") && !report.contains("backup.snap"), "{report}");
 }
 
 #[test]
 fn only_an_earlier_report_is_overwritten() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("healthy"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/healthy"));
     let file = dir.path().join("report.md").display().to_string();
     (0..2).for_each(|_| assert_eq!(markdown(&["-o", &file, &log]), ""));
     assert!(fs::read_to_string(&file).unwrap().contains("**No incident is open.**"));

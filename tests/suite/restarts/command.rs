@@ -23,9 +23,9 @@ fn batches(restart: &Value, len: usize) -> Vec<Vec<String>> {
 
 #[test]
 fn both_restarts_of_the_real_cluster_are_found_and_nothing_else() {
-    let recorded = case("real-2.0.5/restarts.json");
+    let recorded = case("oracles/real-2.0.5/restarts.json");
     let recorded = recorded["restarts"].as_array().unwrap();
-    for server in ["real-2.0.5/s1", "real-2.0.5/s3.tar.gz"] {
+    for server in ["oracles/real-2.0.5/s1", "oracles/real-2.0.5/s3.tar.gz"] {
         let document = run_to(0, &["restarts", "--json", &fixture(server)]).json();
         check_schema("restarts", &document);
         let found = document["restarts"].as_array().unwrap();
@@ -61,7 +61,7 @@ fn both_restarts_of_the_real_cluster_are_found_and_nothing_else() {
 
 #[test]
 fn a_busy_cluster_had_three_restarts_and_many_single_ones() {
-    let found = run_to(0, &["restarts", "--json", "-q", &fixture("real-1.10.5/raft.db.xz")]).json();
+    let found = run_to(0, &["restarts", "--json", "-q", &fixture("history/real-1.10.5/raft.db.xz")]).json();
     let restarts = found["restarts"].as_array().unwrap();
     let told: Vec<_> = restarts.iter().map(|r| (r["job"].as_str().unwrap(), batches(r, 8))).collect();
     let batches = |batches: &[&[&str]]| -> Vec<Vec<String>> {
@@ -146,8 +146,8 @@ fn a_run_with_labels_has_its_senders_its_id_and_its_ending() {
 
 #[test]
 fn the_built_restart_in_place_equals_its_case() {
-    let case = case("restart_inplace/case.json");
-    let found = run_to(0, &["restarts", "--json", &fixture("restart_inplace")]).json();
+    let case = case("oracles/restart_inplace/case.json");
+    let found = run_to(0, &["restarts", "--json", &fixture("oracles/restart_inplace")]).json();
     check_schema("restarts", &found);
     assert_eq!(found["restarts"].as_array().unwrap().len(), 1);
     let batches = found["restarts"][0]["batches"].as_array().unwrap();
@@ -166,8 +166,8 @@ fn the_built_restart_in_place_equals_its_case() {
 
 #[test]
 fn the_built_overlap_equals_its_case_with_its_indexes() {
-    let case = case("job_restart_overlap/case.json");
-    let found = run_to(0, &["restarts", "--json", &fixture("job_restart_overlap")]).json();
+    let case = case("oracles/job_restart_overlap/case.json");
+    let found = run_to(0, &["restarts", "--json", &fixture("oracles/job_restart_overlap")]).json();
     check_schema("restarts", &found);
     assert_eq!(found["restarts"].as_array().unwrap().len(), 1);
     let batches = found["restarts"][0]["batches"].as_array().unwrap();
@@ -203,7 +203,7 @@ fn the_built_overlap_equals_its_case_with_its_indexes() {
 
 #[test]
 fn other_cases_hold_no_restart() {
-    for name in ["healthy", "horizontal_hey", "child_comes_back", "real-1.0.4/s2"] {
+    for name in ["oracles/healthy", "horizontal_hey", "oracles/child_comes_back", "oracles/real-1.0.4/s2"] {
         let found = run_to(0, &["restarts", "--rules", "1.0.4", "--json", &fixture(name)]).json();
         assert_eq!(found["restarts"], json!([]), "{name}");
     }
@@ -211,7 +211,7 @@ fn other_cases_hold_no_restart() {
 
 #[test]
 fn a_log_that_ends_within_a_restart_says_so() {
-    let real = fixture("real-2.0.5/s1");
+    let real = fixture("oracles/real-2.0.5/s1");
     let cut = run_to(0, &["restarts", "--last-index", "95", "--json", &real]);
     let restarts = cut.json()["restarts"].clone();
     assert_eq!((&restarts[0]["status"], &restarts[0]["cut_off"]), (&json!("complete"), &Value::Null));
@@ -221,13 +221,18 @@ fn a_log_that_ends_within_a_restart_says_so() {
 
 #[test]
 fn the_formats_say_the_same_and_the_table_fits_a_hundred_columns() {
-    let real = fixture("real-2.0.5/s1");
+    let real = fixture("oracles/real-2.0.5/s1");
     let json = run_to(0, &["restarts", "--json", &real]).json();
     let rows = run_to(0, &["restarts", "--format", "ndjson", &real]).ndjson();
     assert_eq!(json["restarts"], Value::from(rows));
     let csv = run_to(0, &["restarts", "--format", "csv", &real]).stdout;
     assert_eq!(csv::Reader::from_reader(csv.as_bytes()).records().count(), 2);
-    for case in ["real-2.0.5/s1", "restart_inplace", "job_restart_overlap", "job_restart_request"] {
+    for case in [
+        "oracles/real-2.0.5/s1",
+        "oracles/restart_inplace",
+        "oracles/job_restart_overlap",
+        "oracles/job_restart_request",
+    ] {
         let table = run_to(0, &["restarts", &fixture(case)]).stdout;
         assert!(table.lines().count() > 1 && table.lines().all(|l| l.chars().count() <= 100), "{table}");
     }
@@ -239,7 +244,7 @@ fn the_formats_say_the_same_and_the_table_fits_a_hundred_columns() {
 
 #[test]
 fn one_restart_is_told_step_by_step() {
-    let overlap = fixture("job_restart_overlap");
+    let overlap = fixture("oracles/job_restart_overlap");
     let story = run_to(0, &["restarts", "--id", "prod/storefront@20", "--json", &overlap]).json();
     check_schema("restarts", &story);
     let indexes: Vec<u64> = story["steps"].as_array().unwrap().iter().map(|s| s["index"].as_u64().unwrap()).collect();
@@ -247,12 +252,12 @@ fn one_restart_is_told_step_by_step() {
     let table = run_to(0, &["restarts", "--id", "prod", &overlap]).stdout;
     assert_eq!(table.lines().count(), 13);
     refused(&["restarts", "--id", "web@1", &overlap], &["web@1", "prod/storefront@20"]);
-    refused(&["restarts", "--id", "web@8", &fixture("real-2.0.5/s1")], &["web@80", "web@85"]);
+    refused(&["restarts", "--id", "web@8", &fixture("oracles/real-2.0.5/s1")], &["web@80", "web@85"]);
 }
 
 #[test]
 fn filters_and_ranges_choose_restarts() {
-    let real = fixture("real-2.0.5/s1");
+    let real = fixture("oracles/real-2.0.5/s1");
     let ids = |args: &[&str]| {
         let rows = run_to(0, &[&["restarts", "--format", "ndjson", "-q"], args, &[&real]].concat()).ndjson();
         rows.iter().map(|r| r["id"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
@@ -270,8 +275,8 @@ const NAMED: [&str; 2] = ["--message-type", "47=JobRestartRequestType"];
 
 #[test]
 fn the_entries_of_the_early_design_equal_their_case() {
-    let case = case("job_restart_request/case.json");
-    let path = fixture("job_restart_request");
+    let case = case("oracles/job_restart_request/case.json");
+    let path = fixture("oracles/job_restart_request");
     // Other versions know 47 as something else, or not at all: the name wins.
     for rules in ["1.0.4", "1.2.0", "2.0.5"] {
         let args = ["restarts", "--rules", rules, "--json", &path];
@@ -314,7 +319,7 @@ fn the_entries_of_the_early_design_equal_their_case() {
 
 #[test]
 fn the_table_of_restarts_is_a_part_of_the_state() {
-    let path = fixture("job_restart_request");
+    let path = fixture("oracles/job_restart_request");
     let state = |last: &str| run_to(0, &[&["state", "--last-index", last, &path][..], &NAMED].concat()).json();
     assert_eq!(state("13")["JobRestarts"], Value::Null);
     let rows = state("24")["JobRestarts"].clone();
@@ -334,7 +339,7 @@ fn the_table_of_restarts_is_a_part_of_the_state() {
 
 #[test]
 fn a_missing_or_malformed_id_of_an_entry_is_refused() {
-    let path = fixture("job_restart_request");
+    let path = fixture("oracles/job_restart_request");
     for (id, word) in [("\"\"", "has no ID"), ("\"a716b4e0\"", "no UUID"), ("null", "has no ID")] {
         let patch = format!("14: .ID = {id}");
         let args = ["audit", "--exit-zero", "--json", "--patch", &patch, &path];
@@ -347,7 +352,7 @@ fn a_missing_or_malformed_id_of_an_entry_is_refused() {
 
 #[test]
 fn info_suggests_the_name_where_a_body_has_exactly_that_shape() {
-    let path = fixture("job_restart_request");
+    let path = fixture("oracles/job_restart_request");
     let ran = run_to(0, &["info", "--json", &path]);
     let document = ran.json();
     check_schema("info", &document);
@@ -355,15 +360,15 @@ fn info_suggests_the_name_where_a_body_has_exactly_that_shape() {
     assert!(run_to(0, &["info", &path]).stdout.contains("--message-type 47=JobRestartRequestType"));
     let named = run_to(0, &[&["info", "--json", &path][..], &NAMED].concat()).json();
     assert_eq!(named["suggested_options"], Value::Null);
-    for other in ["real-2.0.5/s1", "unknown_types", "healthy"] {
-        let ran = run_to(if other == "unknown_types" { 3 } else { 0 }, &["info", "--json", &fixture(other)]);
+    for other in ["oracles/real-2.0.5/s1", "oracles/unknown_types", "oracles/healthy"] {
+        let ran = run_to(if other == "oracles/unknown_types" { 3 } else { 0 }, &["info", "--json", &fixture(other)]);
         assert_eq!(ran.json()["suggested_options"], Value::Null, "{other}");
     }
 }
 
 #[test]
 fn logs_filter_the_entries_of_the_early_design_by_what_they_carry() {
-    let path = fixture("job_restart_request");
+    let path = fixture("oracles/job_restart_request");
     let indexes = |filter: &str| {
         let rows = run_to(
             0,
@@ -379,7 +384,7 @@ fn logs_filter_the_entries_of_the_early_design_by_what_they_carry() {
 
 #[test]
 fn a_restart_below_the_threshold_is_a_finding() {
-    let overlap = fixture("job_restart_overlap");
+    let overlap = fixture("oracles/job_restart_overlap");
     let args = |amount: &'static str| ["audit", "--min-running", amount, "--json"];
     let clean = run_to(0, &[&args("1")[..], &[&overlap]].concat()).json();
     check_schema("audit", &clean);

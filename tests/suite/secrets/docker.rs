@@ -8,7 +8,7 @@ use crate::support::commands::fixture;
 /// job contains `zq`.
 #[test]
 fn no_copy_of_a_command_or_a_setting_stays() {
-    let file = std::fs::read(fixture("secrets/docker-errors.json")).unwrap();
+    let file = std::fs::read(fixture("oracles/secrets/docker-errors.json")).unwrap();
     let errors: Vec<String> = serde_json::from_slice(&file).unwrap();
     let hidden: Vec<_> = errors.iter().map(|error| Redactor::hiding().without_credentials(error)).collect();
     for (error, hidden) in errors.iter().zip(&hidden) {

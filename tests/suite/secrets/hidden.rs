@@ -21,7 +21,7 @@ use crate::support::run::{interrupt, raftscope};
 
 /// How every secret of the case begins, and nothing else in it does.
 fn prefixes() -> Vec<String> {
-    let case: Value = serde_json::from_slice(&fs::read(fixture("secrets/case.json")).unwrap()).unwrap();
+    let case: Value = serde_json::from_slice(&fs::read(fixture("oracles/secrets/case.json")).unwrap()).unwrap();
     let prefixes = case["expected"]["secret_prefixes"].as_array().unwrap();
     let mut prefixes: Vec<String> = prefixes.iter().map(|prefix| prefix.as_str().unwrap().to_owned()).collect();
     assert!(planted_secrets().iter().all(|secret| prefixes.iter().any(|prefix| secret.starts_with(prefix))));
@@ -43,7 +43,8 @@ struct Scene {
 impl Scene {
     fn new() -> Self {
         let scene = Scene { dir: tempfile::tempdir().unwrap() };
-        let log = raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("secrets")]).stdout;
+        let log =
+            raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("oracles/secrets")]).stdout;
         let changed = |from: &str, to: &str| {
             assert!(log.contains(from), "the log lacks {from}");
             log.replace(from, to)
@@ -55,7 +56,7 @@ impl Scene {
         write("cut.ndjson", &log[..log.find("SECRET-AUTH-0015").unwrap() + "SECRET-AUTH".len()]);
         write("broken.ndjson", &changed("\"Job\":{", "\"Job\":{\"Version\":\"SECRET-VERSION\",\"Periodic\":7,"));
         write("alone.json", &serde_json::to_string(&planted_secrets()[1]).unwrap());
-        let bolt = fs::read(fixture("secrets/raft.db")).unwrap();
+        let bolt = fs::read(fixture("oracles/secrets/raft.db")).unwrap();
         fs::write(scene.path("cut.db"), &bolt[..bolt.len() * 2 / 3]).unwrap();
         scene
     }
@@ -70,7 +71,11 @@ impl Scene {
 
     fn forms(&self) -> Vec<String> {
         let made = ["log.ndjson", "broken.ndjson", "cut.ndjson", "cut.db", "alone.json"];
-        let kept = [fixture("secrets"), fixture("secrets/planted.ndjson"), fixture("secrets/with_snapshot")];
+        let kept = [
+            fixture("oracles/secrets"),
+            fixture("oracles/secrets/planted.ndjson"),
+            fixture("oracles/secrets/with_snapshot"),
+        ];
         kept.into_iter().chain(made.map(|name| self.text(name))).collect()
     }
 }
@@ -162,8 +167,8 @@ fn values(option: &str, scene: &Scene) -> Vec<String> {
         "from-index" => &["17", "@2026-02-03T03:46:01Z"],
         "append" | "baseline" | "write-baseline" => &["OUT/new", "PATH/log.ndjson"],
         "backup" => &[
-            concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/secrets/with_snapshot/snapshots"),
-            concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/secrets/canary.snap"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/oracles/secrets/with_snapshot/snapshots"),
+            concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/oracles/secrets/canary.snap"),
             "PATH/log.ndjson",
         ],
         "interval" | "batch-wait" | "retention" => &["1s", "x"],
@@ -237,7 +242,7 @@ fn required_lines(scene: &Scene) -> BTreeSet<Line> {
     let mut lines = BTreeSet::new();
     for command in &hiding_commands() {
         let (usual, takes_path) = operands(&command.name, scene);
-        let path = Vec::from_iter(takes_path.then(|| fixture("secrets/planted.ndjson")));
+        let path = Vec::from_iter(takes_path.then(|| fixture("oracles/secrets/planted.ndjson")));
         for format in formats(command).into_iter().chain([Vec::new()]) {
             let operands = match (&*command.name, format.last().map_or("", String::as_str)) {
                 // `at` prints only what its command prints, the log has no restart, and `watch` refuses documents.
@@ -379,7 +384,7 @@ fn no_secret_is_in_anything_that_any_command_says_or_writes() {
 
 #[test]
 fn the_search_finds_secrets_on_both_streams_and_in_files() {
-    let log = fixture("secrets/planted.ndjson");
+    let log = fixture("oracles/secrets/planted.ndjson");
     for (line, place) in [
         ("state --json", ".stdout"),
         ("logs --format csv", ".stdout"),
@@ -399,7 +404,7 @@ fn the_search_finds_secrets_on_both_streams_and_in_files() {
 /// A real server's log and backup. Its secrets begin with `canary`, which is also the name of a job.
 #[test]
 fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
-    let (log, backup) = (fixture("secrets/canaries.tar.xz"), fixture("secrets/canary.snap"));
+    let (log, backup) = (fixture("oracles/secrets/canaries.tar.xz"), fixture("oracles/secrets/canary.snap"));
     let whole = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
     let pattern = Regex::new("canary[0-9A-Za-z]+|59f7c817-28d7").unwrap();
     let secrets: BTreeSet<_> = pattern.find_iter(&whole).map(|secret| secret.as_str()).collect();
@@ -430,7 +435,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
 
 #[test]
 fn no_checkpoint_has_a_secret_that_a_client_quoted() {
-    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("secrets/canaries.tar.xz"));
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/secrets/canaries.tar.xz"));
     let ledger = dir.path().join("ledger.db");
     let last = raftscope(["info", "--jq", ".last_index", &log]).stdout.trim().parse::<u64>().unwrap();
     let mut kept = String::new();
@@ -445,14 +450,14 @@ fn no_checkpoint_has_a_secret_that_a_client_quoted() {
 /// The search would find each: in the words of the log, or in base64.
 #[test]
 fn every_secret_is_shown_where_it_is_asked_for() {
-    let ran = raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("secrets")]);
+    let ran = raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture("oracles/secrets")]);
     let text = readable(ran.stdout.as_bytes());
     let mut unseen = planted_secrets();
     unseen.retain(|secret| !text.contains(secret));
     // Its entry is cut off, and nothing of it is printed.
     assert_eq!(unseen, ["SECRET-AUTH-0032"]);
 
-    let planted = fixture("secrets/planted.ndjson");
+    let planted = fixture("oracles/secrets/planted.ndjson");
     let ran = raftscope(["logs", "--unsafe-show-secrets", "--format", "ndjson", &planted]);
     // Two are bytes, which are base64 in JSON already.
     let text = readable(readable(ran.stdout.as_bytes()).as_bytes());

@@ -34,7 +34,7 @@ fn the_state_of_any_index_can_be_asked_for() {
 
 #[test]
 fn counting_back_leaves_jobs_out() {
-    let case = fixture("last_index");
+    let case = fixture("oracles/last_index");
     let jobs = |n: &str| run_to(0, &["state", "--last-index", n, "--jq", ".Jobs | length", &case]).json();
     assert_eq!([jobs("-3"), jobs("0"), jobs("99")], [json!(7), json!(10), json!(10)]);
 }
@@ -54,7 +54,7 @@ fn a_job_that_is_one_of_its_versions_is_printed_as_it_is_alone() {
 
 #[test]
 fn the_formats_hold_the_same_rows() {
-    for case in ["real-2.0.5/s1", "real-1.0.4/s2", "healthy", "secrets"] {
+    for case in ["oracles/real-2.0.5/s1", "oracles/real-1.0.4/s2", "oracles/healthy", "oracles/secrets"] {
         let case = fixture(case);
         let state = commands::run(&["state", "--allow-incomplete", &case]).json();
         check_schema("state", &state);
@@ -105,7 +105,7 @@ fn tables_filters_and_limits_choose_rows() {
 
 #[test]
 fn jq_over_tables_equals_jq_over_the_document() {
-    let case = fixture("real-2.0.5/s1");
+    let case = fixture("oracles/real-2.0.5/s1");
     let streamed = run_to(0, &["state", "--jq", ".[] | length", &case]).ndjson();
     let whole = run_to(0, &["state", "--jq", "[.[] | length]", &case]).json();
     assert_eq!(Value::from(streamed), whole);
@@ -118,18 +118,19 @@ fn mistakes_are_told_what_to_type_instead() {
     refused(&["state", "--tables", "Widgets", &hey], &["Allocs, CSIPlugins"]);
     refused(&["state", "--format", "csv", &hey], &["--tables Jobs"]);
     refused(&["state", "1609", &hey], &["--until 1609"]);
-    let unsure = run_to(3, &["state", &fixture("unknown_types")]);
+    let unsure = run_to(3, &["state", &fixture("oracles/unknown_types")]);
     assert!(unsure.json().is_object() && unsure.stderr.contains("warning: "));
 }
 
 #[test]
 fn no_secret_of_the_log_is_in_the_state() {
-    let case = fixture("secrets");
+    let case = fixture("oracles/secrets");
     let shown = commands::run(&["state", "--allow-incomplete", "--unsafe-show-secrets", &case]).stdout;
     let hidden = commands::run(&["state", "--allow-incomplete", &case]).stdout;
     assert_ne!(shown, hidden);
     for case in ["table", "ndjson"] {
-        let other = commands::run(&["state", "--allow-incomplete", "--format", case, &fixture("secrets")]).stdout;
+        let other =
+            commands::run(&["state", "--allow-incomplete", "--format", case, &fixture("oracles/secrets")]).stdout;
         assert!(!other.is_empty());
     }
 }
@@ -137,7 +138,7 @@ fn no_secret_of_the_log_is_in_the_state() {
 #[test]
 fn a_filter_by_parent_finds_the_evaluations_of_children_that_are_gone() {
     let state = |filter: &[&str]| {
-        run_to(0, &[&["state", "--tables", "Jobs,Evals"], filter, &[&fixture("real-1.0.4/s2")]].concat()).json()
+        run_to(0, &[&["state", "--tables", "Jobs,Evals"], filter, &[&fixture("oracles/real-1.0.4/s2")]].concat()).json()
     };
     let whole = state(&[]);
     let mut of_children = whole["Evals"].as_array().unwrap().clone();

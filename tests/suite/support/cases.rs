@@ -1,6 +1,6 @@
 //! The recorded cases: which folders there are, what evidence each holds, which answers stand beside it.
 //!
-//! `fixtures/README.md` describes the files. A new case is a new folder; nothing here names one.
+//! `fixtures/README.md` describes the files. A new case is a new folder in `fixtures/oracles/`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub enum Store {
     Snapshots,
 }
 
-/// One folder of `fixtures/` (or of an unpacked archive of such folders).
+/// A folder with recorded answers, in `fixtures/` or in an unpacked archive.
 pub struct Case {
     /// The folder's name.
     pub name: String,
@@ -69,17 +69,29 @@ pub fn fixture(path: &str) -> PathBuf {
     fixtures().join(path)
 }
 
+/// The folder of every case, by name. A case that the manual uses is directly in `fixtures/`.
+pub fn folders() -> Vec<PathBuf> {
+    let mut folders = [entries(&fixtures()), entries(&fixture("oracles"))].concat();
+    folders.retain(|folder| folder.join("case.json").is_file());
+    folders.sort_by(|a, b| a.file_name().cmp(&b.file_name()));
+    folders
+}
+
 /// Every case in `fixtures/`, by name. `RAFTSCOPE_CASE=name` narrows it to one, for work on that one.
 pub fn all() -> Vec<Case> {
-    let cases = below(&fixtures());
+    let cases = read_selected(folders());
     assert!(!cases.is_empty(), "no case found in {}", fixtures().display());
     cases
 }
 
 /// Every case folder directly below `root`, by name, narrowed by `RAFTSCOPE_CASE`.
 pub fn below(root: &Path) -> Vec<Case> {
+    read_selected(entries(root))
+}
+
+fn read_selected(folders: Vec<PathBuf>) -> Vec<Case> {
     let only = std::env::var("RAFTSCOPE_CASE").ok();
-    let cases = entries(root).into_iter().filter_map(Case::read);
+    let cases = folders.into_iter().filter_map(Case::read);
     cases.filter(|case| only.as_ref().is_none_or(|only| *only == case.name)).collect()
 }
 
@@ -193,7 +205,7 @@ pub fn parse_ndjson(text: &str) -> Vec<Value> {
 /// The random histories, unpacked: a directory with one folder a seed.
 pub fn random() -> TempDir {
     let unpacked = tempfile::tempdir().unwrap();
-    let archive = fs::File::open(fixtures().join("random.tar.xz")).unwrap();
+    let archive = fs::File::open(fixtures().join("oracles/random.tar.xz")).unwrap();
     for entry in tar::Archive::new(lzma_rust2::XzReader::new(archive, false)).entries().unwrap() {
         let mut entry = entry.unwrap();
         let path = entry.path().unwrap().into_owned();

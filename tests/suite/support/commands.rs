@@ -68,7 +68,7 @@ pub fn planted_secrets() -> Vec<String> {
             _ => {}
         }
     }
-    let case: Value = serde_json::from_slice(&std::fs::read(fixture("secrets/case.json")).unwrap()).unwrap();
+    let case: Value = serde_json::from_slice(&std::fs::read(fixture("oracles/secrets/case.json")).unwrap()).unwrap();
     let mut planted = Vec::new();
     collect(&case["expected"]["secrets"], &mut planted);
     assert!(!planted.is_empty(), "{case}");

@@ -44,7 +44,7 @@ fn children_count_for_their_parent() {
 
 #[test]
 fn beside_a_log_the_newest_snapshot_is_counted() {
-    assert_eq!(contents(0, &fixture("real-2.0.5/s2.tar.gz"))["index"], 292);
+    assert_eq!(contents(0, &fixture("oracles/real-2.0.5/s2.tar.gz"))["index"], 292);
 }
 
 #[test]

@@ -15,7 +15,7 @@ fn info(code: i32, path: &str) -> Value {
 
 #[test]
 fn the_window_of_a_compacted_log_begins_at_the_snapshot_that_leads_to_its_end() {
-    let path = fixture("real-2.0.5/s2.tar.gz");
+    let path = fixture("oracles/real-2.0.5/s2.tar.gz");
     let document = info(0, &path);
     let told: Vec<Value> = document["snapshots"]
         .as_array()
@@ -40,7 +40,7 @@ fn the_window_of_a_compacted_log_begins_at_the_snapshot_that_leads_to_its_end() 
 
 #[test]
 fn a_whole_log_reaches_from_its_first_entry_to_its_last() {
-    let document = info(0, &fixture("real-2.0.5/s3.tar.gz"));
+    let document = info(0, &fixture("oracles/real-2.0.5/s3.tar.gz"));
     assert_eq!(
         document["window"],
         json!({"base": {"kind": "empty", "index": 0}, "states": [{"first": 1, "last": 303}]})
@@ -50,7 +50,7 @@ fn a_whole_log_reaches_from_its_first_entry_to_its_last() {
 
 #[test]
 fn a_snapshot_alone_is_told_and_a_truncated_one_is_told_to_be() {
-    let path = fixture("real-1.0.4/backup.snap");
+    let path = fixture("oracles/real-1.0.4/backup.snap");
     let document = info(0, &path);
     let index = document["snapshots"][0]["index"].as_u64().unwrap();
     assert_eq!(document["window"]["states"], json!([{"first": index, "last": index}]));

@@ -91,7 +91,7 @@ fn the_log_of_another_cluster_fills_no_gap() {
 #[test]
 fn a_damaged_raft_db_is_not_passed_over() {
     let dir = tempfile::tempdir().unwrap();
-    copy_tree(fixture("wal_and_stale_db").as_ref(), dir.path());
+    copy_tree(fixture("oracles/wal_and_stale_db").as_ref(), dir.path());
     let db = dir.path().join("raft.db");
     let whole = fs::read(&db).unwrap();
     let newest = if whole[64] > whole[4096 + 64] { 0 } else { 4096 };

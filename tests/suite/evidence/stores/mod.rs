@@ -20,7 +20,7 @@ use crate::support::synth::history::{Entry, LogType};
 use crate::support::synth::server::{Backend, StandInServer};
 
 fn recording(name: &str) -> String {
-    fixture(&format!("stores/{name}.tar.xz"))
+    fixture(&format!("servers/stores/{name}.tar.xz"))
 }
 
 fn unpacked(name: &str) -> TempDir {

@@ -11,7 +11,7 @@ const VERSIONS: &str = "[.writer.at_least, .writer.before, .versions[].rules]";
 
 #[test]
 fn it_is_replayed_as_0_8_and_says_so() {
-    let path = fixture("stores/very-old-log.ndjson");
+    let path = fixture("servers/stores/very-old-log.ndjson");
     assert_eq!(info(0, &path, VERSIONS), json!(["0.1.0", "0.12.0", "0.8.0"]));
     let words = "0.8.0 (the oldest known rules; the log is older than Nomad 0.8.0; a node reports 0.3.2)";
     assert!(run_to(0, &["info", &path]).stdout.contains(words));
@@ -20,7 +20,8 @@ fn it_is_replayed_as_0_8_and_says_so() {
 
 #[test]
 fn its_keys_show_its_age_and_outrank_an_old_node() {
-    let (log, dir) = (fs::read_to_string(fixture("stores/very-old-log.ndjson")).unwrap(), tempfile::tempdir().unwrap());
+    let (log, dir) =
+        (fs::read_to_string(fixture("servers/stores/very-old-log.ndjson")).unwrap(), tempfile::tempdir().unwrap());
     let said = |log: &str| {
         let path = dir.path().join("log.ndjson");
         fs::write(&path, log).unwrap();

@@ -19,7 +19,8 @@ use crate::support::commands::fixture;
 use crate::support::dice::{Dice, seed};
 
 /// Logs from entry 1 on, with their last entries.
-const LOGS: [(&str, u64); 3] = [("real-2.0.5/s1", 303), ("acts/1.11.3.tar.xz", 169), ("acts/1.7.7.tar.xz", 162)];
+const LOGS: [(&str, u64); 3] =
+    [("oracles/real-2.0.5/s1", 303), ("history/acts/1.11.3.tar.xz", 169), ("history/acts/1.7.7.tar.xz", 162)];
 
 /// Who did something to what. The words for it depend on whether a copy had a state there.
 const DEEDS: &str =
@@ -141,7 +142,7 @@ fn the_copy_that_saw_a_cause_supplies_it_in_either_order() {
     let [early, late] = [Cut { first: 1, base: 0, last: 162 }, Cut { first: 119, base: 158, last: 187 }];
     let causes = "SELECT cause_idx FROM fault UNION SELECT cause_idx FROM finding WHERE kind IN ('drift', 'negative')";
     for cuts in [[early, late], [late, early]] {
-        assert_eq!(ledger_of("real-2.0.5/s1", &cuts).ask(causes), "156\n");
+        assert_eq!(ledger_of("oracles/real-2.0.5/s1", &cuts).ask(causes), "156\n");
     }
 }
 

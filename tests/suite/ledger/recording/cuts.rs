@@ -94,10 +94,10 @@ fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
 #[test]
 fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
     let recordings = [
-        &["collections/raft.tar.xz"][..],
+        &["incidents/collections/raft.tar.xz"][..],
         &["night-1/server.tar.gz", "night-1/backup.snap"],
-        &["night-2/server.tar.gz", "night-2/backup.snap"],
-        &["blame/raft.tar.zst", "blame/backup.snap"],
+        &["incidents/night-2/server.tar.gz", "incidents/night-2/backup.snap"],
+        &["incidents/blame/raft.tar.zst", "incidents/blame/backup.snap"],
     ];
     let (mut dice, mut mistakes, mut bounded) = (Dice(seed(58)), Vec::new(), 0);
     for names in recordings.into_iter().take(if full() { 4 } else { 2 }) {

@@ -152,7 +152,7 @@ fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
 
 #[test]
 fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
-    let (playback, ledger) = (Playback::of(&["collections/raft.tar.xz"]), TestLedger::new());
+    let (playback, ledger) = (Playback::of(&["incidents/collections/raft.tar.xz"]), TestLedger::new());
     let (dir, mut server) = server(Backend::Bolt);
     playback.install(&mut server, 0, 0, 683);
     let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));

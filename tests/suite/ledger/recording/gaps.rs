@@ -62,19 +62,19 @@ fn older_copies_fill_a_gap() {
 #[test]
 fn another_servers_log_fills_a_gap() {
     let [ledger, whole] = [TestLedger::new(), TestLedger::new()];
-    ledger.add(&["--until", "100", &fixture("real-2.0.5/s1")]);
-    ledger.add(&[&fixture("real-2.0.5/s2.tar.gz")]);
+    ledger.add(&["--until", "100", &fixture("oracles/real-2.0.5/s1")]);
+    ledger.add(&[&fixture("oracles/real-2.0.5/s2.tar.gz")]);
     assert_eq!(ledger.ask(GAPS), "101|252\n");
-    ledger.add(&[&fixture("real-2.0.5/s3.tar.gz")]);
-    whole.add(&[&fixture("real-2.0.5/s1")]);
+    ledger.add(&[&fixture("oracles/real-2.0.5/s3.tar.gz")]);
+    whole.add(&[&fixture("oracles/real-2.0.5/s1")]);
     ledger.assert_like(&whole, &[GAPS, ACTS, super::FAULTS, super::TIMELINE]);
 }
 
 #[test]
 fn a_snapshot_from_the_leader_leaves_a_gap_and_a_restore_does_not() {
     let ledger = TestLedger::new();
-    assert!(ledger.add(&[&fixture("three_servers/lagged.tar.xz")]).stderr.contains("lacks entries 16 to 117"));
-    ledger.add(&[&fixture("three_servers/restore-deleted.tar.xz")]);
+    assert!(ledger.add(&[&fixture("servers/three_servers/lagged.tar.xz")]).stderr.contains("lacks entries 16 to 117"));
+    ledger.add(&[&fixture("servers/three_servers/restore-deleted.tar.xz")]);
     assert_eq!(ledger.ask(GAPS), "16|112\n");
 }
 

@@ -58,7 +58,9 @@ fn assert_handovers_change_nothing(start: impl Fn() -> TestLedger, logs: &[Strin
 
 #[test]
 fn a_new_ledger_is_the_same() {
-    for log in ["night-1/server.tar.gz", "production/run-4.tar.xz", "three_servers/restore-deleted.tar.xz"] {
+    for log in
+        ["night-1/server.tar.gz", "servers/production/run-4.tar.xz", "servers/three_servers/restore-deleted.tar.xz"]
+    {
         assert_handovers_change_nothing(TestLedger::new, &[fixture(log)]);
     }
 }
@@ -74,13 +76,14 @@ fn the_shortfalls_of_a_long_log_are_the_same() {
 
 #[test]
 fn merged_copies_are_the_same() {
-    let copies = ["production/run-3.tar.xz", "production/run-1.tar.xz", "production/run-4.tar.xz"];
+    let copies =
+        ["servers/production/run-3.tar.xz", "servers/production/run-1.tar.xz", "servers/production/run-4.tar.xz"];
     assert_handovers_change_nothing(TestLedger::new, &copies.map(fixture));
 }
 
 #[test]
 fn a_rebuilt_cluster_is_the_same() {
-    let logs = ["disasters/one-server-old.tar.xz", "disasters/one-server-new.tar.xz"];
+    let logs = ["servers/disasters/one-server-old.tar.xz", "servers/disasters/one-server-new.tar.xz"];
     assert_handovers_change_nothing(TestLedger::new, &logs.map(fixture));
 }
 
@@ -90,7 +93,7 @@ fn a_migrated_ledger_is_the_same() {
         let (dir, path) = released(9, "real-2.0.5-s1-until-180");
         TestLedger { dir, path }
     };
-    assert_handovers_change_nothing(start, &[fixture("real-2.0.5/s1")]);
+    assert_handovers_change_nothing(start, &[fixture("oracles/real-2.0.5/s1")]);
 }
 
 #[test]

@@ -34,12 +34,12 @@ fn a_restore_is_the_same_in_either_order() {
 #[test]
 fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
     let dir = tempfile::tempdir().unwrap();
-    let packed = fs::File::open(fixture("three_servers/other-backup.tar.xz")).unwrap();
+    let packed = fs::File::open(fixture("servers/three_servers/other-backup.tar.xz")).unwrap();
     tar::Archive::new(lzma_rust2::XzReader::new(packed, true)).unpack(dir.path()).unwrap();
     let files = crate::support::run::stamps(dir.path()).into_keys().map(|path| dir.path().join(path));
     let own = files.into_iter().find(|path| path.ends_with("state.bin") && path.to_str().unwrap().contains("-182-"));
     fs::remove_dir_all(own.unwrap().parent().unwrap()).unwrap();
-    let [later, earlier] = [dir.path().to_str().unwrap(), &fixture("three_servers/restore-deleted.tar.xz")];
+    let [later, earlier] = [dir.path().to_str().unwrap(), &fixture("servers/three_servers/restore-deleted.tar.xz")];
     let [forwards, backwards] = [[earlier, later], [later, earlier]].map(|logs| {
         let ledger = TestLedger::new();
         logs.iter().chain(&logs).for_each(|log| _ = ledger.add(&[log]));
@@ -61,7 +61,7 @@ fn another_inferred_version_is_no_upgrade() {
 
 #[test]
 fn the_steps_of_a_restart_are_stored_once_and_folded_only_for_their_job() {
-    let (ledger, log) = (TestLedger::new(), fixture("real-2.0.5/s1"));
+    let (ledger, log) = (TestLedger::new(), fixture("oracles/real-2.0.5/s1"));
     for last in ["60", "75", "90", "120", "303"] {
         ledger.add(&["--until", last, &log]);
     }
@@ -101,7 +101,7 @@ fn a_token_that_only_another_copy_knows_is_named() {
 
 #[test]
 fn a_deleted_token_and_a_purged_node_are_found_by_name() {
-    let (ledger, log) = (TestLedger::new(), fixture("acts/1.11.3.tar.xz"));
+    let (ledger, log) = (TestLedger::new(), fixture("history/acts/1.11.3.tar.xz"));
     ledger.add(&[&log]);
     assert_eq!(history(&["short", &ledger.path]), history(&["short", &log]));
     assert!(ledger.run(0, &["history", "n1"]).stdout.contains("node n1 purged"));
@@ -110,7 +110,7 @@ fn a_deleted_token_and_a_purged_node_are_found_by_name() {
 #[test]
 fn no_secret_is_in_a_ledger_without_specifications() {
     let ledger = TestLedger::new();
-    run_to(0, &["audit", "--exit-zero", "--db", &ledger.path, &fixture("secrets")]);
+    run_to(0, &["audit", "--exit-zero", "--db", &ledger.path, &fixture("oracles/secrets")]);
     assert_ne!(ledger.ask("SELECT count(*) FROM token"), "0\n");
     let file = String::from_utf8_lossy(&fs::read(&ledger.path).unwrap()).into_owned();
     planted_secrets().iter().for_each(|secret| assert!(!file.contains(secret), "{secret}"));

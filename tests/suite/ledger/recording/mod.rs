@@ -32,7 +32,7 @@ const PROBLEMS: &str =
     "SELECT check_name, object, idx, until_idx, cause_idx, cause_by FROM problem ORDER BY 1, 2, 3, 4";
 
 fn copy(name: &str) -> String {
-    fixture(&format!("production/{name}.tar.xz"))
+    fixture(&format!("servers/production/{name}.tar.xz"))
 }
 
 struct TestLedger {

@@ -51,7 +51,7 @@ fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
 
 #[test]
 fn open_problems_continue_in_a_compacted_copy() {
-    let (log, dir) = (fixture("night-2/server.tar.gz"), tempfile::tempdir().unwrap());
+    let (log, dir) = (fixture("incidents/night-2/server.tar.gz"), tempfile::tempdir().unwrap());
     tar::Archive::new(flate2::read::GzDecoder::new(std::fs::File::open(&log).unwrap())).unpack(dir.path()).unwrap();
     let store = stamps(dir.path()).into_keys().find(|path| path.ends_with("raft.db")).unwrap();
     let store = dir.path().join(store);

@@ -16,7 +16,7 @@ struct Rebuild {
 
 fn rebuild(name: &str) -> Rebuild {
     let ledger = TestLedger::new();
-    let archive = File::open(fixture(&format!("disasters/rebuild-{name}.tar.xz"))).unwrap();
+    let archive = File::open(fixture(&format!("servers/disasters/rebuild-{name}.tar.xz"))).unwrap();
     tar::Archive::new(lzma_rust2::XzReader::new(archive, true)).unpack(ledger.dir.path()).unwrap();
     let folder = ledger.dir.path().join(name);
     fs::write(&ledger.path, fs::read(folder.join("ledger.db")).unwrap()).unwrap();
@@ -88,7 +88,7 @@ fn a_log_that_no_longer_shows_the_restore_loses_no_act() {
 }
 
 fn one_server(name: &str) -> String {
-    fixture(&format!("disasters/one-server-{name}.tar.xz"))
+    fixture(&format!("servers/disasters/one-server-{name}.tar.xz"))
 }
 
 #[test]

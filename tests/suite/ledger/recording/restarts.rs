@@ -13,7 +13,7 @@ use crate::support::dice::{Dice, seed};
 use crate::support::full;
 
 /// This recording has its whole log, and a snapshot from every 26 seconds.
-const COLLECTIONS: &str = "collections/raft.tar.xz";
+const COLLECTIONS: &str = "incidents/collections/raft.tar.xz";
 
 const HEALTH: &str = "SELECT idx, object, condition, working, wanted, facts FROM health ORDER BY 1, 2";
 
@@ -63,7 +63,7 @@ fn assert_same(ours: &[Value], theirs: &[Value], context: &str) {
 
 #[test]
 fn restarts_at_any_entries_change_no_problem_and_no_incident() {
-    let more = ["night-1/server.tar.gz", "night-2/server.tar.gz", "blame/raft.tar.zst"];
+    let more = ["night-1/server.tar.gz", "incidents/night-2/server.tar.gz", "incidents/blame/raft.tar.zst"];
     for name in [COLLECTIONS].into_iter().chain(more.into_iter().filter(|_| full())) {
         let (playback, mut dice) = (Playback::of(&[name]), Dice(seed(56)));
         let last = playback.last_index();
@@ -141,7 +141,7 @@ fn a_damaged_checkpoint_and_that_of_another_release_are_passed_over() {
 fn upgraded(case: &str) -> (tempfile::TempDir, String) {
     let (dir, path) = released(10, case);
     let ledger = TestLedger { dir, path };
-    add(&ledger, fixture(&format!("paging/{case}.tar.xz")).as_ref());
+    add(&ledger, fixture(&format!("ledgers/paging/{case}.tar.xz")).as_ref());
     (ledger.dir, ledger.path)
 }
 
@@ -171,7 +171,7 @@ fn an_upgrade_continues_the_problems_whose_evidence_was_collected() {
 fn a_rebuild_does_not_take_the_blame_for_an_older_incident() {
     let (_dir, path) = upgraded("rebuilt");
     assert!(open_problems(&path).contains("e3bfd51c165c cart error 9095 alice"), "{}", open_problems(&path));
-    for evidence in [path, fixture("paging/rebuilt.tar.xz")] {
+    for evidence in [path, fixture("ledgers/paging/rebuilt.tar.xz")] {
         let text = run(&["doctor", "--all", &evidence]).stdout;
         assert!(text.contains("alice updated prod/cart") && !text.contains("backup was restored"), "{text}");
     }

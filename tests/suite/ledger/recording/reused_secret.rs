@@ -8,9 +8,9 @@ use crate::follow::program::Following;
 use crate::history::command::history;
 use crate::support::commands::{fixture, run_to};
 
-const WHOLE: &str = "disasters/reused-secret.tar.xz";
+const WHOLE: &str = "servers/disasters/reused-secret.tar.xz";
 /// The server has since dropped the snapshot of the restore, and with it the only trace of the restored token.
-const LATER: &str = "disasters/reused-secret-later.tar.xz";
+const LATER: &str = "servers/disasters/reused-secret-later.tar.xz";
 
 /// The accessors that Nomad's `acl/token/self` gave when each namespace was created.
 const SENDERS: [&str; 4] =

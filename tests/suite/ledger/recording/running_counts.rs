@@ -7,7 +7,7 @@ use super::TestLedger;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run};
 
-const BACKLOG: &str = "night-2/backlog/server.tar.xz";
+const BACKLOG: &str = "incidents/night-2/backlog/server.tar.xz";
 
 /// Returns the entries whose revisions have this count and no description.
 fn recounted_entries(ledger: &TestLedger, count: &str) -> Vec<u64> {

@@ -12,10 +12,10 @@ const MOST_JOBS: usize = 40;
 const WITH_JOBS: [&str; 12] = [
     "night-1/server.tar.gz",
     "night-1/backup.snap",
-    "night-3/server.tar.gz",
+    "incidents/night-3/server.tar.gz",
     "vault-night/server.tar.gz",
-    "verdicts/server.tar.xz",
-    "dependencies/server.tar.xz",
+    "incidents/verdicts/server.tar.xz",
+    "incidents/dependencies/server.tar.xz",
     "post-mortem/acl-end.tar.xz",
     "reports/batch-killed-by-drain/raft.tar.gz",
     "reports/dispatched-schedule/raft.tar.gz",
@@ -100,7 +100,7 @@ fn every_job_has_the_same_verdict() {
 /// A node joins, which outdates the reason why a run of `pidle` fits nowhere. At entry 1476, another run joins its problem.
 #[test]
 fn a_reason_stays_old_when_another_run_shares_the_problem() {
-    let (log, ledger) = (fixture("disasters/frozen-leader-other-server.tar.xz"), TestLedger::new());
+    let (log, ledger) = (fixture("servers/disasters/frozen-leader-other-server.tar.xz"), TestLedger::new());
     ledger.add(&[&log]);
     for path in [&log, &ledger.path] {
         let text = run(&["doctor", "--until", "1476", "pidle", path]).stdout;

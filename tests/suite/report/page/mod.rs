@@ -17,6 +17,7 @@ use raftscope::types::{Index, JobKey, Term};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::cases;
 use crate::support::commands::{fixture, planted_secrets, refused, run, run_to};
 
 mod post_mortem;
@@ -106,7 +107,7 @@ fn the_page_says_what_the_audit_says_and_links_to_the_entries() {
 #[test]
 fn nothing_on_the_page_points_outside_of_it() {
     // The name of SVG's elements looks like an address, and is never asked for.
-    let page = page(0, &fixture("real-2.0.5/s1"), &[]).replace("\"http://www.w3.org/2000/svg\"", "");
+    let page = page(0, &fixture("oracles/real-2.0.5/s1"), &[]).replace("\"http://www.w3.org/2000/svg\"", "");
     for forbidden in
         ["http:", "https:", "url(h", "@import", "<iframe", "<object", "<base", " style=", " onclick=", " src="]
     {
@@ -133,10 +134,10 @@ fn a_hostile_name_is_text_and_nothing_else() {
 fn no_secret_of_the_secrets_case_is_on_the_page() {
     let secrets = planted_secrets();
     // Every entry is explained somewhere below.
-    let last = run(&["info", "--jq", ".last_index", &fixture("secrets")]).stdout.trim().parse::<u64>().unwrap();
-    let mut shown = page(3, &fixture("secrets"), &[]);
+    let last = run(&["info", "--jq", ".last_index", &fixture("oracles/secrets")]).stdout.trim().parse::<u64>().unwrap();
+    let mut shown = page(3, &fixture("oracles/secrets"), &[]);
     for index in 1..=last {
-        shown += &run(&["why", &index.to_string(), "--allow-incomplete", &fixture("secrets")]).stdout;
+        shown += &run(&["why", &index.to_string(), "--allow-incomplete", &fixture("oracles/secrets")]).stdout;
     }
     for secret in secrets {
         assert!(!shown.contains(&secret), "{secret}");
@@ -145,7 +146,7 @@ fn no_secret_of_the_secrets_case_is_on_the_page() {
 
 #[test]
 fn no_secret_of_the_secrets_case_is_in_any_text() {
-    let (secrets, path) = (planted_secrets(), fixture("secrets"));
+    let (secrets, path) = (planted_secrets(), fixture("oracles/secrets"));
     let mut lines: Vec<Vec<&str>> = vec![vec!["info", "--types"], vec!["info", "--json"], vec!["report", "-o", "-"]];
     for format in ["table", "json", "ndjson", "csv"] {
         for command in ["logs", "state", "audit", "timeline", "restarts"] {
@@ -177,8 +178,9 @@ fn no_secret_of_the_secrets_case_is_in_any_text() {
 
 #[test]
 fn a_page_without_a_fault_shows_the_cluster_and_what_fills_the_log() {
-    let page = text(&page(0, &fixture("healthy"), &[]));
-    let first = |name: &str| run(&["info", "--types", "--jq", name, &fixture("healthy")]).stdout.trim().to_owned();
+    let page = text(&page(0, &fixture("oracles/healthy"), &[]));
+    let first =
+        |name: &str| run(&["info", "--types", "--jq", name, &fixture("oracles/healthy")]).stdout.trim().to_owned();
     let largest = first("[.types[] | select(.number)] | max_by(.bytes) | \"\\(.type) \\(.entries)\"");
     let (name, entries) = largest.trim_matches('"').split_once("RequestType ").unwrap();
     for expected in ["Every count is right", "The cluster during this log", "leader election", "The busiest jobs"] {
@@ -202,7 +204,7 @@ fn only_an_earlier_page_is_written_over() {
     let dir = tempfile::tempdir().unwrap();
     let file = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let (out, evidence) = (file("report.html"), file("raft.db"));
-    fs::copy(fixture("healthy/raft.db"), &evidence).unwrap();
+    fs::copy(fixture("oracles/healthy/raft.db"), &evidence).unwrap();
     run_to(0, &["report", "-o", &out, &evidence]);
     let first = fs::read(&out).unwrap();
     assert!(first.starts_with(html::MARK.as_bytes()));
@@ -218,8 +220,8 @@ fn only_an_earlier_page_is_written_over() {
 
 #[test]
 fn a_page_of_nothing_wrong_says_so_and_one_of_half_a_log_does_not() {
-    assert!(text(&page(0, &fixture("healthy"), &[])).contains("✓ No problem is open"));
-    let unknown = text(&page(3, &fixture("unknown_types"), &[]));
+    assert!(text(&page(0, &fixture("oracles/healthy"), &[])).contains("✓ No problem is open"));
+    let unknown = text(&page(3, &fixture("oracles/unknown_types"), &[]));
     assert!(
         !unknown.contains("Every count is right") && unknown.contains("Part of the log is missing or cannot be read."),
         "{unknown}"
@@ -327,8 +329,7 @@ fn a_long_log_makes_no_large_page_and_what_is_thinned_is_told() {
 
 #[test]
 fn the_page_is_written_for_every_case() {
-    for entry in fs::read_dir(fixture("")).unwrap() {
-        let path = entry.unwrap().path();
+    for path in cases::folders() {
         if Path::new(&path).join("raft.db").is_file() {
             let ran = run(&["report", "-o", "-", path.to_str().unwrap()]);
             assert!(
@@ -343,7 +344,7 @@ fn the_page_is_written_for_every_case() {
 
 #[test]
 fn report_draws_the_parents_that_job_and_all_ask_for() {
-    let log = fixture("real-2.0.5/s1");
+    let log = fixture("oracles/real-2.0.5/s1");
     let charts = |more: &[&str]| {
         let page = run_to(0, &[&["report", "--filter", "parent=etl", "-o", "-", &log], more].concat()).stdout;
         page.matches("id=\"job-").count()

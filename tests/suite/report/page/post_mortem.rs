@@ -6,7 +6,7 @@ use super::{page, text};
 use crate::support::commands::{fixture, run_to};
 
 const NIGHT: &str = "night-1/server.tar.gz";
-const REPAIRED: &str = "night-2/server.tar.gz";
+const REPAIRED: &str = "incidents/night-2/server.tar.gz";
 
 #[track_caller]
 fn lane<'p>(page: &'p str, name: &str) -> &'p str {
@@ -26,7 +26,7 @@ fn incidents(page: &str) -> Vec<String> {
 
 #[test]
 fn every_problem_of_the_doctor_stands_beside_its_cause() {
-    for path in [NIGHT, "night-2/backup.snap"].map(fixture) {
+    for path in [NIGHT, "incidents/night-2/backup.snap"].map(fixture) {
         let page = page(0, &path, &[]);
         let incidents = incidents(&page);
         let doctor = run_to(1, &["doctor", "--all", "--json", &path]).json();
@@ -90,7 +90,7 @@ fn bars_and_dots_are_placed_by_time() {
 
 #[test]
 fn the_timeline_of_a_backup_begins_before_its_first_problem() {
-    let page = page(0, &fixture("night-2/backup.snap"), &[]);
+    let page = page(0, &fixture("incidents/night-2/backup.snap"), &[]);
     assert!(lane(&page, "shop/eu-mirror").contains("<circle"));
 }
 
@@ -124,7 +124,7 @@ fn a_gap_before_the_incidents_gives_no_all_clear() {
 
 #[test]
 fn a_dead_node_with_200_jobs_is_one_incident() {
-    let page = page(0, &fixture("night-2/many-jobs/server.tar.xz"), &[]);
+    let page = page(0, &fixture("incidents/night-2/many-jobs/server.tar.xz"), &[]);
     assert_eq!(incidents(&page).len(), 1);
     assert!(page.contains("195 more lanes of this incident") && !page.contains("no room"));
     assert!(text(&page).contains("</title></script><img/src=x/onerror=window.owned=1>`\"&"));

@@ -15,15 +15,15 @@ use crate::support::commands::{fixture, run, run_to};
 
 /// Between them: allocations in entries and in snapshots, old and new writers, every secret, and several batches of rows.
 const LOGS: [&str; 9] = [
-    "acts/1.11.3.tar.xz",
-    "compacted_with_overlap",
+    "history/acts/1.11.3.tar.xz",
+    "oracles/compacted_with_overlap",
     "horizontal_hey",
-    "production/run-4.tar.xz",
-    "production/stopped-by-bob.snap",
-    "real-1.0.4/s2",
-    "real-2.0.5/s1",
-    "secrets",
-    "switch_preserve_counts",
+    "servers/production/run-4.tar.xz",
+    "servers/production/stopped-by-bob.snap",
+    "oracles/real-1.0.4/s2",
+    "oracles/real-2.0.5/s1",
+    "oracles/secrets",
+    "oracles/switch_preserve_counts",
 ];
 
 fn replayed(path: &Path) -> Replay {
@@ -186,7 +186,7 @@ fn a_look_up_finds_what_a_scan_does() {
 
 #[test]
 fn jq_answers_as_it_does_on_the_whole_state() {
-    let log = fixture("secrets");
+    let log = fixture("oracles/secrets");
     for expression in [
         ".Jobs[]",
         ".Nodes[].SecretID",

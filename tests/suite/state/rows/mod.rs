@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use crate::support::cases;
 use crate::support::rows::whole_state;
 use crate::support::table_judge::{UNKNOWABLE, Unknowable, is_zero, row_key};
 use raftscope::entry::redact::Redactor;
@@ -28,9 +29,8 @@ struct Dump {
 }
 
 fn dumps() -> Vec<Dump> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
     let mut out = Vec::new();
-    for case in std::fs::read_dir(root).unwrap().map(|e| e.unwrap().path()).filter(|p| p.is_dir()) {
+    for case in cases::folders() {
         for path in std::fs::read_dir(&case).unwrap().map(|e| e.unwrap().path()) {
             let name = path.file_name().unwrap().to_str().unwrap();
             let bare = name.strip_suffix(".gz").unwrap_or(name);
@@ -141,7 +141,7 @@ fn rows_are_those_that_nomad_printed() {
 
 #[test]
 fn no_secret_of_the_secrets_case_is_in_a_row() {
-    let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/secrets");
+    let case = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/oracles/secrets");
     let expected = &json(&case.join("case.json"))["expected"];
     let evidence = replay::open(&case).unwrap();
     let mut fsm = Fsm::new(Rules::for_version(Version::NEWEST));

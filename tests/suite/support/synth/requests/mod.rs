@@ -1,5 +1,5 @@
 //! Encodes requests as a Nomad 2.0.5 server writes them to its log, with every field of every struct, sorted by name
-//! (storage.md 4.2). The fields are those of the recorded clusters in `fixtures/real-2.0.5`.
+//! (storage.md 4.2). The fields are those of the recorded clusters in `fixtures/oracles/real-2.0.5`.
 
 mod alloc;
 mod cluster;

@@ -1,0 +1,3 @@
+//! The released examples look for the log generator at this path.
+
+pub use crate::support::synth::*;
