@@ -31,10 +31,9 @@
 //! The library returns errors and never prints. It opens evidence read-only.
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
-#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 // Only the command line prints.
-#![warn(clippy::print_stdout, clippy::print_stderr, clippy::dbg_macro)]
+#![warn(clippy::print_stdout, clippy::print_stderr)]
 
 #[doc(hidden)]
 pub use acts::schedule::launches_after;

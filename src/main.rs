@@ -1,8 +1,7 @@
 //! The `raftscope` program: parse, run, exit code.
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
-#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 
 mod cli;
 

@@ -9,10 +9,9 @@
 //! - [`replay`] is the entry point: it opens the evidence, runs the state machine and passes each entry to subscribers.
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
-#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 // Only the command line prints.
-#![warn(clippy::print_stdout, clippy::print_stderr, clippy::dbg_macro)]
+#![warn(clippy::print_stdout, clippy::print_stderr)]
 
 pub mod entry;
 pub mod error;

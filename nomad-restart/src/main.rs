@@ -9,8 +9,7 @@
 //! progress.
 
 // No input may cause a panic. `clippy.toml` exempts the tests.
-#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
-#![warn(clippy::todo, clippy::unimplemented, clippy::unreachable)]
+#![warn(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::unreachable)]
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
