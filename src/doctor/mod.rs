@@ -60,7 +60,6 @@ pub(crate) use episodes::revisions::ProblemRevision;
 use episodes::schedule::{Agenda, Schedule};
 pub use incidents::Incident;
 pub(crate) use incidents::page_id;
-pub(crate) use problems::gaps::{ProofOfEnd, StateGap};
 #[doc(hidden)]
 pub use problems::headline::ViewHeadline;
 pub(crate) use problems::identity::ProblemKey;
@@ -74,6 +73,7 @@ pub(crate) use problems::running_counts::RunningCounts;
 pub(crate) use problems::wrong_count;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
+pub(crate) use view::gaps::{EndEvidence, StateGap};
 #[doc(hidden)]
 pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
 #[doc(hidden)]

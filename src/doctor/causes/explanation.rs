@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::candidate::Candidate;
-use super::cause::ProblemCause;
-use super::decision::decide;
-use super::evidence::CauseEvidence;
-use super::room::FreeRoom;
-use super::{finders, hindsight};
 use crate::acts::operations::Operation;
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
 use crate::types::Index;
+use super::{finders, hindsight};
+use super::candidate::Candidate;
+use super::cause::ProblemCause;
+use super::decision::decide;
+use super::evidence::CauseEvidence;
+use super::room::FreeRoom;
 
 const MAX_CANDIDATES: usize = 6;
 

@@ -5,9 +5,6 @@ use std::collections::BTreeSet;
 
 use foldhash::HashSet;
 
-use super::candidate::Candidate;
-use super::cause::ProblemCause;
-use super::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::aspects::{Aspect, HEALTH, PLACEMENT, changed_fields};
 use crate::doctor::cluster::failures::FailingTask;
@@ -19,6 +16,9 @@ use crate::health::nodes::TrackedNode;
 use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::TIME_TO_PLACE;
 use crate::types::Index;
+use super::candidate::Candidate;
+use super::cause::ProblemCause;
+use super::evidence::CauseEvidence;
 
 /// A version that fails on this many nodes does not fail because of its nodes.
 const MANY_NODES: usize = 3;

@@ -18,3 +18,4 @@ mod hindsight;
 pub mod naming;
 pub mod room;
 mod words;
+

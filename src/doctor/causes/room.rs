@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::finders::placement::unplaced_group;
 use crate::acts::job_name;
 use crate::acts::placement::Obstacle;
 use crate::doctor::cluster::job::CheckedJob;
@@ -14,6 +13,7 @@ use crate::fsm::row::Alloc;
 use crate::health::Mark;
 use crate::health::resources::Resource;
 use crate::types::JobKey;
+use super::finders::placement::unplaced_group;
 
 const MAX_HOLDERS: usize = 3;
 

@@ -1,7 +1,7 @@
 //! A task fails again and again, whether its client restarts it or the scheduler replaces it.
 
-use super::*;
 use crate::doctor::cluster::failures::FailingTask;
+use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CrashLoop {

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use super::*;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::fsm::row::Deployment;
+use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentFailed {

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use super::*;
 use crate::health::nodes::NodeDriver;
+use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DriverUnhealthy {

@@ -1,8 +1,8 @@
 //! The scheduler finds no node for a task group.
 
-use super::support::obstacles::Obstacles;
+use crate::acts::placement::{UnplacedGroup, self};
 use super::*;
-use crate::acts::placement::{self, UnplacedGroup};
+use super::support::obstacles::Obstacles;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {

@@ -9,10 +9,10 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use super::view::ClusterView;
 use crate::acts::placement::Obstacle;
 use crate::health::stored::Cache;
 use phrases::{NAMES, REASONS, STEPS};
+use super::view::ClusterView;
 
 /// This character stands for a name, in the phrases and in [`ClientError::words`].
 const NAME: char = '…';

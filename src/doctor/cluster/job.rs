@@ -3,8 +3,6 @@
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
-use super::failures::FailingTask;
-use super::view::ClusterView;
 use crate::acts::tasks::TaskWait;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
@@ -18,6 +16,8 @@ use crate::health::recount::belongs_to;
 use crate::health::thresholds::{FAIL_AFTER, WARN_AFTER};
 use crate::rows::Row;
 use crate::types::Index;
+use super::failures::FailingTask;
+use super::view::ClusterView;
 
 pub(crate) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,

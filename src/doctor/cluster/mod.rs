@@ -12,3 +12,4 @@ pub mod track_record;
 pub mod tracker;
 pub mod versions;
 pub mod view;
+

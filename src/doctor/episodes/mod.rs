@@ -37,12 +37,12 @@ use crate::health::outages::Outage;
 use crate::health::supply::{Supply, SupplyMeasure};
 use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
 use crate::types::Index;
-pub(crate) use adoption::RecordedProblems;
-pub(crate) use answers::DescriptionSource;
 use description::Description;
 use episode::Episode;
 use results::{CheckResult, run_checks};
 use revisions::Revisions;
+pub(crate) use adoption::RecordedProblems;
+pub(crate) use answers::DescriptionSource;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Episodes {

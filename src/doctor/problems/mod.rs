@@ -1,7 +1,6 @@
 //! A problem as a result: its facts, its ID and its sentences, as outputs and ledgers have them.
 
 pub mod facts;
-pub mod gaps;
 pub mod headline;
 pub mod identity;
 pub mod links;
@@ -13,3 +12,4 @@ pub mod repair;
 pub mod review;
 pub mod running_counts;
 pub mod wrong_count;
+

@@ -9,9 +9,6 @@ use std::sync::Arc;
 use foldhash::{HashMap, HashSet};
 use jiff::SignedDuration;
 
-use super::facts::StageFacts;
-use super::operations::has_common_change;
-use super::problem::Problem;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -21,6 +18,9 @@ use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
 use crate::health::Mark;
 use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
+use super::facts::StageFacts;
+use super::operations::has_common_change;
+use super::problem::Problem;
 
 /// Each problem is compared with at most so many that began before it, and as many that began after it.
 const NEIGHBOURS: usize = 50;

@@ -1,7 +1,5 @@
 //! A job's summary counts wrong. The audit finds that; here its faults become problems.
 
-use super::links::ProblemLinks;
-use super::problem::Problem;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
 use crate::audit::words::{FaultWords, entry_clause};
 use crate::doctor::causes::cause::ProblemCause;
@@ -10,6 +8,8 @@ use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
+use super::links::ProblemLinks;
+use super::problem::Problem;
 
 pub fn problem(fault: &Fault) -> Problem {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first)?)));

@@ -1,9 +1,11 @@
 //! How the answer is said: the report, the view of an incident, and the verdict on one job.
 
 pub mod attribution;
+pub mod gaps;
 pub mod incident;
 pub mod lookup;
 pub mod next;
 pub mod report;
 pub mod screen;
 pub mod verdict;
+

@@ -4,9 +4,9 @@
 
 use rusqlite::{Connection, Result as Sqlite, params};
 
+use super::health::{self, HealthObject};
 use super::problems::{mark, problem_at};
-use crate::doctor::{Mark, Problem, ProofOfEnd, StateGap};
-use crate::health::thresholds::STEADY_RUN;
+use crate::doctor::{EndEvidence, Mark, Problem, ProblemObject, StateGap};
 use crate::ledger::revisions;
 use crate::ledger::sql::{CachedQueries, index, int};
 use crate::types::Index;
@@ -43,62 +43,69 @@ impl StateGaps {
         Ok(None)
     }
 
-    pub fn bound(&self, conn: &Connection, problem: &mut Problem) -> Sqlite<()> {
+    /// Only the entries up to `now` count as evidence that the problem ended.
+    pub fn bound(&self, conn: &Connection, problem: &mut Problem, now: Index) -> Sqlite<()> {
         self.0.iter().for_each(|gap| gap.correct_times(problem));
         let Some(gap) = self.gap_with_end(conn, problem)? else { return Ok(()) };
         let before = revisions::of(conn, problem, gap.last_known.index)?;
         problem.links.lowest = before.and_then(|before| before.links.lowest).or(problem.links.lowest);
         let recovered = recovery(conn, problem, gap.last_known.index)?;
         gap.bound_end(problem, recovered);
-        problem.may_have_continued = gap.hides_end_of(problem) && !is_end_proven(conn, problem, *gap)?;
+        let next_gap = self.0.iter().find(|next| next.snapshot.index > gap.snapshot.index);
+        let seen_through = next_gap.map_or(now, |next| next.last_known.index.min(now));
+        problem.may_have_continued =
+            gap.hides_end_of(problem) && !end_evidence(conn, problem, *gap, seen_through)?.proves_end_of(problem);
         Ok(())
     }
 }
 
-/// Returns false if the object has the same trouble after the gap, or if garbage collection may only have hidden it.
-fn is_end_proven(conn: &Connection, problem: &Problem, gap: StateGap) -> Sqlite<bool> {
-    let Problem { namespace, object, .. } = problem;
+fn end_evidence(conn: &Connection, problem: &Problem, gap: StateGap, seen_through: Index) -> Sqlite<EndEvidence> {
     let snapshot = int(gap.snapshot.index.0);
     let sql = "SELECT json FROM problem
                 WHERE namespace IS ?1 AND object = ?2 AND idx <= ?3 AND (closed_idx IS NULL OR closed_idx > ?3)";
-    let later = conn.rows(sql, params![namespace, object, snapshot], |row| problem_at(row, 0))?;
-    if later.iter().any(|other| other.id != problem.id && other.key() == problem.key()) {
-        return Ok(false);
+    let open = conn.rows(sql, params![problem.namespace, problem.object, snapshot], |row| problem_at(row, 0))?;
+    let mut standing = None;
+    let mut unchanged_until = gap.snapshot;
+    if let Some(object) = health_object(problem) {
+        standing = health::recorded(conn, &object, snapshot)?;
+        let last = health::next_change(conn, &object, gap.snapshot.index, seen_through)?.unwrap_or(seen_through);
+        unchanged_until = gap.snapshot.max_by_entry(mark(conn, last)?);
     }
-    if problem.is_outage() && is_unsteady(conn, problem, gap.snapshot)? {
-        return Ok(false);
-    }
-    const JOB: &str = "WITH own AS (SELECT * FROM job_row WHERE namespace = ?1 AND job = ?2 AND idx <= ?3),
-                            newest AS (SELECT * FROM own ORDER BY idx DESC, id DESC LIMIT 1)";
-    match ProofOfEnd::of(problem) {
-        ProofOfEnd::NotCollected => {
-            let sql = format!("{JOB} SELECT 1 FROM own, newest WHERE own.type LIKE '%batch' AND newest.status IS NULL");
-            Ok(!conn.has(&sql, params![namespace, object, snapshot])?)
-        }
-        ProofOfEnd::JobHasChanged => {
-            let sql = format!(
-                "{JOB} SELECT 1 FROM newest WHERE status IS NULL
-                           OR version != (SELECT version FROM own WHERE idx <= ?4 ORDER BY idx DESC, id DESC LIMIT 1)"
-            );
-            conn.has(&sql, params![namespace, object, snapshot, int(gap.last_known.index.0)])
-        }
-        ProofOfEnd::NodeIsUp => {
-            let sql = "SELECT 1 FROM health WHERE idx = ? AND object = ? AND condition IN ('ready', 'unready')";
-            conn.has(sql, params![snapshot, problem.evidence.nodes.first()])
-        }
-        ProofOfEnd::Impossible => Ok(false),
-    }
+    let before = job_at(conn, problem, gap.last_known.index)?;
+    let after = job_at(conn, problem, gap.snapshot.index)?;
+    Ok(EndEvidence {
+        standing,
+        unchanged_until,
+        is_long_running: before.is_some_and(|job| job.is_long_running),
+        has_new_version: before.zip(after).is_some_and(|(before, after)| before.version != after.version),
+        has_same_trouble: open.iter().any(|other| other.id != problem.id && other.key() == problem.key()),
+    })
 }
 
-/// Returns true if the snapshot may have caught the problem's job between two failures.
-fn is_unsteady(conn: &Connection, problem: &Problem, snapshot: Mark) -> Sqlite<bool> {
-    let sql = "SELECT 1 FROM (SELECT condition, facts FROM health
-                               WHERE idx <= ? AND object_kind = 'job' AND namespace = ? AND object = ?
-                               ORDER BY idx DESC, id DESC LIMIT 1)
-                WHERE condition IN ('deploying', 'starting', 'degraded', 'running')
-                   OR unixepoch(facts ->> '$.working.since.time') > ?";
-    let steady_since = snapshot.time.map(|time| time.as_second() - STEADY_RUN.as_secs());
-    conn.has(sql, params![int(snapshot.index.0), problem.namespace, problem.object, steady_since])
+fn health_object(problem: &Problem) -> Option<HealthObject<'_>> {
+    let (kind, id) = match problem.object_kind {
+        ProblemObject::Job => ("job", &problem.object),
+        ProblemObject::Node => ("node", problem.evidence.nodes.first()?),
+        _ => return None,
+    };
+    Some(HealthObject { kind, namespace: problem.namespace.as_deref().unwrap_or_default(), id: id.into() })
+}
+
+#[derive(Clone, Copy)]
+struct RecordedJob {
+    version: i64,
+    is_long_running: bool,
+}
+
+/// Returns the problem's job as it last existed by the entry `at`.
+fn job_at(conn: &Connection, problem: &Problem, at: Index) -> Sqlite<Option<RecordedJob>> {
+    let sql = "SELECT version, type IN ('service', 'system') FROM job_row
+                WHERE namespace = ? AND job = ? AND idx <= ? AND version NOT NULL AND type NOT NULL
+                ORDER BY idx DESC, id DESC LIMIT 1";
+    let mut rows = conn.rows(sql, params![problem.namespace, problem.object, int(at.0)], |row| {
+        Ok(RecordedJob { version: row.get(0)?, is_long_running: row.get(1)? })
+    })?;
+    Ok(rows.pop())
 }
 
 /// Returns the last entry up to `idx` that was replayed, or else the last snapshot before `idx`, whichever is later.

@@ -9,7 +9,7 @@ use super::LedgerFile;
 use crate::acts::Subject;
 use crate::doctor::{HealthStanding, IdleReason};
 use crate::error::Error;
-use crate::ledger::sql::{CachedQueries, int};
+use crate::ledger::sql::{CachedQueries, index, int};
 use crate::ledger::unrecorded::Unrecorded;
 use crate::types::Index;
 
@@ -58,7 +58,7 @@ impl LedgerFile {
 }
 
 /// A run that began from a snapshot knows less of the past than the rows before its own, so those are added to its last.
-fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) -> Sqlite<Option<HealthStanding>> {
+pub(super) fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) -> Sqlite<Option<HealthStanding>> {
     let has_gap = |after: i64, through: i64| {
         conn.has("SELECT 1 FROM snapshot WHERE role IN ('gap', 'restored') AND idx > ? AND idx <= ?", [after, through])
     };
@@ -82,6 +82,18 @@ fn recorded(conn: &Connection, object: &HealthObject<'_>, at: i64) -> Sqlite<Opt
         }
     }
     Ok(Some(standing))
+}
+
+/// Returns the first entry after `after`, and up to `through`, at which the object's standing may have changed.
+pub(super) fn next_change(
+    conn: &Connection,
+    object: &HealthObject<'_>,
+    after: Index,
+    through: Index,
+) -> Sqlite<Option<Index>> {
+    let sql =
+        "SELECT min(idx) FROM health WHERE idx > ? AND idx <= ? AND object = ? AND namespace = ? AND object_kind = ?";
+    Ok(conn.value(sql, params![int(after.0), int(through.0), object.id, object.namespace, object.kind])?.map(index))
 }
 
 fn health_row(row: &Row<'_>) -> Sqlite<HealthRow> {

@@ -27,7 +27,7 @@ impl LedgerFile {
                         problem = then.worded();
                     }
                 }
-                gaps.bound(conn, &mut problem)?;
+                gaps.bound(conn, &mut problem, until)?;
                 problem.measure(now);
                 problems.push(problem);
             }

@@ -3,7 +3,6 @@
 //! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
 //! obstacle on the nodes that came closest.
 
-use super::{capacity, ports, requirements, storage};
 use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
@@ -11,12 +10,13 @@ use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::room::exhausted_resource;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::cluster::nodes::{self, KnownNode};
+use crate::doctor::cluster::nodes::{KnownNode, self};
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
 use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
 use crate::types::Index;
+use super::{capacity, ports, requirements, storage};
 
 /// Returns the first group that the job's last evaluation could not place.
 pub fn unplaced_group(job: &CheckedJob<'_>) -> Option<UnplacedGroup> {

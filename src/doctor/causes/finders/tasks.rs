@@ -3,12 +3,11 @@
 
 use std::rc::Rc;
 
-use super::{hosts, placement, services, updates, variables};
 use crate::acts::tasks::TaskFailure;
 use crate::acts::trouble::Trouble;
+use crate::doctor::causes::hindsight;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::hindsight;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::errors::{ClientError, FailureReason};
 use crate::doctor::cluster::failures::FailingTask;
@@ -19,6 +18,7 @@ use crate::health::runs::{FailedRuns, RunOutcome};
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
 use crate::types::Index;
+use super::{hosts, placement, services, updates, variables};
 
 /// The trouble of one task, as far as it decides which acts bear on it.
 pub struct TaskSymptom<'s> {

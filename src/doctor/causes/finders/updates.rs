@@ -3,7 +3,6 @@
 //! The search goes back through the versions that changed something which bears on the symptom, and ends at the first
 //! in which the task may have worked.
 
-use super::tasks::{TaskSymptom, TroubleKind};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -20,6 +19,7 @@ use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
+use super::tasks::{TaskSymptom, TroubleKind};
 
 #[derive(Default)]
 pub struct ProposedUpdates {

@@ -13,3 +13,4 @@ pub mod terms;
 pub mod unfit_node;
 pub mod waits;
 pub mod wording;
+

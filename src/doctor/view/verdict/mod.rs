@@ -26,6 +26,7 @@ use crate::health::capacity::Capacity;
 use crate::health::restart_history::RestartTrigger;
 use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::supply::Supply;
+use crate::health::thresholds::UNRELATED_FAILURES;
 use crate::health::{HealthRecord, Mark};
 use crate::types::Index;
 pub use condition::JobCondition;
@@ -408,6 +409,12 @@ impl Verdict {
 }
 
 impl Working {
+    /// Returns how long everything has worked, unless a task has failed or restarted too recently to tell.
+    pub(crate) fn steady_time(&self, now: Mark) -> Option<jiff::SignedDuration> {
+        let may_restart_again = self.restart.is_some() && now.is_within(UNRELATED_FAILURES, self.since);
+        if self.is_steady(now) && !may_restart_again { now.elapsed(self.since) } else { None }
+    }
+
     fn is_steady(&self, now: Mark) -> bool {
         self.steady.and_then(|steady| now.elapsed(steady)).is_none_or(|elapsed| !elapsed.is_negative())
     }

@@ -127,6 +127,15 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
     assert!(bounded > 0);
 }
 
+/// `feed` crashes once a minute. It is scaled during the gap, and the snapshot catches it running.
+#[test]
+fn a_run_between_two_crashes_proves_no_end() {
+    let cut = Cut { last_before: 658, snapshot: 1300, trailing: 0, arrival: Arrival::InOrder };
+    let recorded = problems(&cut.record(&Playback::of(&["incidents/collections/raft.tar.xz"])).path, 1301);
+    let feed = recorded.iter().find(|problem| problem["object"] == "feed").unwrap();
+    assert_eq!(feed["may_have_continued"], true, "{feed}");
+}
+
 /// Another server's ledger shows that `mail` recovered at 11:09:51.
 #[test]
 fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
@@ -135,5 +144,8 @@ fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
     let text = ledger.run(3, &["doctor", "--all", "mail"]).stdout;
     assert!(text.contains("for 94 s to 5 min"), "{text}");
     assert!(text.contains("ended between 11:07:45, entry 530, and 11:11:20, entry 831"), "{text}");
+    // Just after the gap, `mail` has not yet run for ten minutes.
+    let early = ledger.run(3, &["doctor", "--all", "--until", "832", "mail"]).stdout;
+    assert!(early.contains("unless it outlasted that gap"), "{early}");
     check_schema("doctor", &ledger.run(3, &["doctor", "--all", "--json"]).json());
 }

@@ -1,0 +1,226 @@
+//! What can be said of a problem that began or ended while no state is known.
+
+use std::sync::Arc;
+
+use jiff::SignedDuration;
+
+use super::verdict::{HealthStanding, IdleReason};
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
+use crate::health::runs::RunOutcome;
+use crate::health::thresholds::{NODE_FAILURES, STEADY_RUN, UNRELATED_FAILURES};
+
+/// The stretch between a known state and the snapshot that has the next one.
+#[derive(Clone, Copy)]
+pub(crate) struct StateGap {
+    pub last_known: Mark,
+    /// Its time is not earlier than that of the snapshot's last entry.
+    pub snapshot: Mark,
+}
+
+impl StateGap {
+    /// A wrong count has no time for the snapshot, and the recorder of 0.4.0 gave it the last time before the gap.
+    fn correct_time(self, mark: &mut Mark) {
+        if mark.index == self.snapshot.index && (mark.time.is_none() || mark.time == self.last_known.time) {
+            mark.time = self.snapshot.time;
+        }
+    }
+
+    pub fn correct_times(self, problem: &mut Problem) {
+        let facts = problem.links.facts.iter_mut().flat_map(|facts| &mut Arc::make_mut(facts).stages);
+        let periods = facts
+            .map(|stage| (&mut stage.since, &mut stage.until))
+            .chain(problem.stages.iter_mut().map(|stage| (&mut stage.since, &mut stage.until)))
+            .chain([(&mut problem.since, &mut problem.until)]);
+        for (since, until) in periods {
+            until.iter_mut().chain([since]).for_each(|mark| self.correct_time(mark));
+        }
+    }
+
+    /// Whether the problem was open before the gap, and no entry after the gap ended it.
+    pub fn hides_end_of(self, problem: &Problem) -> bool {
+        problem.since.index <= self.last_known.index
+            && problem.closed() > Some(self.last_known.index)
+            && problem.until.is_some_and(|until| until.index <= self.snapshot.index)
+    }
+
+    /// Returns true for a crash loop that was seen to be over soon after the gap. It ended when its tasks last started.
+    pub fn may_hide_last_start(self, problem: &Problem) -> bool {
+        let is_soon_after =
+            |until: Mark| until.index > self.snapshot.index && until.is_within(UNRELATED_FAILURES, self.snapshot);
+        problem.check == CheckId::CrashLoop.name()
+            && problem.since.index <= self.last_known.index
+            && problem.until.is_some_and(is_soon_after)
+    }
+
+    /// Gives both bounds to an end that the gap hides. `recovered` is the moment since which everything of the job had
+    /// worked before the gap. Its outage ended then, unless a task failed again.
+    pub fn bound_end(self, problem: &mut Problem, recovered: Option<Mark>) {
+        // A series ends with its last event, but stays open for some time after that.
+        let is_series =
+            matches!(CheckId::named(&problem.check), Some(CheckId::FrequentRestarts | CheckId::FrequentRollbacks));
+        let presumed = problem.until.filter(|until| until.index <= self.last_known.index);
+        let earliest = presumed
+            .or(is_series.then_some(problem.since))
+            .or(recovered.filter(|_| problem.is_outage()))
+            .map_or(self.last_known, |end| end.max_by_entry(problem.since));
+        problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
+        problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
+        problem.links.lowest = problem.links.lowest.map(|lowest| lowest.interrupted(self.last_known));
+        if !problem.links.is_in_past_tense {
+            end_stages(problem);
+        }
+    }
+}
+
+/// What a ledger knows of an object whose problem was closed by the snapshot after a gap.
+///
+/// A missing symptom proves little: garbage collection removes symptoms, and a task runs between its crashes. An end is
+/// therefore proven only if the object has been well for as long as each of the problem's symptoms can stay hidden.
+pub(crate) struct EndEvidence {
+    /// The standing of the job or the node at the snapshot, if the ledger has one.
+    pub standing: Option<HealthStanding>,
+    /// The object is known to have kept its standing until this moment.
+    pub unchanged_until: Mark,
+    /// True if the object was a service or a system job before the gap.
+    pub is_long_running: bool,
+    pub has_new_version: bool,
+    /// True if the object has an open problem of the same kind under another ID.
+    pub has_same_trouble: bool,
+}
+
+/// How long a snapshot can lack a symptom although its problem goes on.
+enum HidingTime {
+    Never,
+    UpTo(SignedDuration),
+    Unknown,
+}
+
+impl EndEvidence {
+    pub fn proves_end_of(&self, problem: &Problem) -> bool {
+        if self.has_same_trouble {
+            return false;
+        }
+        let Some(leading) = CheckId::named(&problem.check) else { return problem.check == Problem::WRONG_COUNT };
+        self.disproves(leading) && problem.stage_facts().all(|stage| self.disproves(stage.symptom.check()))
+    }
+
+    fn disproves(&self, check: CheckId) -> bool {
+        match self.hiding_time(check) {
+            HidingTime::Never => true,
+            HidingTime::UpTo(limit) => self.time_well().is_some_and(|time| time >= limit),
+            HidingTime::Unknown => false,
+        }
+    }
+
+    fn hiding_time(&self, check: CheckId) -> HidingTime {
+        use CheckId::*;
+        match check {
+            // These checks read settings and live objects, which every snapshot has.
+            AwaitingPromotion | DeploymentPaused | DrainUnfinished | DuplicateName | MissingKey | NodeIneligible
+            | RegistrationRejected | ScheduleUnreadable | SchedulerPaused | StaleService | VolumeUnreachable => {
+                HidingTime::Never
+            }
+            DriverUnhealthy | NodeDown => HidingTime::UpTo(SignedDuration::ZERO),
+            // A deployment stays failed for as long as its version is wanted.
+            DeploymentFailed if !self.has_new_version => HidingTime::UpTo(SignedDuration::MAX),
+            // A new version need not be a repair, because scaling makes one too.
+            CrashLoop | ReschedulesExhausted | TaskFailed => HidingTime::UpTo(UNRELATED_FAILURES),
+            NodeFlapping => HidingTime::UpTo(NODE_FAILURES.longest_gap),
+            DeploymentStalled => HidingTime::UpTo(STEADY_RUN),
+            _ if check.info().role != CheckRole::Other => HidingTime::UpTo(STEADY_RUN),
+            _ => HidingTime::Unknown,
+        }
+    }
+
+    /// Returns the least time for which the object has been well. That has no limit if a job has nothing left to run.
+    fn time_well(&self) -> Option<SignedDuration> {
+        match self.standing.as_ref()? {
+            HealthStanding::Working(working) => working.steady_time(self.unchanged_until),
+            HealthStanding::ReadyNode { since } => {
+                Some(self.unchanged_until.elapsed(*since).unwrap_or_default().max(SignedDuration::ZERO))
+            }
+            HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => Some(SignedDuration::MAX),
+            HealthStanding::Idle(idle) if idle.live_children == 0 && self.is_deliberate(idle.reason) => {
+                Some(SignedDuration::MAX)
+            }
+            _ => None,
+        }
+    }
+
+    fn is_deliberate(&self, reason: IdleReason) -> bool {
+        match reason {
+            IdleReason::Stopped | IdleReason::Purged | IdleReason::ScaledToZero | IdleReason::HasZero => true,
+            // Nomad collects failed batch jobs and dead nodes by itself, but other jobs only after a stop.
+            IdleReason::Collected | IdleReason::Gone => self.is_long_running,
+            _ => false,
+        }
+    }
+}
+
+/// A ledger closes a problem at a gap with the description that it last had while it was open.
+fn end_stages(problem: &mut Problem) {
+    let Some(facts) = problem.links.facts.as_mut().map(Arc::make_mut) else { return };
+    for stage in &mut facts.stages {
+        stage.until = stage.until.or(problem.until);
+    }
+    problem.links.is_in_past_tense = facts.stages.iter().all(|stage| !matches!(stage.symptom, Symptom::Older(_)));
+    *problem = problem.clone().worded();
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::types::Index;
+
+    fn ago(seconds: i64) -> Mark {
+        Mark::at(Index(1), (10_000 - seconds) * 1_000_000_000)
+    }
+
+    fn evidence(standing: HealthStanding) -> EndEvidence {
+        EndEvidence {
+            standing: Some(standing),
+            unchanged_until: ago(0),
+            is_long_running: true,
+            has_new_version: false,
+            has_same_trouble: false,
+        }
+    }
+
+    fn working(seconds: i64) -> EndEvidence {
+        evidence(serde_json::from_value(json!({"working": {"since": ago(seconds)}})).unwrap())
+    }
+
+    fn idle(reason: IdleReason) -> EndEvidence {
+        evidence(HealthStanding::idle(reason, None))
+    }
+
+    #[test]
+    fn a_symptom_is_disproved_only_after_the_time_for_which_it_can_hide() {
+        use CheckId::*;
+        let cases = [
+            (TaskFailed, working(599), false),
+            (TaskFailed, working(600), true),
+            (CrashLoop, EndEvidence { has_new_version: true, ..working(60) }, false),
+            (CrashLoop, idle(IdleReason::Stopped), true),
+            (CrashLoop, idle(IdleReason::Gone), true),
+            (CrashLoop, EndEvidence { is_long_running: false, ..idle(IdleReason::Gone) }, false),
+            (Unplaceable, working(14), false),
+            (Unplaceable, working(15), true),
+            (Unplaceable, evidence(HealthStanding::Starting(None)), false),
+            (Unplaceable, EndEvidence { standing: None, ..working(600) }, false),
+            (DeploymentFailed, working(600), false),
+            (DeploymentFailed, EndEvidence { has_new_version: true, ..working(60) }, true),
+            (NodeDown, evidence(HealthStanding::ReadyNode { since: ago(1) }), true),
+            (NodeFlapping, evidence(HealthStanding::ReadyNode { since: ago(1) }), false),
+            (SchedulerPaused, EndEvidence { standing: None, ..working(0) }, true),
+            (FrequentRestarts, working(600), false),
+        ];
+        for (row, (check, evidence, expected)) in cases.into_iter().enumerate() {
+            assert_eq!(evidence.disproves(check), expected, "row {row}: {}", check.name());
+        }
+    }
+}
