@@ -12,11 +12,12 @@ mod grouping;
 mod headlines;
 mod ids;
 mod incidents;
+#[cfg(unix)]
+mod laws;
 mod long_night;
 mod next;
 mod nights;
 mod outages;
-mod predictions;
 mod repairs;
 mod stops;
 mod subjects;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use raftscope::evidence::Record;
+use raftscope::evidence::{Evidence, Record};
 use raftscope::follow::{FollowPlan, FollowStep, Follower};
 use raftscope::history::{Event, EventId, History, Scope};
 use raftscope::replay::{self, Replay, ReplayPlan, ReplaySource};
@@ -18,40 +18,45 @@ use crate::support::recorded_entry::entry_of;
 use crate::support::synth::history::{Entry, LogType as Kind};
 use crate::support::synth::server::{Backend, StandInServer};
 
-struct RecordedSnapshot {
-    id: String,
-    term: u64,
-    state: Vec<u8>,
+#[derive(Clone)]
+pub struct RecordedSnapshot {
+    pub id: String,
+    pub term: u64,
+    pub state: Vec<u8>,
 }
 
 /// What is still to be played, by index.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Playback {
-    entries: BTreeMap<u64, Entry>,
-    snapshots: BTreeMap<u64, RecordedSnapshot>,
+    pub entries: BTreeMap<u64, Entry>,
+    pub snapshots: BTreeMap<u64, RecordedSnapshot>,
 }
 
 impl Playback {
     /// Joins copies of one log.
     pub fn of(names: &[&str]) -> Self {
         let mut playback = Playback::default();
-        for evidence in names.iter().map(|name| replay::open(&fixture(name)).unwrap()) {
-            let mut add = |record: Record<'_>| _ = playback.entries.insert(record.index.0, entry_of(&record));
-            evidence.log.entries(Index(0)..=Index(u64::MAX), &mut add).unwrap();
-            for snapshot in &evidence.snapshots {
-                let mut state = vec![0x80];
-                let read = snapshot.records(&mut |record| {
-                    state.extend([&[record.kind], record.value].concat());
-                    ControlFlow::Continue(())
-                });
-                assert_eq!(read.unwrap(), None);
-                playback.snapshots.insert(
-                    snapshot.info().index.0,
-                    RecordedSnapshot { id: snapshot.info().id.clone().unwrap(), term: snapshot.info().term.0, state },
-                );
-            }
+        for name in names {
+            playback.add(&replay::open(&fixture(name)).unwrap());
         }
         playback
+    }
+
+    pub fn add(&mut self, evidence: &Evidence) {
+        let mut add = |record: Record<'_>| _ = self.entries.insert(record.index.0, entry_of(&record));
+        evidence.log.entries(Index(0)..=Index(u64::MAX), &mut add).unwrap();
+        for snapshot in &evidence.snapshots {
+            let mut state = vec![0x80];
+            let read = snapshot.records(&mut |record| {
+                state.extend([&[record.kind], record.value].concat());
+                ControlFlow::Continue(())
+            });
+            assert_eq!(read.unwrap(), None);
+            self.snapshots.insert(
+                snapshot.info().index.0,
+                RecordedSnapshot { id: snapshot.info().id.clone().unwrap(), term: snapshot.info().term.0, state },
+            );
+        }
     }
 
     pub fn last_index(&self) -> u64 {

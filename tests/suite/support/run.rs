@@ -56,7 +56,13 @@ where
     I: IntoIterator<Item = S>,
     S: AsRef<OsStr>,
 {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_raftscope"));
+    run_build(Path::new(env!("CARGO_BIN_EXE_raftscope")), arguments)
+}
+
+/// Runs any build of the program as [`raftscope`] does.
+#[track_caller]
+pub fn run_build(program: &Path, arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Output {
+    let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
     for setting in ["NO_COLOR", "CLICOLOR", "CLICOLOR_FORCE", "COLUMNS", "RAFTSCOPE_TZ"] {
         command.env_remove(setting);

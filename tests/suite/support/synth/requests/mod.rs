@@ -12,7 +12,7 @@ pub use job::{Job, Sort, body as job_body, collect_jobs, deregister, register};
 use super::msgpack::{Encode, List, Map, Nil, Omitting, Unsigned, with};
 
 /// Message types that histories use (storage.md 4.1).
-mod kind {
+pub mod kind {
     pub const NODE_REGISTER: u8 = 0;
     pub const NODE_UPDATE_STATUS: u8 = 2;
     pub const JOB_REGISTER: u8 = 4;

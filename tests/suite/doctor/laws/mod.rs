@@ -1,0 +1,11 @@
+//! Laws that every answer of `doctor` obeys. They need no labels, so any recording can test them.
+//!
+//! `RAFTSCOPE_RECORDINGS=DIR` tries every recording in a folder, and `RAFTSCOPE_PROGRAM=PATH` judges another build.
+//! Only `predictions` uses the library instead of the program, because it asks thousands of times.
+
+mod hindsight;
+mod innocent_acts;
+mod less_evidence;
+mod names;
+mod predictions;
+mod support;

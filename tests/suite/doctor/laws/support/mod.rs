@@ -1,0 +1,10 @@
+//! What the tests of the laws use to choose recordings, alter copies of them, ask the program and keep score.
+
+pub mod answer;
+pub mod copy;
+pub mod insertion;
+pub mod outcomes;
+pub mod packed;
+pub mod recording;
+pub mod renaming;
+pub mod score;

@@ -1,0 +1,119 @@
+//! Chooses the recordings that a run tries.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{LazyLock, OnceLock};
+
+use raftscope::replay;
+
+use super::answer::Answer;
+use crate::follow::recordings::Playback;
+use crate::support::cases::fixtures;
+use crate::support::dice::seed;
+use crate::support::full;
+use crate::support::recordings::logs;
+use crate::support::synth::dice::Dice;
+
+/// An archive holds a log of about this many times its size.
+const COMPRESSION: u64 = 20;
+
+#[derive(Clone, Copy, PartialEq)]
+pub enum Effort {
+    Sample,
+    Full,
+    Everything,
+}
+
+impl Effort {
+    pub fn of_run() -> Self {
+        if chosen_folder().is_some() {
+            Effort::Everything
+        } else if full() {
+            Effort::Full
+        } else {
+            Effort::Sample
+        }
+    }
+
+    /// The bytes of log that one law may try. A limit on time would make the sample depend on the machine.
+    fn budget(self) -> u64 {
+        match self {
+            Effort::Sample => 4 << 20,
+            Effort::Full => 50 << 20,
+            Effort::Everything => u64::MAX,
+        }
+    }
+}
+
+pub fn chosen_folder() -> Option<PathBuf> {
+    std::env::var_os("RAFTSCOPE_RECORDINGS").map(|folder| fs::canonicalize(folder).unwrap())
+}
+
+/// A complete log in which `doctor` finds a problem.
+pub struct Recording {
+    pub path: &'static Path,
+    /// The last folder and the file name, which stay the same when the folder moves.
+    pub name: String,
+    /// The answer for the whole log.
+    pub answer: &'static Answer,
+}
+
+/// The laws share the answer for each log, so that the program is asked only once.
+struct FoundLog {
+    path: PathBuf,
+    answer: OnceLock<Option<Answer>>,
+}
+
+static SHUFFLED_LOGS: LazyLock<Vec<FoundLog>> = LazyLock::new(|| {
+    let mut paths = logs(&chosen_folder().unwrap_or_else(fixtures));
+    paths.sort_by_cached_key(|path| dice_for(path).next());
+    paths.into_iter().map(|path| FoundLog { path, answer: OnceLock::new() }).collect()
+});
+
+/// Returns as many recordings as the effort allows, among those that have what a law needs.
+pub fn recordings(effort: Effort, is_useful: impl Fn(&Recording) -> bool) -> Vec<Recording> {
+    let mut left = effort.budget();
+    let mut chosen = Vec::new();
+    for FoundLog { path, answer } in SHUFFLED_LOGS.iter() {
+        let size = estimated_size(path);
+        if size > left.min(effort.budget() / 5) {
+            continue;
+        }
+        let Some(answer) = answer.get_or_init(|| Answer::try_ask(path, None)) else { continue };
+        let recording = Recording { path, name: name_of(path), answer };
+        if answer.complete && !answer.problems.is_empty() && is_useful(&recording) {
+            left -= size;
+            chosen.push(recording);
+        }
+    }
+    chosen
+}
+
+impl Recording {
+    pub fn read(&self) -> Playback {
+        let mut log = Playback::default();
+        log.add(&replay::open(self.path).unwrap());
+        log
+    }
+
+    pub fn dice(&self) -> Dice {
+        dice_for(self.path)
+    }
+}
+
+/// Each recording has its own dice, so that a new fixture does not change what is tried on the others.
+fn dice_for(path: &Path) -> Dice {
+    Dice(seed(1) ^ u64::from(crc32c::crc32c(name_of(path).as_bytes())))
+}
+
+fn name_of(path: &Path) -> String {
+    let file = if path.is_dir() { path.join("raft.db") } else { path.to_owned() };
+    file.strip_prefix(file.ancestors().nth(2).unwrap()).unwrap().display().to_string()
+}
+
+fn estimated_size(path: &Path) -> u64 {
+    if path.is_file() {
+        return path.metadata().unwrap().len() * COMPRESSION;
+    }
+    fs::read_dir(path).unwrap().map(|entry| entry.unwrap().metadata().unwrap().len()).sum()
+}
