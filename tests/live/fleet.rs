@@ -5,6 +5,7 @@
 
 mod answer;
 pub mod clients;
+mod evidence;
 mod judge;
 pub mod plan;
 mod run;
@@ -20,19 +21,20 @@ use crate::seeds::{SeededTest, recording};
 use score::{Score, Verdict};
 
 /// This seed has no flapping, so its clients may miss heartbeats for minutes on a busy machine.
-const USUAL_SEED: u64 = 4;
+const USUAL_SEED: u64 = 13;
 
 const SIDE_BY_SIDE: usize = 5;
 
-/// Prints every verdict, and returns the recordings that failed.
+/// Prints every verdict, and returns the recordings that failed. If the score is too low, they all fail.
 fn judge_all(root: &Path, seeds: &[u64]) -> Vec<PathBuf> {
     let verdicts: Vec<Verdict> = seeds.par_iter().map(|seed| judge::judge_recording(&recording(root, *seed))).collect();
+    let score = Score(&verdicts);
     let mut failed = Vec::new();
     for (seed, verdict) in seeds.iter().zip(&verdicts) {
         println!("seed {seed}:\n{verdict}");
-        failed.extend((!verdict.is_pass()).then(|| recording(root, *seed)));
+        failed.extend((!verdict.is_pass() || !score.is_pass()).then(|| recording(root, *seed)));
     }
-    println!("{} of {} seeds failed:\n{}", failed.len(), seeds.len(), Score(&verdicts));
+    println!("{} of {} seeds failed:\n{score}", failed.len(), seeds.len());
     failed
 }
 
@@ -42,7 +44,7 @@ fn blames_no_innocent_act() {
     let test =
         SeededTest { usual_seeds: &[USUAL_SEED], side_by_side: SIDE_BY_SIDE, record: run::record, judge: judge_all };
     let failed = test.run();
-    assert!(failed.is_empty(), "doctor blames an innocent act or merges faults; the recordings are in {failed:#?}");
+    assert!(failed.is_empty(), "doctor blames an innocent act, merges faults or scores too low; see {failed:#?}");
 }
 
 #[test]

@@ -1,14 +1,22 @@
 //! What `raftscope doctor --all --json` says, as far as the judge reads it.
 
+use std::ffi::OsStr;
+use std::iter;
 use std::path::Path;
 use std::process::Command;
 
 use serde::Deserialize;
 
+use super::evidence::Evidence;
 use crate::seeds::judged_program;
 
 #[derive(Deserialize)]
 pub struct Answer {
+    #[serde(skip)]
+    pub evidence: Evidence,
+    /// The command line that prints this answer for people.
+    #[serde(skip)]
+    pub command: String,
     pub at: Mark,
     pub problems: Vec<Problem>,
     pub incidents: Vec<Incident>,
@@ -57,7 +65,7 @@ pub struct Cause {
 }
 
 /// Release 0.3.0 prints no basis.
-#[derive(Clone, Copy, Default, PartialEq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Basis {
     Proven,
@@ -66,15 +74,24 @@ pub enum Basis {
 }
 
 impl Answer {
-    pub fn ask(raft: &Path, index: u64) -> Self {
+    pub fn ask(recording: &Path, evidence: Evidence, index: Option<u64>) -> Self {
         let mut command = Command::new(judged_program());
-        command.args(["doctor", "--all", "--json", "--last-index", &index.to_string()]).arg(raft);
+        command.args(["doctor", "--all"]);
+        if let Some(index) = index {
+            command.args(["--last-index", &index.to_string()]);
+        }
+        command.arg(evidence.path(recording));
+        let words: Vec<_> =
+            iter::once(command.get_program()).chain(command.get_args()).map(OsStr::to_string_lossy).collect();
+        let line = words.join(" ");
+        command.arg("--json");
         let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
         assert!(
             matches!(output.status.code(), Some(0 | 1)),
             "{command:?}\n{}",
             String::from_utf8_lossy(&output.stderr)
         );
-        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}"))
+        let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}"));
+        Answer { evidence, command: line, ..answer }
     }
 }

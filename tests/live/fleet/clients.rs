@@ -1,6 +1,7 @@
 //! Simulated clients. They run nothing, and report what a client with the Docker driver would report.
 
 mod allocation;
+mod driver;
 mod events;
 mod link;
 mod node;

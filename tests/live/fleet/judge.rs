@@ -9,19 +9,25 @@ use std::collections::BTreeSet;
 use std::iter;
 use std::path::Path;
 
+use rayon::prelude::*;
+
 use super::answer::{Answer, Basis, Cause, Incident, Problem, Stage};
-use super::score::{Blame, FaultResult, Verdict};
+use super::evidence::Evidence;
+use super::score::{Blame, FaultResult, Subject, Verdict};
 use super::truth::{Act, ActKind, FaultNumber, Truth};
 
 pub fn judge_recording(dir: &Path) -> Verdict {
     let truth = Truth::read(dir);
-    let answers: Vec<Answer> = truth.moments.iter().map(|index| Answer::ask(&dir.join("raft"), *index)).collect();
+    let ask = |evidence: Evidence| {
+        evidence.moments(&truth).into_par_iter().map(move |index| Answer::ask(dir, evidence, index))
+    };
+    let answers: Vec<Answer> = Evidence::ALL.into_par_iter().flat_map(ask).collect();
     let verdict = judge(&truth, &answers);
     assert!(verdict.faults.iter().any(|fault| fault.incidents > 0), "doctor finds no fault in {}", dir.display());
     verdict
 }
 
-/// The answers are in order, and the last one is about the end of the run.
+/// The answers are in order, and the last one from the whole log is about the end of the run.
 fn judge(truth: &Truth, answers: &[Answer]) -> Verdict {
     let mut verdict = Verdict::default();
     for answer in answers {
@@ -29,7 +35,7 @@ fn judge(truth: &Truth, answers: &[Answer]) -> Verdict {
         answer.problems.iter().for_each(|problem| moment.judge_problem(problem, &mut verdict));
         answer.incidents.iter().for_each(|incident| moment.judge_incident(incident, &mut verdict));
     }
-    let end = Moment { truth, answer: answers.last().unwrap() };
+    let end = Moment { truth, answer: answers.iter().rfind(|answer| answer.evidence == Evidence::WholeLog).unwrap() };
     verdict.faults = (0..truth.faults.len()).map(|fault| end.result_of(fault)).collect();
     verdict.other_incidents = end.answer.incidents.iter().filter(|incident| end.faults_in(incident).is_empty()).count();
     verdict
@@ -103,36 +109,60 @@ impl Moment<'_> {
         is_innocent && !self.is_direct_effect(cause, problem, stage)
     }
 
-    fn remark(&self, symptom: &str, cause: &Cause, fault: Option<FaultNumber>) -> String {
-        let truth = fault.map_or("no fault had hit it", |fault| &self.truth.faults[fault].story);
-        let named = format!("{} (entry {})", cause.text, cause.index);
-        format!(
-            "at entry {}:\n      symptom: {symptom}\n      named:   {named}\n      truth:   {truth}",
-            self.answer.at.index
-        )
+    fn subject(&self, id: &str) -> Subject {
+        Subject { evidence: self.answer.evidence, id: id.to_owned() }
+    }
+
+    fn remark(&self, symptom: &str, cause: Option<&Cause>, fault: Option<FaultNumber>) -> String {
+        let named = match cause {
+            Some(cause) => format!("{} (entry {}, {:?})", cause.text, cause.index, cause.basis),
+            None => "no cause".to_owned(),
+        };
+        let truth = match fault {
+            Some(fault) => self.truth.describe(fault),
+            None => "no fault had hit it".to_owned(),
+        };
+        let lines = [
+            format!("from {} at entry {}:", self.answer.evidence, self.answer.at.index),
+            format!("symptom: {symptom}"),
+            format!("named:   {named}"),
+            format!("truth:   {truth}"),
+            format!("repeat:  {}", self.answer.command),
+        ];
+        lines.join("\n      ")
+    }
+
+    fn remark_on_stage(&self, problem: &Problem, stage: &Stage) -> String {
+        let symptom = format!("{} [{}] {}", problem.object, stage.check, stage.text);
+        self.remark(&symptom, stage.cause.as_ref(), self.fault_of(problem, stage))
     }
 
     fn judge_problem(&self, problem: &Problem, verdict: &mut Verdict) {
-        verdict.problems.insert(problem.id.clone());
+        let is_scored = self.answer.evidence == Evidence::WholeLog;
+        if is_scored {
+            verdict.problems.insert(problem.id.clone());
+        }
         for stage in iter::once(&problem.leading).chain(&problem.stages) {
             let Some(cause) = stage.cause.as_ref().filter(|cause| self.blames_innocent(cause, problem, stage)) else {
                 continue;
             };
             let remarks = match cause.basis {
                 Basis::Proven => &mut verdict.proven_innocents,
-                Basis::Suspected => &mut verdict.suspected_innocents,
+                Basis::Suspected if is_scored => &mut verdict.suspected_innocents,
+                Basis::Suspected => continue,
             };
-            let symptom = format!("[{}] {}", stage.check, stage.text);
-            remarks.entry(problem.id.clone()).or_insert(self.remark(&symptom, cause, self.fault_of(problem, stage)));
+            remarks.entry(self.subject(&problem.id)).or_insert(self.remark_on_stage(problem, stage));
         }
     }
 
     fn judge_incident(&self, incident: &Incident, verdict: &mut Verdict) {
         let faults = self.faults_in(incident);
-        let key = format!("incident {}", incident.id);
-        if faults.len() > 1 {
+        let key = self.subject(&format!("incident {}", incident.id));
+        if faults.len() > 1 && self.answer.evidence == Evidence::WholeLog {
             let kinds: Vec<_> = faults.iter().map(|fault| self.truth.faults[*fault].kind).collect();
-            let remark = format!("at entry {}: {kinds:?} are in \"{}\"", self.answer.at.index, incident.text);
+            let Answer { at, command, .. } = self.answer;
+            let remark =
+                format!("at entry {}: {kinds:?} are in \"{}\"\n      repeat:  {command}", at.index, incident.text);
             verdict.merged_faults.entry(key.clone()).or_insert(remark);
         }
         let Some(cause) = incident.cause.as_ref().filter(|cause| cause.basis == Basis::Proven) else { return };
@@ -140,8 +170,11 @@ impl Moment<'_> {
             self.fault_of(problem, &problem.leading).is_some() && self.blames_innocent(cause, problem, &problem.leading)
         });
         // An incident that only repeats the mistake of its problem is not counted again.
-        if let Some(problem) = wronged.find(|problem| !verdict.proven_innocents.contains_key(&problem.id)) {
-            let remark = self.remark(&incident.text, cause, self.fault_of(problem, &problem.leading));
+        if let Some(problem) =
+            wronged.find(|problem| !verdict.proven_innocents.contains_key(&self.subject(&problem.id)))
+        {
+            let symptom = format!("{} is in the incident \"{}\"", problem.object, incident.text);
+            let remark = self.remark(&symptom, Some(cause), self.fault_of(problem, &problem.leading));
             verdict.proven_innocents.entry(key).or_insert(remark);
         }
     }
@@ -155,13 +188,32 @@ impl Moment<'_> {
         if problems.iter().any(|problem| problem.object_kind == "job") {
             problems.retain(|problem| problem.object_kind == "job");
         }
-        let blames = problems.iter().map(|problem| self.blame(number, problem.leading.cause.as_ref())).collect();
+        let mut blames = Vec::new();
+        let mut proofs = 0;
+        let mut misses = Vec::new();
+        for problem in &problems {
+            let cause = problem.leading.cause.as_ref();
+            let blame = self.blame(number, cause);
+            let is_proven = cause.is_some_and(|cause| cause.basis == Basis::Proven);
+            blames.push(blame);
+            proofs += usize::from(blame == Blame::Right && is_proven);
+            if blame != Blame::Right || (fault.needs_proof && !is_proven) {
+                misses.push(self.remark_on_stage(problem, &problem.leading));
+            }
+        }
+        if problems.is_empty() {
+            let objects: BTreeSet<_> = fault.hits.iter().map(|hit| &hit.object).collect();
+            misses.push(self.remark(&format!("no problem is listed for {objects:?}"), None, Some(number)));
+        }
         FaultResult {
             kind: fault.kind,
             story: fault.story.clone(),
             did_harm: !fault.hits.is_empty(),
             incidents,
             blames,
+            needs_proof: fault.needs_proof,
+            proofs,
+            misses,
         }
     }
 }

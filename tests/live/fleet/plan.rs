@@ -3,10 +3,12 @@
 //! Each fault has jobs of its own, so that every symptom has one true explanation. Faults of nodes and of room also
 //! have a pool or a datacenter of their own. All other jobs share the default pool, which never runs out of room.
 
+mod constraint_faults;
 mod job_faults;
 mod jobs;
 mod names;
 mod node_faults;
+mod outside_faults;
 mod planner;
 mod room_faults;
 mod scene;
@@ -15,7 +17,7 @@ use std::collections::BTreeMap;
 
 use super::truth::{Fault, FaultKind, FaultNumber};
 use crate::dice::Dice;
-pub use jobs::{Change, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY};
+pub use jobs::{Change, HEALTHY_DEADLINE, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY};
 pub use names::{Names, shuffled};
 use planner::Planner;
 use scene::Scene;
@@ -23,7 +25,14 @@ use scene::Scene;
 /// Nomad counts time in nanoseconds.
 pub const SECOND: u64 = 1_000_000_000;
 
-const FAULTS_PER_SEED: usize = 5;
+const FAULTS_PER_SEED: usize = 9;
+
+/// These kinds are small and have many variants, so the deck has further cards for them.
+const REPEATED_KINDS: [FaultKind; 4] =
+    [FaultKind::BadConstraint, FaultKind::BadConstraint, FaultKind::ChangedMeta, FaultKind::OutageAtDeploy];
+
+/// Every node begins with a disk of this many megabytes.
+pub const NODE_DISK: u32 = 400_000;
 
 #[derive(Default)]
 pub struct Plan {
@@ -37,6 +46,8 @@ pub struct Plan {
     pub faults: Vec<Fault>,
     /// The scripts run side by side.
     pub scripts: Vec<Vec<Step>>,
+    /// The second of the run at which the compacted log begins.
+    pub snapshot_second: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +58,7 @@ pub struct NodePlan {
     pub datacenter: String,
     pub memory: u32,
     pub attributes: BTreeMap<&'static str, String>,
+    pub meta: BTreeMap<String, String>,
     pub is_faulty: bool,
     /// True if a planned drain of the node takes no room that a job needs, and disturbs no script.
     pub is_spare: bool,
@@ -55,12 +67,35 @@ pub struct NodePlan {
 /// How a task fails. The texts are the errors that a client reports.
 #[derive(Clone, Debug)]
 pub enum Failure {
-    Exit { code: u8, after: u32 },
-    OutOfMemory { after: u32 },
+    Exit {
+        code: u8,
+        after: u32,
+    },
+    OutOfMemory {
+        after: u32,
+    },
     Pull(String),
-    Driver(String),
+    /// The registry refuses a pull for lack of credentials.
+    RegistryLogin,
+    CreateContainer(String),
+    StartContainer(String),
+    /// Running tasks end, and no task can start.
+    DeadDocker,
     Setup(String),
     Template(String),
+    /// A template waits forever for this dependency, such as `kv.block(shop/limit)`.
+    Missing(String),
+    /// A template waits for its dependency for a few seconds, and then fails.
+    Unreadable {
+        dependency: String,
+        error: String,
+    },
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Resource {
+    Memory,
+    Disk,
 }
 
 /// Which of a job's tasks fail.
@@ -122,6 +157,24 @@ pub enum Action {
         node: String,
         version: String,
     },
+    SetMeta {
+        node: String,
+        key: String,
+        value: String,
+    },
+    /// The client restarts with half as much of the resource.
+    Shrink {
+        node: String,
+        resource: Resource,
+    },
+    /// The node becomes faulty, and reports nothing. If `ends_tasks` is set, its running tasks fail too.
+    Break {
+        node: String,
+        ends_tasks: bool,
+    },
+    ReportDeadDriver {
+        node: String,
+    },
     Drain {
         node: String,
     },
@@ -178,8 +231,9 @@ pub fn dice_for(seed: u64) -> Dice {
 
 /// Seeds 1 to 3 deal from one shuffled deck, and so do 4 to 6 and so on. Each such group has every kind of fault.
 fn kinds_of(seed: u64) -> Vec<FaultKind> {
-    let hands = FaultKind::ALL.len().div_ceil(FAULTS_PER_SEED) as u64;
-    let deck = shuffled(&FaultKind::ALL, &mut dice_for(!seed.div_ceil(hands)));
+    let cards = [&FaultKind::ALL[..], &REPEATED_KINDS].concat();
+    let hands = cards.len().div_ceil(FAULTS_PER_SEED) as u64;
+    let deck = shuffled(&cards, &mut dice_for(!seed.div_ceil(hands)));
     let dealt = (seed % hands) as usize * FAULTS_PER_SEED;
     deck.into_iter().cycle().skip(dealt).take(FAULTS_PER_SEED).collect()
 }
@@ -195,7 +249,7 @@ impl Plan {
                 FaultKind::LateCrash => job_faults::late_crash,
                 FaultKind::StopBurst => job_faults::stop_burst,
                 FaultKind::BadVariable => job_faults::bad_variable,
-                FaultKind::ExternalOutage => job_faults::external_outage,
+                FaultKind::ExternalOutage => outside_faults::external_outage,
                 FaultKind::Leak => job_faults::leak,
                 FaultKind::NeverWorked => job_faults::never_worked,
                 FaultKind::ClientUpgrade => node_faults::client_upgrade,
@@ -204,9 +258,19 @@ impl Plan {
                 FaultKind::ScaleIn => room_faults::scale_in,
                 FaultKind::DispatchBurst => room_faults::dispatch_burst,
                 FaultKind::PortTaken => room_faults::port_taken,
+                FaultKind::FullDisk => node_faults::full_disk,
+                FaultKind::DeadDriver => node_faults::dead_driver,
+                FaultKind::SmallerNodes => room_faults::smaller_nodes,
+                FaultKind::OutageAtDeploy => outside_faults::outage_at_deploy,
+                FaultKind::BadReference => job_faults::bad_reference,
+                FaultKind::MissingKey => outside_faults::missing_key,
+                FaultKind::BadConstraint => constraint_faults::bad_constraint,
+                FaultKind::ChangedMeta => constraint_faults::changed_meta,
+                FaultKind::LastNodesDrained => constraint_faults::last_nodes_drained,
             };
             Scene::add_fault(&mut planner, kind, write);
         }
+        planner.plan.snapshot_second = planner.number(30..=70);
         planner.plan
     }
 

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::clients::{Allocation, Client};
+use super::evidence::Evidence;
 use super::plan::{Action, Condition, Exposure, JobPlan, Plan, Step};
 use super::server::Server;
 use super::truth::{ActKind, FaultNumber, Hit, Truth};
@@ -57,17 +58,22 @@ struct Run {
     second_began: Instant,
 }
 
-/// Leaves the truth and a copy of the raft directory in `dir`.
+/// Leaves the truth and every kind of [`Evidence`] in `dir`.
 pub fn record(seed: u64, dir: &Path) {
     let mut plan = Plan::new(seed);
     let new_script = |steps: Vec<Step>| Script { steps: steps.into(), waited: 0 };
     let mut scripts: Vec<Script> = plan.scripts.drain(..).map(new_script).collect();
+    let snapshot_second = plan.snapshot_second;
     let mut run = Run::start(plan);
     let (mut second, mut seconds_left) = (0, AFTERMATH);
     while seconds_left > 0 {
         scripts.iter_mut().for_each(|script| run.advance_script(script));
         run.pass_second();
         second += 1;
+        if second == snapshot_second {
+            run.server.save_backup(&Evidence::EarlyBackup.path(dir));
+            run.truth.compacted_from = run.server.last_index();
+        }
         if scripts.iter().all(|script| script.steps.is_empty()) {
             seconds_left -= 1;
         }
@@ -78,7 +84,14 @@ pub fn record(seed: u64, dir: &Path) {
     }
     let Run { clients, server, truth, .. } = run;
     drop(clients);
-    server.save_log(dir);
+    server.copy_log(&Evidence::WholeLog.path(dir));
+    // Each backup makes the server take a snapshot and trim its log. The log then begins well before the snapshot of
+    // the early backup, which is the older of the two that the server keeps.
+    let trailing_logs = server.last_index() - truth.compacted_from / 2;
+    let server = server.restart(trailing_logs);
+    server.collect_garbage();
+    server.save_backup(&Evidence::CollectedBackup.path(dir));
+    server.copy_log(&Evidence::CompactedLog.path(dir));
     truth.write(dir);
 }
 

@@ -3,7 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
+use super::evidence::Evidence;
 use super::truth::FaultKind;
+
+const REQUIRED_PERCENT: usize = 90;
+
+/// Fewer seeds have too few faults for a percentage.
+const MIN_SCORED_SEEDS: usize = 10;
 
 /// How the cause that `doctor` names relates to the truth.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +33,11 @@ pub struct FaultResult {
     pub incidents: usize,
     /// The leading cause of each of the fault's problems.
     pub blames: Vec<Blame>,
+    pub needs_proof: bool,
+    /// How many of the problems have the right act as their proven cause.
+    pub proofs: usize,
+    /// A remark for each problem that lacks its cause or a required proof.
+    pub misses: Vec<String>,
 }
 
 impl FaultResult {
@@ -37,10 +48,31 @@ impl FaultResult {
     pub fn has_its_cause(&self) -> bool {
         self.count(Blame::Right) * 2 > self.blames.len()
     }
+
+    pub fn is_proven(&self) -> bool {
+        self.proofs * 2 > self.blames.len()
+    }
+
+    fn title_of_misses(&self) -> &'static str {
+        if !self.has_its_cause() {
+            "MISS, the fault does not get its act"
+        } else if self.needs_proof && !self.is_proven() {
+            "MISS, the act is not proven"
+        } else {
+            "a minority of the problems misses"
+        }
+    }
 }
 
-/// Remarks by the ID of their problem or incident, so that each is made only at the first moment.
-pub type Remarks = BTreeMap<String, String>;
+/// A problem or an incident, as one kind of evidence shows it.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Subject {
+    pub evidence: Evidence,
+    pub id: String,
+}
+
+/// Each subject gets a remark only at its first moment.
+pub type Remarks = BTreeMap<Subject, String>;
 
 #[derive(Default)]
 pub struct Verdict {
@@ -72,6 +104,11 @@ impl Display for Verdict {
             } else {
                 writeln!(f, "    it hit nothing")?;
             }
+            if fault.did_harm && fault.kind.has_cause_in_log() {
+                for remark in &fault.misses {
+                    writeln!(f, "    {} {remark}", fault.title_of_misses())?;
+                }
+            }
         }
         let sections = [
             ("FAILURE, an innocent act is proven", &self.proven_innocents),
@@ -87,21 +124,74 @@ impl Display for Verdict {
     }
 }
 
+#[derive(Default)]
+struct Share {
+    reached: usize,
+    total: usize,
+}
+
+impl Share {
+    fn of(outcomes: impl Iterator<Item = bool>) -> Self {
+        let mut share = Share::default();
+        for is_reached in outcomes {
+            share.reached += usize::from(is_reached);
+            share.total += 1;
+        }
+        share
+    }
+
+    fn is_enough(&self) -> bool {
+        self.reached * 100 >= self.total * REQUIRED_PERCENT
+    }
+}
+
+impl Display for Share {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.reached, self.total)?;
+        if let Some(percent) = (self.reached * 100).checked_div(self.total) {
+            write!(f, " ({percent} %; the target is {REQUIRED_PERCENT} %)")?;
+        }
+        Ok(())
+    }
+}
+
 pub struct Score<'a>(pub &'a [Verdict]);
+
+impl Score<'_> {
+    pub fn is_pass(&self) -> bool {
+        self.0.len() < MIN_SCORED_SEEDS || (self.explained().is_enough() && self.proven().is_enough())
+    }
+
+    fn faults(&self) -> impl Iterator<Item = &FaultResult> {
+        self.0.iter().flat_map(|verdict| &verdict.faults).filter(|fault| fault.did_harm)
+    }
+
+    fn explained(&self) -> Share {
+        Share::of(self.faults().filter(|fault| fault.kind.has_cause_in_log()).map(FaultResult::has_its_cause))
+    }
+
+    fn proven(&self) -> Share {
+        Share::of(self.faults().filter(|fault| fault.needs_proof).map(FaultResult::is_proven))
+    }
+}
 
 impl Display for Score<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let sum = |count: fn(&Verdict) -> usize| self.0.iter().map(count).sum::<usize>();
-        let faults: Vec<&FaultResult> =
-            self.0.iter().flat_map(|verdict| &verdict.faults).filter(|fault| fault.did_harm).collect();
-        writeln!(f, "  {:<16}{:>7}{:>7}{:>12}{:>11}", "fault", "runs", "found", "with cause", "incidents")?;
+        let faults: Vec<&FaultResult> = self.faults().collect();
+        writeln!(
+            f,
+            "  {:<16}{:>7}{:>7}{:>12}{:>8}{:>11}",
+            "fault", "runs", "found", "with cause", "proven", "incidents"
+        )?;
         let mut row = |name: &str, kind: Option<FaultKind>| {
             let faults = faults.iter().filter(|fault| kind.is_none_or(|kind| kind == fault.kind));
             let runs = faults.clone().count();
             let found = faults.clone().filter(|fault| fault.incidents > 0).count();
             let explained = faults.clone().filter(|fault| fault.has_its_cause()).count();
+            let proven = faults.clone().filter(|fault| fault.is_proven()).count();
             let incidents: usize = faults.map(|fault| fault.incidents).sum();
-            writeln!(f, "  {name:<16}{runs:>7}{found:>7}{explained:>12}{incidents:>11}")
+            writeln!(f, "  {name:<16}{runs:>7}{found:>7}{explained:>12}{proven:>8}{incidents:>11}")
         };
         for kind in faults.iter().map(|fault| fault.kind).collect::<BTreeSet<_>>() {
             row(&format!("{kind:?}"), Some(kind))?;
@@ -109,11 +199,13 @@ impl Display for Score<'_> {
         row("all", None)?;
         writeln!(f, "  incidents of no fault: {}", sum(|verdict| verdict.other_incidents))?;
         writeln!(f, "  incidents that merge faults: {}", sum(|verdict| verdict.merged_faults.len()))?;
-        writeln!(
-            f,
-            "  problems and incidents with an innocent act as proven cause: {}",
-            sum(|verdict| verdict.proven_innocents.len())
-        )?;
+        for evidence in Evidence::ALL {
+            let subjects = self.0.iter().flat_map(|verdict| verdict.proven_innocents.keys());
+            let count = subjects.filter(|subject| subject.evidence == evidence).count();
+            writeln!(f, "  false proofs from {evidence}: {count}")?;
+        }
+        writeln!(f, "  faults of an act that get that act: {}", self.explained())?;
+        writeln!(f, "  faults that need a proof and get it: {}", self.proven())?;
         let (suspected, problems) =
             (sum(|verdict| verdict.suspected_innocents.len()), sum(|verdict| verdict.problems.len()));
         writeln!(f, "  problems with an innocent suspect at any moment or stage: {suspected} of {problems}")?;

@@ -23,8 +23,11 @@ namespace "*" {
 node { policy = "write" }
 "#;
 
-/// The log stays whole, so that every moment can be judged. All clients share one address.
-fn settings(heartbeat_grace: u32) -> String {
+/// No run has this many entries, so a server that keeps them has its whole log.
+const WHOLE_LOG: u64 = 100_000;
+
+/// All clients share one address.
+fn settings(heartbeat_grace: u32, trailing_logs: u64) -> String {
     format!(
         r#"log_level = "warn"
 limits {{
@@ -32,16 +35,22 @@ limits {{
 }}
 server {{
   num_schedulers          = 1
-  raft_snapshot_threshold = 100000
-  raft_trailing_logs      = 100000
+  raft_snapshot_threshold = {WHOLE_LOG}
+  raft_trailing_logs      = {trailing_logs}
   min_heartbeat_ttl       = "2s"
   heartbeat_grace         = "{heartbeat_grace}s"
 }}"#
     )
 }
 
+fn spawn(ports: Ports, more: &str, dir: &Path) -> AgentProcess {
+    let settings = Settings { version: VERSION, name: "fleet", role: Role::Server, ports, more };
+    AgentProcess::spawn(&settings, &dir.join("data"))
+}
+
 pub struct Server {
     pub ports: Ports,
+    heartbeat_grace: u32,
     root: String,
     /// The secrets of the tokens, by name.
     tokens: HashMap<String, String>,
@@ -53,18 +62,39 @@ impl Server {
     /// A node is down after it has been silent for a little more than `heartbeat_grace` seconds.
     pub fn start(heartbeat_grace: u32) -> Self {
         let (dir, ports) = (tempfile::tempdir().unwrap(), Ports::free());
-        let more = &settings(heartbeat_grace);
-        let settings = Settings { version: VERSION, name: "fleet", role: Role::Server, ports, more };
-        let process = AgentProcess::spawn(&settings, &dir.path().join("data"));
+        let process = spawn(ports, &settings(heartbeat_grace, WHOLE_LOG), dir.path());
         let root = eventually(|| http::request(ports.http, "", "POST", "acl/bootstrap", &Value::Null).ok());
         let root = text(&root.expect("no leader").body, "SecretID").to_owned();
-        let server = Server { ports, root, tokens: HashMap::new(), process, dir };
+        let server = Server { ports, heartbeat_grace, root, tokens: HashMap::new(), process, dir };
         eventually(|| has_active_key(&server.get("operator/keyring/keys").body).then_some(())).expect("no keyring");
         server.configure("acl/policy/operate", &json!({"Name": "operate", "Rules": POLICY}));
         let preemption = json!({"SystemSchedulerEnabled": true, "ServiceSchedulerEnabled": true});
         let scheduler = json!({"SchedulerAlgorithm": "spread", "PreemptionConfig": preemption});
         server.configure("operator/scheduler/configuration", &scheduler);
         server
+    }
+
+    /// After the restart, each snapshot trims the log to `trailing_logs` entries.
+    pub fn restart(mut self, trailing_logs: u64) -> Self {
+        drop(self.process);
+        self.process = spawn(self.ports, &settings(self.heartbeat_grace, trailing_logs), self.dir.path());
+        self
+    }
+
+    pub fn last_index(&self) -> u64 {
+        text(&self.get("agent/self").body["stats"]["raft"], "last_log_index").parse().unwrap()
+    }
+
+    /// Nomad collects in the background, and removes old deployments after jobs, evaluations and allocations.
+    pub fn collect_garbage(&self) {
+        let deployments = || self.get("deployments?namespace=*").body.as_array().unwrap().len();
+        let before = deployments();
+        http::request(self.ports.http, &self.root, "PUT", "system/gc", &Value::Null).unwrap();
+        eventually(|| (deployments() < before).then_some(())).expect("the server collects no garbage");
+    }
+
+    pub fn save_backup(&self, file: &Path) {
+        stdout_of(self.shell("nomad operator snapshot save \"$FILE\"").env("FILE", file));
     }
 
     pub fn add_token(&mut self, name: &str) {

@@ -17,6 +17,8 @@ pub struct Truth {
     pub acts: Vec<Act>,
     /// The indexes at which `doctor` is asked. The last one is the end of the run.
     pub moments: Vec<u64>,
+    /// The compacted log reaches back at least to this entry.
+    pub compacted_from: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,10 +37,19 @@ pub enum FaultKind {
     ExternalOutage,
     Leak,
     NeverWorked,
+    FullDisk,
+    DeadDriver,
+    SmallerNodes,
+    OutageAtDeploy,
+    BadReference,
+    MissingKey,
+    BadConstraint,
+    ChangedMeta,
+    LastNodesDrained,
 }
 
 impl FaultKind {
-    pub const ALL: [FaultKind; 14] = [
+    pub const ALL: [FaultKind; 23] = [
         FaultKind::BadDeploy,
         FaultKind::BulkChange,
         FaultKind::LateCrash,
@@ -53,11 +64,21 @@ impl FaultKind {
         FaultKind::ExternalOutage,
         FaultKind::Leak,
         FaultKind::NeverWorked,
+        FaultKind::FullDisk,
+        FaultKind::DeadDriver,
+        FaultKind::SmallerNodes,
+        FaultKind::OutageAtDeploy,
+        FaultKind::BadReference,
+        FaultKind::MissingKey,
+        FaultKind::BadConstraint,
+        FaultKind::ChangedMeta,
+        FaultKind::LastNodesDrained,
     ];
 
     /// False if the right answer is to name no act. A job's first registration does not count as a cause.
     pub fn has_cause_in_log(self) -> bool {
-        !matches!(self, FaultKind::ExternalOutage | FaultKind::Leak | FaultKind::NeverWorked)
+        use FaultKind::*;
+        !matches!(self, ExternalOutage | OutageAtDeploy | FullDisk | Leak | NeverWorked)
     }
 }
 
@@ -66,6 +87,8 @@ pub struct Fault {
     pub kind: FaultKind,
     /// A description for people.
     pub story: String,
+    /// True if the error names the change, or if a drain or a stop removed the capacity.
+    pub needs_proof: bool,
     pub hits: Vec<Hit>,
 }
 
@@ -90,6 +113,8 @@ pub enum ActKind {
     Join,
     Upgrade,
     ChangeMeta,
+    Shrink,
+    ReportDriver,
     Drain,
     MakeEligible,
     Purge,
@@ -118,6 +143,13 @@ impl Truth {
 
     pub fn write(&self, dir: &Path) {
         fs::write(dir.join(FILE), serde_json::to_vec_pretty(self).unwrap()).unwrap();
+    }
+
+    /// The story of a fault, with the entries of its acts.
+    pub fn describe(&self, fault: FaultNumber) -> String {
+        let story = &self.faults[fault].story;
+        let entries: Vec<u64> = self.acts.iter().filter(|act| act.fault == Some(fault)).map(|act| act.index).collect();
+        if entries.is_empty() { story.clone() } else { format!("{story} (entries {entries:?})") }
     }
 
     pub fn note_hit(&mut self, fault: FaultNumber, hit: Hit) {

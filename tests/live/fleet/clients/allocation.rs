@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::events::{self, WireTime};
 use super::task::{Phase, Task, TaskReport};
 use crate::agent::text;
-use crate::fleet::plan::{Failure, JobPlan, MIN_HEALTHY_TIME};
+use crate::fleet::plan::{Failure, HEALTHY_DEADLINE, JobPlan, MIN_HEALTHY_TIME};
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -41,6 +41,8 @@ pub struct Allocation {
     tasks: Vec<Task>,
     /// For how many seconds all tasks have been running.
     steady_seconds: u32,
+    /// For how many seconds the allocation has been part of its deployment.
+    deployed_seconds: u32,
     health: Option<Health>,
     has_new_health: bool,
     is_ending: bool,
@@ -61,6 +63,7 @@ impl Allocation {
             is_service: job.is_service(),
             tasks: specs.iter().map(|spec| Task::new(spec.clone(), job.run_seconds)).collect(),
             steady_seconds: 0,
+            deployed_seconds: 0,
             health: None,
             has_new_health: false,
             is_ending: false,
@@ -75,6 +78,7 @@ impl Allocation {
             self.deployment = text(row, "DeploymentID").to_owned();
             self.health = None;
             self.steady_seconds = 0;
+            self.deployed_seconds = 0;
         }
     }
 
@@ -95,12 +99,15 @@ impl Allocation {
         if self.is_ending {
             return was_hit;
         }
+        self.deployed_seconds += 1;
         let is_steady = self.tasks.iter().all(|task| task.report.state == Phase::Running);
         self.steady_seconds = if is_steady { self.steady_seconds + 1 } else { 0 };
         if let Some(failed) = self.tasks.iter().find(|task| task.report.failed).map(|task| task.name.clone()) {
             self.fail(&failed);
         } else if self.steady_seconds > MIN_HEALTHY_TIME {
             self.decide_health(true);
+        } else if self.deployed_seconds == HEALTHY_DEADLINE {
+            self.miss_deadline();
         }
         self.is_ending |= self.is_over();
         was_hit
@@ -163,11 +170,21 @@ impl Allocation {
             if !task.report.failed {
                 task.emit(events::sibling_failed(failed_task));
             } else if fails_deployment {
-                task.emit(events::unhealthy());
+                task.emit(events::unhealthy("Unhealthy because of failed task"));
             }
         }
         self.decide_health(false);
         self.stop();
+    }
+
+    fn miss_deadline(&mut self) {
+        if self.health.is_some() || self.deployment.is_empty() {
+            return;
+        }
+        for task in self.tasks.iter_mut().filter(|task| task.report.state == Phase::Pending) {
+            task.emit(events::unhealthy(&format!("Task not running by healthy_deadline of {HEALTHY_DEADLINE}s")));
+        }
+        self.decide_health(false);
     }
 
     /// A client decides once for each deployment. Outside deployments, only a drain of a service waits for health.

@@ -52,8 +52,37 @@ pub fn downloading(image: &str) -> Value {
     event("Driver", "Downloading image", json!({"DriverMessage": "Downloading image", "Details": {"image": image}}))
 }
 
-pub fn driver_failure(error: &str) -> Value {
+fn driver_failure(error: &str) -> Value {
     event("Driver Failure", error, json!({"DriverError": error, "Details": {"driver_error": error}}))
+}
+
+pub fn pull_failure(image: &str, error: &str) -> Value {
+    driver_failure(&format!("Failed to pull `{image}`: {error}"))
+}
+
+/// The error of a pull from a registry that wants a login.
+pub fn login_error(image: &str) -> String {
+    let (repository, tag) = image.rsplit_once(':').unwrap();
+    let (registry, name) = repository.split_once('/').unwrap();
+    let url = format!("https://{registry}/v2/{name}/manifests/{tag}");
+    format!("Error response from daemon: Head \"{url}\": no basic auth credentials")
+}
+
+pub fn create_failure(error: &str) -> Value {
+    driver_failure(&format!("failed to create container: Error response from daemon: {error}"))
+}
+
+pub fn start_failure(error: &str) -> Value {
+    let container = [(); 4].map(|()| format!("{:016x}", getrandom::u64().unwrap())).concat();
+    driver_failure(&format!(
+        "Failed to start container {container}: Error response from daemon: failed to create shim task: \
+         OCI runtime create failed: runc create failed: unable to start container process: {error}: unknown"
+    ))
+}
+
+pub fn docker_unreachable() -> Value {
+    let error = "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?";
+    driver_failure(&format!("failed to fetch docker daemon info: {error}"))
 }
 
 pub fn started() -> Value {
@@ -61,11 +90,21 @@ pub fn started() -> Value {
 }
 
 pub fn terminated(code: u8, is_out_of_memory: bool) -> Value {
+    match (code, is_out_of_memory) {
+        (0, _) => exit(0, false, None),
+        (_, true) => exit(code, true, Some("OOM Killed")),
+        (_, false) => exit(code, false, Some(&format!("Docker container exited with non-zero exit code: {code}"))),
+    }
+}
+
+pub fn docker_died() -> Value {
+    exit(0, false, Some("unexpected EOF"))
+}
+
+fn exit(code: u8, is_out_of_memory: bool, reason: Option<&str>) -> Value {
     let mut details = json!({"exit_code": code.to_string(), "signal": "0", "oom_killed": is_out_of_memory.to_string()});
-    let reason = match (code, is_out_of_memory) {
-        (0, _) => return event("Terminated", "Exit Code: 0", json!({"Details": details})),
-        (_, true) => "OOM Killed".to_owned(),
-        (_, false) => format!("Docker container exited with non-zero exit code: {code}"),
+    let Some(reason) = reason else {
+        return event("Terminated", &format!("Exit Code: {code}"), json!({"Details": details}));
     };
     details["exit_message"] = json!(reason);
     let message = format!("Exit Code: {code}, Exit Message: \"{reason}\"");
@@ -79,14 +118,25 @@ pub fn restarting(seconds: u32, reason: &str) -> Value {
     event("Restarting", &format!("Task restarting in {seconds}s"), fields)
 }
 
-pub fn not_restarting(attempts: u32) -> Value {
-    let reason = format!("Exceeded allowed attempts {attempts} in interval 30m0s and mode is \"fail\"");
+pub fn out_of_attempts(attempts: u32) -> Value {
+    not_restarting(&format!("Exceeded allowed attempts {attempts} in interval 30m0s and mode is \"fail\""))
+}
+
+pub fn unrecoverable() -> Value {
+    not_restarting("Error was unrecoverable")
+}
+
+fn not_restarting(reason: &str) -> Value {
     let details = json!({"restart_reason": reason, "fails_task": "true"});
-    event("Not Restarting", &reason, json!({"RestartReason": reason, "FailsTask": true, "Details": details}))
+    event("Not Restarting", reason, json!({"RestartReason": reason, "FailsTask": true, "Details": details}))
 }
 
 pub fn template_changed() -> Value {
     event("Restart Signaled", "Template with change_mode restart re-rendered", json!({}))
+}
+
+pub fn template_waits(dependency: &str) -> Value {
+    event("Template", &format!("Missing: {dependency}"), json!({"Details": {}}))
 }
 
 pub fn template_failure(error: &str) -> Value {
@@ -99,8 +149,7 @@ pub fn sibling_failed(sibling: &str) -> Value {
     event("Sibling Task Failed", &format!("Task's sibling \"{sibling}\" failed"), fields)
 }
 
-pub fn unhealthy() -> Value {
-    let message = "Unhealthy because of failed task";
+pub fn unhealthy(message: &str) -> Value {
     event("Alloc Unhealthy", message, json!({"Message": message, "Details": {"message": message}}))
 }
 

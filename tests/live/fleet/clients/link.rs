@@ -9,12 +9,14 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::allocation::AllocationReport;
+use super::driver::{Driver, NodeEvent};
 use super::rpc::Connection;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 enum Message {
-    Register { node: Value, index: Sender<u64> },
+    Register { node: Registration, index: Sender<u64> },
+    Emit { event: NodeEvent, index: Sender<u64> },
     Report(Vec<AllocationReport>),
     SetConnected(bool),
     Close,
@@ -39,9 +41,17 @@ impl Link {
     }
 
     /// Returns the index of the registration.
-    pub fn register(&self, node: Value) -> u64 {
+    pub fn register(&self, description: Value, docker: Driver) -> u64 {
+        let node = Registration { description, drivers: HashMap::from([("docker", docker)]) };
         let (index, answer) = mpsc::channel();
         self.messages.send(Message::Register { node, index }).unwrap();
+        answer.recv().unwrap()
+    }
+
+    /// Returns the index of the event.
+    pub fn emit(&self, event: NodeEvent) -> u64 {
+        let (index, answer) = mpsc::channel();
+        self.messages.send(Message::Emit { event, index }).unwrap();
         answer.recv().unwrap()
     }
 
@@ -68,6 +78,14 @@ struct Reports<'a> {
     alloc: Vec<&'a AllocationReport>,
 }
 
+#[derive(Serialize)]
+#[serde(rename_all = "PascalCase")]
+struct Registration {
+    #[serde(flatten)]
+    description: Value,
+    drivers: HashMap<&'static str, Driver>,
+}
+
 struct Worker {
     connection: Connection,
     node: String,
@@ -82,10 +100,14 @@ impl Worker {
         loop {
             match inbox.recv_timeout(Duration::from_secs(1)) {
                 Ok(Message::Register { node, index }) => {
-                    let registered = self.connection.call("Node.Register", json!({"Node": node})).unwrap();
+                    let registered = self.connection.call("Node.Register", HashMap::from([("Node", node)])).unwrap();
                     self.is_connected = true;
                     self.send_heartbeat();
                     index.send(registered).unwrap();
+                }
+                Ok(Message::Emit { event, index }) => {
+                    let request = HashMap::from([("NodeEvents", HashMap::from([(&self.node, [event])]))]);
+                    index.send(self.connection.call("Node.EmitEvents", request).unwrap()).unwrap();
                 }
                 Ok(Message::Report(reports)) => {
                     self.unsent.extend(reports.into_iter().map(|report| (report.id.clone(), report)));

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::allocation::Allocation;
+use super::driver::Driver;
 use super::link::Link;
 use crate::agent::text;
-use crate::fleet::plan::{JobPlan, NodePlan};
+use crate::fleet::plan::{JobPlan, NODE_DISK, NodePlan, Resource};
 use crate::fleet::server::Server;
 use crate::process::Ports;
 
@@ -18,6 +19,7 @@ pub struct Client {
     pub allocations: BTreeMap<String, Allocation>,
     is_connected: bool,
     description: Value,
+    docker: Driver,
     link: Link,
 }
 
@@ -32,17 +34,18 @@ fn describe(plan: &NodePlan, id: &str, secret: &str, ports: Ports) -> Value {
     for (name, value) in &plan.attributes {
         attributes[name] = json!(value);
     }
+    let mut meta = plan.meta.clone();
+    meta.insert("rack".to_owned(), format!("r{}", plan.number % 4));
     let addresses = json!([{"Family": "ipv4", "Alias": "default", "Address": address}]);
     json!({
         "ID": id, "SecretID": secret, "Name": plan.name, "Datacenter": plan.datacenter, "NodePool": plan.pool,
         "HTTPAddr": format!("127.0.0.1:{}", ports.unused), "Status": "initializing",
-        "Attributes": attributes, "Meta": {"rack": format!("r{}", plan.number % 4)},
-        "Drivers": {"docker": {"Detected": true, "Healthy": true, "HealthDescription": "Healthy"}},
+        "Attributes": attributes, "Meta": meta,
         "ReservedResources": {},
         "NodeResources": {
             "Cpu": {"CpuShares": 48000, "TotalCpuCores": 16},
             "Memory": {"MemoryMB": plan.memory},
-            "Disk": {"DiskMB": 400_000},
+            "Disk": {"DiskMB": NODE_DISK},
             "MinDynamicPort": 20000, "MaxDynamicPort": 32000,
             "Networks": [{"Mode": "host", "Device": "lo", "IP": address, "CIDR": cidr, "MBits": 1000}],
             "NodeNetworks": [{"Mode": "host", "Device": "lo", "Speed": 1000, "Addresses": addresses}],
@@ -63,23 +66,43 @@ impl Client {
         let (id, secret) = (random_uuid(), random_uuid());
         let description = describe(&plan, &id, &secret, ports);
         let link = Link::open(ports.rpc, &id, &secret);
-        let index = link.register(description.clone());
-        (Client { id, plan, allocations: BTreeMap::new(), is_connected: true, description, link }, index)
+        let docker = Driver::healthy();
+        let index = link.register(description.clone(), docker);
+        (Client { id, plan, allocations: BTreeMap::new(), is_connected: true, description, docker, link }, index)
     }
 
     /// Restarts with a faulty version of Nomad, and returns the index of the registration. Its tasks keep running.
     pub fn upgrade(&mut self, version: &str) -> u64 {
         self.plan.is_faulty = true;
         self.description["Attributes"]["nomad.version"] = json!(version);
-        self.description["Status"] = json!("initializing");
-        self.link.register(self.description.clone())
+        self.register("initializing")
     }
 
     /// Returns the index of the registration.
     pub fn set_meta(&mut self, key: &str, value: &str) -> u64 {
         self.description["Meta"][key] = json!(value);
-        self.description["Status"] = json!("ready");
-        self.link.register(self.description.clone())
+        self.register("ready")
+    }
+
+    /// Restarts with half as much of the resource, and returns the index of the registration.
+    pub fn shrink(&mut self, resource: Resource) -> u64 {
+        let resources = &mut self.description["NodeResources"];
+        match resource {
+            Resource::Memory => resources["Memory"]["MemoryMB"] = json!(self.plan.memory / 2),
+            Resource::Disk => resources["Disk"]["DiskMB"] = json!(NODE_DISK / 2),
+        }
+        self.register("initializing")
+    }
+
+    /// Returns the indexes of the node's event and of its registration.
+    pub fn report_dead_driver(&mut self) -> [u64; 2] {
+        self.docker = Driver::dead();
+        [self.link.emit(self.docker.event()), self.register("ready")]
+    }
+
+    fn register(&mut self, status: &str) -> u64 {
+        self.description["Status"] = json!(status);
+        self.link.register(self.description.clone(), self.docker)
     }
 
     pub fn is_connected(&self) -> bool {

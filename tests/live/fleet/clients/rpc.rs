@@ -28,7 +28,8 @@ struct Header {
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 struct Reply {
-    node_modify_index: u64,
+    index: u64,
+    node_modify_index: Option<u64>,
     signed_identity: Option<String>,
 }
 
@@ -60,6 +61,6 @@ impl Connection {
             return Err(header.error);
         }
         self.token = reply.signed_identity.or(self.token.take()).or_else(|| Some(self.secret.clone()));
-        Ok(reply.node_modify_index)
+        Ok(reply.node_modify_index.unwrap_or(reply.index))
     }
 }

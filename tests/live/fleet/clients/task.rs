@@ -9,6 +9,9 @@ use crate::fleet::plan::{Failure, RESTART_DELAY};
 /// A client keeps only a task's latest events.
 const MAX_EVENTS: usize = 10;
 
+/// A client reports what a template lacks after this many seconds. It gives up on an error after as many more.
+const TEMPLATE_WAIT: u32 = 3;
+
 #[derive(Clone, Copy, Default, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
@@ -36,6 +39,8 @@ pub struct TaskReport {
 #[derive(Clone, Copy)]
 enum Transition {
     Prepare,
+    ReportMissing,
+    GiveUpTemplate,
     Start,
     /// The task fails if a fault still affects it.
     Crash,
@@ -85,17 +90,32 @@ impl Task {
         let Some(Timer { transition, .. }) = self.timer.take_if(|timer| timer.seconds_left == 0) else { return false };
         match (transition, failure) {
             (Transition::Prepare, Some(failure @ (Failure::Setup(_) | Failure::Template(_))))
-            | (Transition::Start, Some(failure @ (Failure::Pull(_) | Failure::Driver(_))))
-            | (Transition::Crash, Some(failure)) => {
+            | (Transition::Start, Some(failure @ (Failure::Pull(_) | Failure::RegistryLogin | Failure::DeadDocker)))
+            | (Transition::Start, Some(failure @ (Failure::CreateContainer(_) | Failure::StartContainer(_))))
+            | (Transition::Crash | Transition::GiveUpTemplate, Some(failure)) => {
                 self.suffer(failure);
                 return true;
             }
+            (Transition::Prepare, Some(Failure::Missing(_) | Failure::Unreadable { .. })) => {
+                self.emit(events::task_setup());
+                self.schedule(TEMPLATE_WAIT, Transition::ReportMissing);
+                return true;
+            }
+            (
+                Transition::ReportMissing,
+                Some(Failure::Missing(dependency) | Failure::Unreadable { dependency, .. }),
+            ) => {
+                self.emit(events::template_waits(dependency));
+                self.schedule(TEMPLATE_WAIT, Transition::GiveUpTemplate);
+            }
             (Transition::Prepare, _) => {
                 self.emit(events::task_setup());
-                self.emit(events::downloading(self.image()));
+                if !matches!(failure, Some(Failure::DeadDocker)) {
+                    self.emit(events::downloading(self.image()));
+                }
                 self.schedule(1, Transition::Start);
             }
-            (Transition::Start, _) => self.start(failure),
+            (Transition::Start | Transition::ReportMissing | Transition::GiveUpTemplate, _) => self.start(failure),
             (Transition::Crash, None) => {}
             (Transition::Succeed, _) => self.end(events::terminated(0, false)),
             (Transition::Die, _) => {
@@ -160,20 +180,44 @@ impl Task {
         match failure {
             Failure::Exit { code, .. } => self.retry(events::terminated(*code, false)),
             Failure::OutOfMemory { .. } => self.retry(events::terminated(137, true)),
-            Failure::Driver(error) => self.retry(events::driver_failure(error)),
-            Failure::Pull(error) => {
-                self.retry(events::driver_failure(&format!("Failed to pull `{}`: {error}", self.image())));
-            }
+            Failure::Pull(error) => self.fail_pull(error),
+            Failure::RegistryLogin => self.fail_pull(&events::login_error(self.image())),
+            Failure::DeadDocker if self.report.state == Phase::Running => self.retry(events::docker_died()),
+            Failure::DeadDocker => self.give_up(events::docker_unreachable()),
+            Failure::CreateContainer(error) => self.give_up(events::create_failure(error)),
+            Failure::StartContainer(error) => self.give_up(events::start_failure(error)),
             Failure::Setup(error) => self.end(events::setup_failure(error)),
-            Failure::Template(error) if self.report.state == Phase::Running => {
-                self.emit(events::template_failure(error));
-                self.schedule(1, Transition::Die);
-            }
             Failure::Template(error) => {
-                self.emit(events::task_setup());
-                self.end(events::template_failure(error));
+                if self.report.state != Phase::Running {
+                    self.emit(events::task_setup());
+                }
+                self.fail_template(error);
             }
+            Failure::Unreadable { dependency, error } => self.fail_template(&format!("{dependency}: {error}")),
+            Failure::Missing(_) => {}
         }
+    }
+
+    /// Every attempt announces its download. The first one did so when the task was prepared.
+    fn fail_pull(&mut self, error: &str) {
+        if self.report.restarts > 0 {
+            self.emit(events::downloading(self.image()));
+        }
+        self.retry(events::pull_failure(self.image(), error));
+    }
+
+    fn fail_template(&mut self, error: &str) {
+        if self.report.state == Phase::Running {
+            self.emit(events::template_failure(error));
+            self.schedule(1, Transition::Die);
+        } else {
+            self.end(events::template_failure(error));
+        }
+    }
+
+    fn give_up(&mut self, failure: Value) {
+        self.emit(failure);
+        self.end(events::unrecoverable());
     }
 
     fn retry(&mut self, failure: Value) {
@@ -181,7 +225,7 @@ impl Task {
         self.failures += 1;
         let attempts = self.spec["RestartPolicy"]["Attempts"].as_u64().unwrap() as u32;
         if self.failures > attempts {
-            self.end(events::not_restarting(attempts));
+            self.end(events::out_of_attempts(attempts));
         } else {
             self.restart(RESTART_DELAY, "Restart within policy");
         }

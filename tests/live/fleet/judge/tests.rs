@@ -3,14 +3,17 @@
 use serde_json::{Value, json};
 
 use super::judge;
-use crate::fleet::score::{Blame, Verdict};
+use crate::fleet::answer::Answer;
+use crate::fleet::evidence::Evidence;
+use crate::fleet::score::{Blame, Score, Verdict};
+use crate::fleet::truth::Truth;
 
 /// `ci` breaks `web` at entry 20, and `cache` leaks after entry 30. `dev` and `ops` are innocent.
-fn verdict(problems: &[Value], incident_cause: &Value) -> Verdict {
+fn truth() -> Truth {
     let truth = json!({
         "faults": [
-            {"kind": "BadDeploy", "story": "", "hits": [{"object": "web", "after": 22}]},
-            {"kind": "Leak", "story": "", "hits": [{"object": "cache", "after": 30}]},
+            {"kind": "BadReference", "story": "", "needs_proof": true, "hits": [{"object": "web", "after": 22}]},
+            {"kind": "Leak", "story": "", "needs_proof": false, "hits": [{"object": "cache", "after": 30}]},
         ],
         "acts": [
             {"index": 10, "kind": "Deploy", "sender": "dev", "object": "web"},
@@ -18,10 +21,19 @@ fn verdict(problems: &[Value], incident_cause: &Value) -> Verdict {
             {"index": 20, "kind": "Deploy", "sender": "ci", "object": "web", "fault": 0},
         ],
         "moments": [50],
+        "compacted_from": 25,
     });
+    serde_json::from_value(truth).unwrap()
+}
+
+fn answer(problems: &[Value], incident_cause: &Value) -> Answer {
     let incidents = [json!({"id": "a", "text": "", "cause": incident_cause}), json!({"id": "b", "text": ""})];
     let answer = json!({"at": {"index": 50}, "problems": problems, "incidents": incidents});
-    judge(&serde_json::from_value(truth).unwrap(), &[serde_json::from_value(answer).unwrap()])
+    serde_json::from_value(answer).unwrap()
+}
+
+fn verdict(problems: &[Value], incident_cause: &Value) -> Verdict {
+    judge(&truth(), &[answer(problems, incident_cause)])
 }
 
 fn crash_loop(job: &str, incident: &str, cause: &Value) -> Value {
@@ -86,4 +98,44 @@ fn an_innocent_deploy_explains_the_wait_for_its_allocations() {
 fn two_faults_in_one_incident_fail() {
     let problems = [crash_loop("web", "a", &Value::Null), crash_loop("cache", "a", &Value::Null)];
     assert_eq!(verdict(&problems, &Value::Null).merged_faults.len(), 1);
+}
+
+#[test]
+fn less_evidence_may_know_less_but_must_not_prove_an_innocent_act() {
+    for evidence in [Evidence::CompactedLog, Evidence::EarlyBackup, Evidence::CollectedBackup] {
+        for (cause, is_pass) in [(Value::Null, true), (proven(10, "dev"), false)] {
+            let whole = answer(&[crash_loop("web", "a", &proven(20, "ci"))], &Value::Null);
+            let less = Answer { evidence, ..answer(&[crash_loop("web", "a", &cause)], &Value::Null) };
+            let verdict = judge(&truth(), &[whole, less]);
+            assert_eq!(verdict.is_pass(), is_pass, "{evidence}: {cause}");
+            assert!(verdict.faults[0].is_proven(), "{evidence}: {cause}");
+        }
+    }
+}
+
+/// Scores seeds in which `web` has its proven cause, except that the first `misses` of them name `instead`.
+fn score_passes(seeds: usize, misses: usize, instead: &Value, needs_proof: bool) -> bool {
+    let mut truth = truth();
+    truth.faults[0].needs_proof = needs_proof;
+    let mut verdicts = Vec::new();
+    for seed in 0..seeds {
+        let cause = if seed < misses { instead.clone() } else { proven(20, "ci") };
+        verdicts.push(judge(&truth, &[answer(&[crash_loop("web", "a", &cause)], &Value::Null)]));
+    }
+    Score(&verdicts).is_pass()
+}
+
+#[test]
+fn ten_seeds_need_nine_causes_in_ten() {
+    assert!(score_passes(10, 1, &Value::Null, false));
+    assert!(!score_passes(10, 2, &Value::Null, false));
+    assert!(score_passes(9, 9, &Value::Null, false));
+}
+
+#[test]
+fn ten_seeds_need_nine_required_proofs_in_ten() {
+    let suspect = json!({"index": 20, "text": "", "basis": "suspected"});
+    assert!(score_passes(10, 1, &suspect, true));
+    assert!(!score_passes(10, 2, &suspect, true));
+    assert!(score_passes(10, 10, &suspect, false));
 }

@@ -2,12 +2,12 @@
 
 use std::slice;
 
+use serde_json::json;
+
 use super::planner::DEFAULT_POOL;
 use super::scene::Decoy::*;
 use super::scene::Scene;
-use super::{Action, Change, Exposure, Failure};
-
-const NO_SUCH_TAG: &str = "Error response from daemon: manifest unknown";
+use super::{Action, Change, Exposure, Failure, MAIN_TASK};
 
 /// Waits for the job's first failure, and then deploys a change that neither causes nor repairs it.
 fn deploy_after_failure(scene: &mut Scene<'_>, job: &str) {
@@ -20,12 +20,42 @@ fn deploy_after_failure(scene: &mut Scene<'_>, job: &str) {
 
 pub fn bad_deploy(scene: &mut Scene<'_>) -> String {
     let job = scene.add_job(DEFAULT_POOL, 3..=6);
-    let (change, failure) = match scene.number(0..=3) {
-        0 => (scene.new_image(&job), Failure::Pull(NO_SUCH_TAG.into())),
-        1 => (scene.new_image(&job), scene.quick_crash()),
-        2 => (scene.new_env(true), scene.quick_crash()),
+    let (change, failure) = match scene.number(0..=2) {
+        0 => (scene.new_image(&job), scene.quick_crash()),
+        1 => (scene.new_env(true), scene.quick_crash()),
         _ => (Change::Memory(32), Failure::OutOfMemory { after: 2 }),
     };
+    deploy_mistake(scene, job, change, failure)
+}
+
+/// A deploy refers to a tag, a folder or a command that does not exist.
+pub fn bad_reference(scene: &mut Scene<'_>) -> String {
+    let job = scene.add_job(DEFAULT_POOL, 2..=4);
+    let path = format!("/srv/{}", scene.misleading_word());
+    let (change, failure) = match scene.number(0..=3) {
+        0 => {
+            let value = json!([{"type": "bind", "source": path, "target": "/data"}]);
+            let error = format!("invalid mount config for type \"bind\": bind source path does not exist: {path}");
+            (Change::Config { key: "mount", value }, Failure::CreateContainer(error))
+        }
+        1 => {
+            let error = format!("exec: \"{path}\": stat {path}: no such file or directory");
+            (Change::Config { key: "command", value: json!(path) }, Failure::StartContainer(error))
+        }
+        _ => {
+            let image = scene.unused_image(&job);
+            let error = format!(
+                "Error response from daemon: manifest for {image} not found: manifest unknown: manifest unknown"
+            );
+            (Change::Image { task: MAIN_TASK, image }, Failure::Pull(error))
+        }
+    };
+    scene.needs_proof = true;
+    deploy_mistake(scene, job, change, failure)
+}
+
+/// Deploys a change that makes the job fail, between innocent acts. Returns the story.
+pub fn deploy_mistake(scene: &mut Scene<'_>, job: String, change: Change, failure: Failure) -> String {
     let story = format!("{} deploys {change:?} to {job}: {failure:?}", scene.culprit);
     scene.expose(&job, Exposure::WithChange(change.clone()), failure);
     scene.settled_decoys(slice::from_ref(&job), &[NewImage, NewEnv, ScaleUp, WriteReadVariable]);
@@ -86,6 +116,7 @@ pub fn late_crash(scene: &mut Scene<'_>) -> String {
 
 pub fn stop_burst(scene: &mut Scene<'_>) -> String {
     let jobs = scene.add_jobs(DEFAULT_POOL, 6..=9, 2..=3);
+    scene.needs_proof = true;
     let retired = scene.add_job(DEFAULT_POOL, 1..=2);
     scene.settled_decoys(&jobs[..3], &[NewImage, NewEnv, ScaleUp]);
     scene.innocent(Action::Stop { job: retired });
@@ -115,43 +146,6 @@ pub fn bad_variable(scene: &mut Scene<'_>) -> String {
     story
 }
 
-/// Only new allocations need the registry, so innocent acts bring its outage to light. Vault also fails running tasks.
-pub fn external_outage(scene: &mut Scene<'_>) -> String {
-    let jobs = scene.add_jobs(DEFAULT_POOL, 3..=5, 2..=4);
-    let is_vault = scene.one_in(2);
-    let registry = scene.names.registries.draw();
-    let registry_error = scene.pick(&[
-        "Error response from daemon: received unexpected HTTP status: 503 Service Unavailable".to_owned(),
-        format!("Error response from daemon: Get \"https://{registry}/v2/\": context deadline exceeded"),
-    ]);
-    for job in &jobs {
-        let failure = if is_vault {
-            scene.job(job).add_template("secret", &format!("kv/{job}"));
-            Failure::Template(format!(
-                "vault.read(kv/{job}): vault.read(kv/{job}): Error making API request.\n\n\
-                 URL: GET https://vault.invalid:8200/v1/kv/{job}\nCode: 503. Errors:\n\n* Vault is sealed"
-            ))
-        } else {
-            scene.job(job).repository = format!("{registry}/{job}");
-            let image = scene.new_image(job);
-            scene.job(job).apply(&image);
-            Failure::Pull(registry_error.clone())
-        };
-        scene.expose(job, Exposure::WhileActive, failure);
-    }
-    scene.settled_decoys(&jobs[..2], &[NewImage, NewEnv, WriteReadVariable]);
-    scene.guilty(Action::Begin { crashes: if is_vault { jobs[..1].to_vec() } else { Vec::new() } });
-    for job in scene.shuffled(&jobs) {
-        scene.pause(3..=8);
-        scene.decoy(&job, &[NewImage, NewImage, NewEnv, ScaleUp, PlannedDrain]);
-    }
-    if scene.one_in(3) {
-        scene.pause(25..=30);
-        scene.guilty(Action::End);
-    }
-    format!("{} is down for {} jobs", if is_vault { "Vault" } else { &registry }, jobs.len())
-}
-
 /// No deploy comes before the first crash, because the log would then be that of [`late_crash`].
 pub fn leak(scene: &mut Scene<'_>) -> String {
     let job = scene.add_job(DEFAULT_POOL, 2..=4);
@@ -168,11 +162,8 @@ pub fn leak(scene: &mut Scene<'_>) -> String {
 pub fn never_worked(scene: &mut Scene<'_>) -> String {
     let job = scene.add_job(DEFAULT_POOL, 1..=3);
     scene.job(&job).is_late = true;
-    let failure = if scene.one_in(2) {
-        scene.quick_crash()
-    } else {
-        Failure::Driver("failed to create container: Error response from daemon: no command specified".into())
-    };
+    let failure =
+        if scene.one_in(2) { scene.quick_crash() } else { Failure::CreateContainer("no command specified".into()) };
     let story = format!("{} registers {job}: {failure:?}", scene.culprit);
     scene.expose(&job, Exposure::Always, failure);
     scene.decoy(&job, &[WriteReadVariable]);

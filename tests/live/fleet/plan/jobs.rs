@@ -10,19 +10,81 @@ const RESTART_ATTEMPTS: u32 = 2;
 // These times are in seconds. They are shorter than Nomad's defaults, so that a run takes only a few minutes.
 pub const RESTART_DELAY: u32 = 4;
 pub const MIN_HEALTHY_TIME: u32 = 4;
-const HEALTHY_DEADLINE: u64 = 50;
+pub const HEALTHY_DEADLINE: u32 = 50;
 const PROGRESS_DEADLINE: u64 = 60;
 const RESCHEDULE_DELAY: u64 = 6;
 
 #[derive(Clone, Debug)]
 pub enum Change {
-    Image { task: &'static str, image: String },
-    Env { key: &'static str, value: String },
+    Image {
+        task: &'static str,
+        image: String,
+    },
+    Env {
+        key: &'static str,
+        value: String,
+    },
     Memory(u32),
     StaticPort(u32),
+    /// Adds a dynamic port with this label.
+    DynamicPort(String),
+    /// Sets a key of the Docker driver's configuration.
+    Config {
+        key: &'static str,
+        value: Value,
+    },
+    /// Adds a template with this text, which restarts the task on a change.
+    Template(String),
+    /// Adds a constraint, or replaces the one that has the same attribute and level.
+    Constraint(Constraint),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Level {
+    Job,
+    Group,
+    Task,
+}
+
+#[derive(Clone, Debug)]
+pub struct Constraint {
+    pub level: Level,
+    pub attribute: String,
+    pub operator: &'static str,
+    pub value: String,
+}
+
+impl Constraint {
+    pub fn distinct_hosts(level: Level) -> Self {
+        Constraint { level, attribute: String::new(), operator: "distinct_hosts", value: "true".to_owned() }
+    }
+
+    fn apply(&self, spec: &mut Value) {
+        let owner = match self.level {
+            Level::Job => spec,
+            Level::Group => &mut spec["TaskGroups"][0],
+            Level::Task => &mut spec["TaskGroups"][0]["Tasks"][0],
+        };
+        let constraints = list_mut(&mut owner["Constraints"]);
+        constraints.retain(|other| other["LTarget"] != self.attribute);
+        constraints.push(json!({"LTarget": self.attribute, "Operand": self.operator, "RTarget": self.value}));
+    }
+}
+
+fn list_mut(list: &mut Value) -> &mut Vec<Value> {
+    if list.is_null() {
+        *list = json!([]);
+    }
+    list.as_array_mut().unwrap()
 }
 
 impl Change {
+    /// The template reads `path` with a function such as `nomadVar`, `secret` or `key`.
+    pub fn template(function: &str, path: &str) -> Self {
+        let value = if function == "key" { "{{ . }}" } else { "{{ .value }}" };
+        Change::Template(["{{ with ", function, " \"", path, "\" }}", value, "{{ end }}"].concat())
+    }
+
     pub fn apply(&self, spec: &mut Value) {
         let group = &mut spec["TaskGroups"][0];
         match self {
@@ -35,6 +97,16 @@ impl Change {
             Change::StaticPort(port) => {
                 group["Networks"][0]["ReservedPorts"] = json!([{"Label": "rpc", "Value": port}])
             }
+            Change::DynamicPort(label) => {
+                list_mut(&mut group["Networks"][0]["DynamicPorts"]).push(json!({"Label": label}))
+            }
+            Change::Config { key, value } => group["Tasks"][0]["Config"][key] = value.clone(),
+            Change::Template(text) => {
+                let templates = list_mut(&mut group["Tasks"][0]["Templates"]);
+                let destination = format!("secrets/settings-{}", templates.len());
+                templates.push(json!({"EmbeddedTmpl": text, "DestPath": destination, "ChangeMode": "restart"}));
+            }
+            Change::Constraint(constraint) => constraint.apply(spec),
         }
     }
 
@@ -43,7 +115,11 @@ impl Change {
             Change::Image { image, .. } => task["Config"]["image"] == *image,
             Change::Env { key, value } => task["Env"][key] == *value,
             Change::Memory(megabytes) => task["Resources"]["MemoryMB"] == *megabytes,
-            Change::StaticPort(_) => false,
+            Change::Config { key, value } => task["Config"][key] == *value,
+            Change::Template(text) => {
+                task["Templates"].as_array().into_iter().flatten().any(|template| template["EmbeddedTmpl"] == *text)
+            }
+            Change::StaticPort(_) | Change::DynamicPort(_) | Change::Constraint(_) => false,
         }
     }
 }
@@ -87,7 +163,8 @@ impl JobPlan {
             },
             "Update": {
                 "MaxParallel": count.div_ceil(2), "HealthCheck": "task_states", "MinHealthyTime": min_healthy_time,
-                "HealthyDeadline": HEALTHY_DEADLINE * SECOND, "ProgressDeadline": PROGRESS_DEADLINE * SECOND,
+                "HealthyDeadline": u64::from(HEALTHY_DEADLINE) * SECOND,
+                "ProgressDeadline": PROGRESS_DEADLINE * SECOND,
             },
             "Migrate": {"MaxParallel": 1, "HealthCheck": "task_states", "MinHealthyTime": min_healthy_time},
         });
@@ -114,14 +191,8 @@ impl JobPlan {
         change.apply(&mut self.spec);
     }
 
-    /// The template reads `path` with a function such as `nomadVar` or `secret`, and restarts the task on a change.
     pub fn add_template(&mut self, function: &str, path: &str) {
-        let template = ["{{ with ", function, " \"", path, "\" }}{{ .value }}{{ end }}"].concat();
-        let task = &mut self.group()["Tasks"][0];
-        let mut templates = task["Templates"].as_array().cloned().unwrap_or_default();
-        let destination = format!("secrets/settings-{}", templates.len());
-        templates.push(json!({"EmbeddedTmpl": template, "DestPath": destination, "ChangeMode": "restart"}));
-        task["Templates"] = json!(templates);
+        self.apply(&Change::template(function, path));
     }
 
     pub fn add_sidecar(&mut self, name: &str, image: &str) {

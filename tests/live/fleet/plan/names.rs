@@ -12,6 +12,24 @@ const SUBJECTS: &str = "orders billing search ledger catalog session invoice rou
                         upload notify basket review quota tenant export audit";
 const ROLES: &str = "api web worker gateway cache sync indexer proxy";
 
+/// Errors of Nomad, Docker, Vault and Consul have these words too. In a name, they mean nothing.
+pub const MISLEADING_WORDS: [&str; 14] = [
+    "timeout",
+    "claims",
+    "vault",
+    "denied",
+    "memory",
+    "consul",
+    "unauthorized",
+    "refused",
+    "disk",
+    "port",
+    "drivers",
+    "missing",
+    "sealed",
+    "exhausted",
+];
+
 pub fn shuffled<T: Clone>(items: &[T], dice: &mut Dice) -> Vec<T> {
     let mut items = items.to_vec();
     for last in (1..items.len()).rev() {
@@ -26,6 +44,11 @@ pub struct Deck(Vec<String>);
 impl Deck {
     fn new(words: &str, dice: &mut Dice) -> Self {
         Deck(shuffled(&words.split_whitespace().map(str::to_owned).collect::<Vec<_>>(), dice))
+    }
+
+    fn add_misleading(&mut self, suffix: &str, dice: &mut Dice) {
+        self.0.extend(MISLEADING_WORDS.map(|word| format!("{word}{suffix}")));
+        self.0 = shuffled(&self.0, dice);
     }
 
     pub fn draw(&mut self) -> String {
@@ -58,5 +81,19 @@ impl Names {
             registries: Deck::new(REGISTRIES, dice),
             jobs: Deck(shuffled(&jobs, dice)),
         }
+    }
+
+    /// About half of these names contain one of the [`MISLEADING_WORDS`].
+    pub fn misleading(dice: &mut Dice) -> Self {
+        let mut names = Names::new(dice);
+        names.senders.add_misleading("-team", dice);
+        names.namespaces.add_misleading("", dice);
+        names.pools.add_misleading("-pool", dice);
+        names.registries.add_misleading("-images.invalid", dice);
+        names.jobs.add_misleading("", dice);
+        for role in ROLES.split_whitespace() {
+            names.jobs.add_misleading(&format!("-{role}"), dice);
+        }
+        names
     }
 }

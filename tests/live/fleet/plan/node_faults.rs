@@ -2,22 +2,17 @@
 
 use serde_json::json;
 
+use super::jobs::{Constraint, Level};
 use super::planner::DEFAULT_POOL;
 use super::scene::Decoy::*;
 use super::scene::Scene;
-use super::{Action, Condition, Exposure, Failure, NodePlan};
+use super::{Action, Change, Condition, Exposure, Failure, NodePlan};
 use crate::fleet::server::VERSION;
 
 const SETUP_ERRORS: [&str; 2] = [
     "pre-run hook \"network\" failed: failed to configure networking for alloc: failed to initialize table forwarding \
      rules: failed to list iptables chains",
     "pre-run hook \"alloc_dir\" failed: failed to mount the secrets directory: operation not permitted",
-];
-
-const DRIVER_ERRORS: [&str; 2] = [
-    "failed to create container: Error response from daemon: error creating overlay mount: invalid argument",
-    "Failed to start container: Error response from daemon: failed to create shim task: OCI runtime create failed: \
-     unable to apply cgroup configuration",
 ];
 
 /// Gives each job a reason for new allocations. Sometimes one token makes the same change to most of them.
@@ -77,9 +72,12 @@ pub fn bad_node_image(scene: &mut Scene<'_>) -> String {
     let replaced = scene.add_nodes(&pool, 4, |_| {});
     scene.add_nodes(&pool, 3, |node| node.is_spare = true);
     let jobs = scene.add_jobs(&pool, 4..=6, 3..=5);
-    let errors = if scene.one_in(2) { &DRIVER_ERRORS[..] } else { &DRIVER_ERRORS[..1] };
-    for (job, error) in jobs.iter().zip(errors.iter().cycle()) {
-        scene.expose(job, Exposure::OnFaultyNode, Failure::Driver((*error).into()));
+    let mut failures = vec![Failure::CreateContainer("error creating overlay mount: invalid argument".into())];
+    if scene.one_in(2) {
+        failures.push(Failure::StartContainer("unable to apply cgroup configuration".into()));
+    }
+    for (job, failure) in jobs.iter().zip(failures.iter().cycle()) {
+        scene.expose(job, Exposure::OnFaultyNode, failure.clone());
     }
     let image = format!("ami-0{:08x}{:08x}", scene.number(0..=u32::MAX - 1), scene.number(0..=u32::MAX - 1));
     let kernel = scene.pick(&["6.12.9-cloud-amd64", "6.1.0-31-cloud-amd64"]);
@@ -114,7 +112,7 @@ pub fn flapping(scene: &mut Scene<'_>) -> String {
     }
     let local = scene.add_job(DEFAULT_POOL, count - 1..=count - 1);
     scene.job(&local).spec["Datacenters"] = json!([datacenter]);
-    scene.job(&local).spec["Constraints"] = json!([{"Operand": "distinct_hosts", "RTarget": "true"}]);
+    scene.job(&local).apply(&Change::Constraint(Constraint::distinct_hosts(Level::Job)));
     let system = scene.add_job(DEFAULT_POOL, 1..=1);
     scene.job(&system).spec["Datacenters"] = json!([datacenter]);
     scene.job(&system).set_type("system");
@@ -136,4 +134,57 @@ pub fn flapping(scene: &mut Scene<'_>) -> String {
         scene.pause(5..=7);
     }
     format!("the {count} nodes of datacenter {datacenter} go down three times, and {returning} are back at the end")
+}
+
+/// Only a pull needs room on the disk, so every failure names the tag that an innocent deploy has just set.
+pub fn full_disk(scene: &mut Scene<'_>) -> String {
+    let pool = scene.names.pools.draw();
+    let nodes = scene.add_nodes(&pool, 4, |_| {});
+    let jobs = scene.add_jobs(&pool, 1..=3, 4..=5);
+    for job in &jobs {
+        let blob = scene.number(100_000_000..=999_999_999);
+        let write = scene.pick(&[
+            format!("failed to register layer: write /usr/lib/lib{job}.so"),
+            format!("failed to register layer: Error processing tar file(exit status 1): write /bin/{job}"),
+            format!("write /var/lib/docker/tmp/GetImageBlob{blob}"),
+        ]);
+        let error = format!("{write}: no space left on device");
+        scene.expose(job, Exposure::OnFaultyNode, Failure::Pull(error));
+    }
+    scene.settled_decoys(&jobs[..1], &[NewEnv, WriteUnreadVariable]);
+    let full = scene.number(2..=4) as usize;
+    for node in &nodes[..full] {
+        scene.guilty(Action::Break { node: node.clone(), ends_tasks: false });
+    }
+    for job in &jobs {
+        scene.pause(1..=8);
+        scene.decoy(job, &[NewImage]);
+    }
+    format!("the disks of {full} of the 4 nodes of pool {pool} are full when {jobs:?} get new tags")
+}
+
+/// Each job needs every node of the pool, so it still suffers when the client reports the driver.
+pub fn dead_driver(scene: &mut Scene<'_>) -> String {
+    let pool = scene.names.pools.draw();
+    let count = scene.number(1..=3);
+    let node = scene.add_nodes(&pool, count, |_| {}).remove(0);
+    let jobs = scene.add_jobs(&pool, 2..=3, count..=count);
+    for job in &jobs {
+        if count > 1 {
+            scene.job(job).apply(&Change::Constraint(Constraint::distinct_hosts(Level::Group)));
+        }
+        scene.expose(job, Exposure::OnFaultyNode, Failure::DeadDocker);
+    }
+    scene.pause(5..=15);
+    scene.decoy(&jobs[0], &[NewImage]);
+    scene.pause(0..=3);
+    scene.guilty(Action::Affect(vec![node.clone()]));
+    scene.guilty(Action::Break { node: node.clone(), ends_tasks: true });
+    scene.pause(1..=5);
+    scene.decoy(&jobs[1], &[NewImage, NewEnv]);
+    scene.pause(24..=27);
+    scene.guilty(Action::ReportDeadDriver { node: node.clone() });
+    scene.pause(3..=8);
+    scene.decoy(&jobs[0], &[NewImage, NewPort, WriteUnreadVariable]);
+    format!("Docker dies on {node} during deploys, and the client reports it half a minute later")
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use super::names::{Names, shuffled};
+use super::names::{MISLEADING_WORDS, Names, shuffled};
+use super::outside_faults::System;
 use super::{JobPlan, NodePlan, Plan};
 use crate::dice::Dice;
 use crate::fleet::server::VERSION;
@@ -21,7 +22,11 @@ pub struct Planner {
     pub datacenters: Vec<String>,
     pub registry: String,
     pub env_keys: Vec<&'static str>,
+    /// The systems outside Nomad that a fault has already used.
+    pub used_systems: Vec<System>,
     dice: Dice,
+    /// Two faults never share a key, so the scheduler never gives the same reason for both.
+    meta_keys: Vec<&'static str>,
     /// Two faults never share an exit code, because no reader could tell them apart if they began together.
     exit_codes: Vec<u8>,
     nodes_made: usize,
@@ -30,7 +35,7 @@ pub struct Planner {
 
 impl Planner {
     pub fn new(mut dice: Dice) -> Self {
-        let mut names = Names::new(&mut dice);
+        let mut names = Names::misleading(&mut dice);
         let innocent_senders = names.senders.draw_several(4);
         let plan = Plan {
             namespaces: names.namespaces.draw_several(2),
@@ -41,7 +46,7 @@ impl Planner {
         let (datacenters, registry) = (names.datacenters.draw_several(2), names.registries.draw());
         let exit_codes = shuffled(&[1, 2, 3, 70, 78, 127, 134, 139], &mut dice);
         let env_keys =
-            shuffled(&["POOL_SIZE", "CACHE_TTL", "BATCH_LIMIT", "TIMEOUT_MS", "WORKERS", "RETRIES"], &mut dice);
+            shuffled(&["POOL_SIZE", "CACHE_TTL", "MEMORY_LIMIT", "TIMEOUT_MS", "VAULT_RETRIES", "RETRIES"], &mut dice);
         let mut planner = Planner {
             plan,
             names,
@@ -49,6 +54,8 @@ impl Planner {
             datacenters,
             registry,
             env_keys,
+            used_systems: Vec::new(),
+            meta_keys: shuffled(&MISLEADING_WORDS, &mut dice),
             dice,
             exit_codes,
             nodes_made: 0,
@@ -79,6 +86,14 @@ impl Planner {
         self.exit_codes.pop().unwrap()
     }
 
+    pub fn meta_key(&mut self) -> &'static str {
+        self.meta_keys.pop().unwrap()
+    }
+
+    pub fn misleading_word(&mut self) -> &'static str {
+        self.pick(&MISLEADING_WORDS)
+    }
+
     /// A number that no other tag or value of the plan has.
     pub fn serial(&mut self) -> u32 {
         self.serial += 1;
@@ -101,6 +116,7 @@ impl Planner {
             datacenter: self.datacenters[number % self.datacenters.len()].clone(),
             memory: AMPLE_MEMORY,
             attributes: BTreeMap::from(attributes.map(|(name, value)| (name, value.to_owned()))),
+            meta: BTreeMap::new(),
             is_faulty: false,
             is_spare: false,
         }

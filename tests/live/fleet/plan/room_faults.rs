@@ -7,7 +7,7 @@ use std::slice;
 
 use super::scene::Decoy::*;
 use super::scene::Scene;
-use super::{Action, Change};
+use super::{Action, Change, NODE_DISK, Resource};
 
 const NODE_MEMORY: u32 = 4096;
 const HALF_A_NODE: Change = Change::Memory(1900);
@@ -23,6 +23,7 @@ pub fn scale_in(scene: &mut Scene<'_>) -> String {
     }
     scene.settled_decoys(&jobs[1..4], &[NewImage, NewEnv, WriteReadVariable]);
     scene.guilty(Action::Affect(jobs.clone()));
+    scene.needs_proof = true;
     let removed = scene.shuffled(&nodes);
     let wave_size = scene.pick(&[2, 4]);
     for wave in removed[..4].chunks(wave_size) {
@@ -88,6 +89,7 @@ pub fn port_taken(scene: &mut Scene<'_>) -> String {
     scene.job(&victim).apply(&Change::StaticPort(port));
     scene.settled_decoys(&[victim.clone(), holder.clone()], &[NewImage, NewEnv, WriteReadVariable]);
 
+    scene.needs_proof = true;
     scene.guilty(Action::Affect(vec![victim.clone()]));
     scene.guilty(Action::Deploy { job: holder.clone(), change: Change::StaticPort(port) });
     scene.await_deployed(&holder);
@@ -98,4 +100,28 @@ pub fn port_taken(scene: &mut Scene<'_>) -> String {
     scene.pause(10..=15);
     scene.decoy(&victim, &[NewEnv, WriteUnreadVariable]);
     format!("{} gives {holder} port {port}, which {victim} needs in order to grow", scene.culprit)
+}
+
+/// The jobs use 4 of the pool's 6 places, and 3 places are left afterwards. Nomad evicts nothing from a smaller node.
+pub fn smaller_nodes(scene: &mut Scene<'_>) -> String {
+    let pool = scene.names.pools.draw();
+    let nodes = scene.add_nodes(&pool, 3, |node| node.memory = NODE_MEMORY);
+    let jobs = scene.add_jobs(&pool, 2..=2, 2..=2);
+    let resource = scene.pick(&[Resource::Memory, Resource::Memory, Resource::Disk]);
+    for job in &jobs {
+        match resource {
+            Resource::Memory => scene.job(job).apply(&HALF_A_NODE),
+            Resource::Disk => scene.job(job).group()["EphemeralDisk"]["SizeMB"] = (NODE_DISK * 2 / 5).into(),
+        }
+    }
+    scene.settled_decoys(&jobs, &[NewImage, NewEnv]);
+    scene.guilty(Action::Affect(jobs.clone()));
+    for node in nodes {
+        scene.guilty(Action::Shrink { node, resource });
+        scene.pause(1..=3);
+    }
+    scene.decoy(&jobs[0], &[NewImage, NewImage, NewPort]);
+    scene.pause(2..=8);
+    scene.decoy(&jobs[1], &[ScaleUp]);
+    format!("the 3 nodes of pool {pool} return with half of their {resource:?}")
 }

@@ -2,7 +2,7 @@
 
 use std::ops::{Deref, DerefMut, RangeInclusive};
 
-use super::jobs::MAIN_TASK;
+use super::jobs::{Constraint, Level, MAIN_TASK};
 use super::planner::{DEFAULT_POOL, Planner};
 use super::{Action, Change, Condition, Exposure, Failure, Harm, Step};
 use crate::fleet::truth::{Fault, FaultKind, FaultNumber};
@@ -12,6 +12,9 @@ use crate::fleet::truth::{Fault, FaultKind, FaultNumber};
 pub enum Decoy {
     NewImage,
     NewEnv,
+    NewPort,
+    /// Adds a constraint that every node meets.
+    NewConstraint,
     ScaleUp,
     ScaleDown,
     /// Writes the variable that the job reads, which restarts its tasks.
@@ -27,6 +30,8 @@ pub struct Scene<'a> {
     fault: Option<FaultNumber>,
     /// The token that sends the fault's acts, and no others.
     pub culprit: String,
+    /// A scene sets this if the error names the change, or if a drain or a stop removes the capacity.
+    pub needs_proof: bool,
     steps: Vec<Step>,
     pause: u32,
 }
@@ -50,20 +55,21 @@ impl Scene<'_> {
     pub fn add_fault(planner: &mut Planner, kind: FaultKind, write: fn(&mut Scene<'_>) -> String) {
         let (fault, culprit) = (Some(planner.plan.faults.len()), planner.names.senders.draw());
         planner.plan.senders.push(culprit.clone());
-        let mut scene = Scene { planner, fault, culprit, steps: Vec::new(), pause: 0 };
+        let mut scene = Scene { planner, fault, culprit, needs_proof: false, steps: Vec::new(), pause: 0 };
         scene.pause(5..=20);
         let story = write(&mut scene);
         scene.planner.plan.scripts.push(scene.steps);
-        scene.planner.plan.faults.push(Fault { kind, story, hits: Vec::new() });
+        scene.planner.plan.faults.push(Fault { kind, story, needs_proof: scene.needs_proof, hits: Vec::new() });
     }
 
     /// Adds jobs that no fault hits, and acts on them throughout the run.
     pub fn routine(planner: &mut Planner) {
         use Decoy::*;
         let jobs = planner.add_jobs(DEFAULT_POOL, 4..=6, 2..=4);
-        let mut scene = Scene { planner, fault: None, culprit: String::new(), steps: Vec::new(), pause: 0 };
+        let mut scene =
+            Scene { planner, fault: None, culprit: String::new(), needs_proof: false, steps: Vec::new(), pause: 0 };
         for job in jobs.iter().cycle().take(10) {
-            scene.pause(6..=12);
+            scene.pause(5..=10);
             scene.decoy(job, &[NewImage, NewImage, NewEnv, ScaleUp, ScaleDown, WriteReadVariable, NodeMeta]);
         }
         scene.planner.plan.scripts.push(scene.steps);
@@ -119,9 +125,15 @@ impl Scene<'_> {
         Failure::Exit { code: self.exit_code(), after: self.number(1..=2) }
     }
 
-    pub fn new_image(&mut self, job: &str) -> Change {
+    /// The job's image with a tag that nothing else has.
+    pub fn unused_image(&mut self, job: &str) -> String {
         let serial = self.serial();
-        Change::Image { task: MAIN_TASK, image: format!("{}:1.{serial}", self.job(job).repository) }
+        let suffix = if self.one_in(3) { format!("-{}", self.misleading_word()) } else { String::new() };
+        format!("{}:1.{serial}{suffix}", self.job(job).repository)
+    }
+
+    pub fn new_image(&mut self, job: &str) -> Change {
+        Change::Image { task: MAIN_TASK, image: self.unused_image(job) }
     }
 
     /// An innocent deploy never sets the key that a fault sets, since that would repair the job.
@@ -138,6 +150,16 @@ impl Scene<'_> {
         let action = match self.pick(choices) {
             Decoy::NewImage => Action::Deploy { change: self.new_image(&job), job },
             Decoy::NewEnv => Action::Deploy { change: self.new_env(false), job },
+            Decoy::NewPort => {
+                let label = format!("{}{}", self.misleading_word(), self.serial());
+                Action::Deploy { change: Change::DynamicPort(label), job }
+            }
+            Decoy::NewConstraint => {
+                let attribute = "${attr.os.name}".to_owned();
+                let value = format!("{}{}", self.misleading_word(), self.serial());
+                let constraint = Constraint { level: Level::Group, attribute, operator: "!=", value };
+                Action::Deploy { change: Change::Constraint(constraint), job }
+            }
             Decoy::ScaleUp => Action::Scale { job, by: 1 },
             Decoy::ScaleDown => Action::Scale { job, by: -1 },
             Decoy::WriteReadVariable => Action::WriteVariable { job, restarts: true },

@@ -49,6 +49,26 @@ impl Run {
                 let index = self.client(node).upgrade(version);
                 self.note(step.fault, ActKind::Upgrade, node, index);
             }
+            Action::SetMeta { node, key, value } => {
+                let index = self.client(node).set_meta(key, value);
+                self.note(step.fault, ActKind::ChangeMeta, node, index);
+            }
+            Action::Shrink { node, resource } => {
+                let index = self.client(node).shrink(*resource);
+                self.note(step.fault, ActKind::Shrink, node, index);
+            }
+            Action::Break { node, ends_tasks } => {
+                let client = self.client(node);
+                client.plan.is_faulty = true;
+                if *ends_tasks {
+                    client.allocations.values_mut().for_each(|allocation| allocation.crash_in(1));
+                }
+            }
+            Action::ReportDeadDriver { node } => {
+                for index in self.client(node).report_dead_driver() {
+                    self.note(step.fault, ActKind::ReportDriver, node, index);
+                }
+            }
             Action::Drain { node } => self.drain(actor, node),
             Action::MakeEligible { node } => self.make_eligible(actor, node),
             Action::Purge { node } => {

@@ -36,6 +36,7 @@ impl<'s> Pool<'s> {
                 datacenter: "dc1".to_owned(),
                 memory,
                 attributes: BTreeMap::from([("nomad.version", VERSION.to_owned())]),
+                meta: BTreeMap::new(),
                 is_faulty: false,
                 is_spare: false,
             };
