@@ -12,14 +12,14 @@ use std::mem::{replace, take};
 
 use serde::{Deserialize, Serialize};
 
-use crate::fsm::state::State;
-use crate::types::Index;
 use super::Doctor;
 use super::cluster::tracker::Tracker;
 use super::cluster::view::{ClusterView, Occasion};
-use super::episodes::{Episodes, RecordedProblems};
 use super::episodes::schedule::{Agenda, Schedule};
+use super::episodes::{Episodes, RecordedProblems};
 use super::view::verdict::StandingLog;
+use crate::fsm::state::State;
+use crate::types::Index;
 
 #[derive(Serialize)]
 struct MemoryToSave<'d> {

@@ -12,18 +12,18 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::PathBuf;
 use std::time::Instant;
 
+use super::episodes::{DescriptionSource, RecordedProblems};
+use super::problems::identity::{ProblemKey, assign_ids};
+use super::problems::problem::Problem;
+use super::problems::wrong_count;
+use super::view::report::DoctorReport;
+use super::{Doctor, incidents};
 use crate::audit::fault::Fault;
 use crate::follow::StartCause;
 use crate::health::thresholds::DECISION_MEMORY;
 use crate::replay::Replay;
 use crate::types::Index;
 use quiet::{QuietClock, QuietTime};
-use super::{Doctor, incidents};
-use super::episodes::{DescriptionSource, RecordedProblems};
-use super::problems::wrong_count;
-use super::problems::identity::{ProblemKey, assign_ids};
-use super::problems::problem::Problem;
-use super::view::report::DoctorReport;
 
 pub struct IncidentWatch {
     /// For suggested commands.

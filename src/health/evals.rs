@@ -15,6 +15,7 @@ use crate::entry::body::eval::EvalBody;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Eval, Job};
 use crate::fsm::state::State;
+use crate::types::Index;
 
 /// So many evaluations of one job within [`FLOOD_WINDOW`] are a flood.
 const FLOOD: usize = 50;
@@ -37,6 +38,8 @@ pub struct Unplaced {
     pub blocked: Id,
     /// A later evaluation reported no failure. It may not have tried, as after a failed deployment.
     pub is_superseded: bool,
+    /// The last entry of the superseded failures before these.
+    pub earlier_failure: Option<Index>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -57,9 +60,10 @@ pub struct Flood {
 
 impl TrackedJob {
     fn note_placement(&mut self, id: Id, status: &str, at: Mark) {
-        self.unplaced.take_if(|unplaced| unplaced.is_superseded);
+        let earlier_failure =
+            self.unplaced.take_if(|unplaced| unplaced.is_superseded).map(|earlier| earlier.last.index);
         let (latest, blocked) = Default::default();
-        let new = Unplaced { since: at, last: at, latest, blocked, is_superseded: false };
+        let new = Unplaced { since: at, last: at, latest, blocked, is_superseded: false, earlier_failure };
         let unplaced = self.unplaced.get_or_insert(new);
         if status == "blocked" {
             unplaced.blocked = id.clone();

@@ -173,6 +173,11 @@ impl TrackedTask {
         let all_news = self.reader.read(state);
         if let (false, Some(oldest), Some(newest)) = (all_news.is_empty(), state.events.first(), state.events.last()) {
             self.clock.observe(oldest.time, newest.time, context.placed, context.at);
+            // If the events in a snapshot begin long after the placement, the task may have worked until then.
+            let silence = Mark::at(context.at.index, oldest.time).elapsed(context.placed).unwrap_or_default();
+            if context.at.or_earlier && silence > STEADY_RUN && self.started == 0 && !self.has_failed_here {
+                self.down_since = None;
+            }
         }
         if let Some(TaskWait::Restart { due, .. }) = &mut self.pending {
             *due = self.clock.server_time(*due);

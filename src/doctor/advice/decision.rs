@@ -3,11 +3,11 @@
 //! A step is a repair only if there is evidence that it helps, and if it takes away nothing that works. A step that
 //! may help at a cost becomes a hint that names the cost.
 
-use crate::doctor::cluster::retries::NoRetry;
 use super::revert::RevertCandidate;
 use super::situation::{DeploymentState, JobSituation};
 use super::steps::{Hint, RepairStep, RevertCost};
 use super::versions::VersionHealth;
+use crate::doctor::cluster::retries::NoRetry;
 
 /// Only the message of its drain can show that a node is about to go away. These words only ever withhold a repair.
 const SIGNS_OF_REMOVAL: &[&str] = &["terminat", "interrupt", "preempt", "decommission", "retir", "shut", "reclaim"];

@@ -1,5 +1,8 @@
 //! The node whose drain or ineligibility has left a job without room.
 
+use super::AdviceInputs;
+use super::room::Footprint;
+use super::symptoms::JobSymptoms;
 use crate::acts::{message, short};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
@@ -11,9 +14,6 @@ use crate::entry::wire::{Pairs, WireText};
 use crate::fsm::id::Id;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, DrainStarted, MadeIneligible};
 use crate::health::thresholds::ROLLOUT_PAUSE;
-use super::AdviceInputs;
-use super::room::Footprint;
-use super::symptoms::JobSymptoms;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct IneligibleNode {

@@ -4,6 +4,10 @@ use std::collections::BTreeSet;
 
 use foldhash::HashMap;
 
+use super::AdviceInputs;
+use super::room::Footprint;
+use super::symptoms::JobSymptoms;
+use super::versions::{KeptVersions, changes_without_counts};
 use crate::acts::job_changes::JobChange;
 use crate::acts::trouble::Trouble;
 use crate::acts::versions::is_same;
@@ -12,7 +16,9 @@ use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::naming::{evidence_in_error, has_changed_login};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::ActChange;
-use crate::doctor::cluster::aspects::{Aspect, ChangedField, EXECUTION, IDENTITY, PLACEMENT, changed_fields, task_fields};
+use crate::doctor::cluster::aspects::{
+    Aspect, ChangedField, EXECUTION, IDENTITY, PLACEMENT, changed_fields, task_fields,
+};
 use crate::doctor::cluster::errors::FailureReason;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -26,10 +32,6 @@ use crate::health::tasks::FailureRun;
 use crate::health::thresholds::{SOON_AFTER_DEPLOY, STEADY_RUN, UNRELATED_FAILURES};
 use crate::rows::Row;
 use crate::types::Index;
-use super::AdviceInputs;
-use super::room::Footprint;
-use super::symptoms::JobSymptoms;
-use super::versions::{KeptVersions, changes_without_counts};
 
 /// What a revert would do.
 #[derive(Clone, Debug, Default, PartialEq)]

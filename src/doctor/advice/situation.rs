@@ -2,13 +2,6 @@
 
 use foldhash::HashSet;
 
-use crate::acts::short;
-use crate::doctor::checks::{CheckId, Symptom};
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::fsm::row::Deployment;
-use crate::health::Mark;
-use crate::health::counts::AllocPhase;
-use crate::health::thresholds::UNRELATED_FAILURES;
 use super::AdviceInputs;
 use super::eligibility::IneligibleNode;
 use super::revert::RevertCandidate;
@@ -16,6 +9,13 @@ use super::room::Footprint;
 use super::stalled::StalledTasks;
 use super::symptoms::JobSymptoms;
 use super::versions::{KeptVersions, VersionHealth};
+use crate::acts::short;
+use crate::doctor::checks::{CheckId, Symptom};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::fsm::row::Deployment;
+use crate::health::Mark;
+use crate::health::counts::AllocPhase;
+use crate::health::thresholds::UNRELATED_FAILURES;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct JobSituation {

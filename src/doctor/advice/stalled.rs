@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::AdviceInputs;
+use super::symptoms::JobSymptoms;
 use crate::acts::{job_name, short};
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::cluster::acts::ChangedObject;
@@ -13,8 +15,6 @@ use crate::entry::body::details::VariableDetails;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::health::services::Provider;
-use super::AdviceInputs;
-use super::symptoms::JobSymptoms;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct StalledTasks {

@@ -1,13 +1,13 @@
 //! The steps that a person can take, as commands and sentences.
 
+use super::eligibility::IneligibleNode;
+use super::revert::Revert;
 use crate::acts::job_name;
 use crate::doctor::checks::support::commands::NomadCommand;
 use crate::doctor::cluster::retries::NoRetry;
 use crate::doctor::problems::repair::{ProblemRepair, RepairBasis, RepairKind};
 use crate::types::JobKey;
 use crate::words::{counted, first_few, job_changes};
-use super::eligibility::IneligibleNode;
-use super::revert::Revert;
 
 const AFTER_FAILED_DEPLOYMENT: &str =
     "A new version makes it try again, as does any evaluation once garbage collection has removed the deployment.";

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use crate::acts::job_changes::{JobChange, self};
+use crate::acts::job_changes::{self, JobChange};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::fsm::row::Job;
 use crate::fsm::state::fold;

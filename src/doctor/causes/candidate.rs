@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::cluster::acts::KnownAct;
-use crate::doctor::cluster::versions::JobVersion;
 use super::cause::{CauseLink, ProblemCause};
 use super::evidence::CauseEvidence;
+use crate::doctor::cluster::acts::KnownAct;
+use crate::doctor::cluster::versions::JobVersion;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Candidate {

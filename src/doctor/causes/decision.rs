@@ -8,10 +8,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::doctor::cluster::acts::KnownAct;
 use super::candidate::Candidate;
 use super::cause::{CauseBasis, ProblemCause};
 use super::evidence::{CauseEvidence, Weight};
+use crate::doctor::cluster::acts::KnownAct;
 
 /// Sorts the candidates with the chosen one first, and returns it as the cause.
 pub fn decide(candidates: &mut [Candidate]) -> Option<ProblemCause> {

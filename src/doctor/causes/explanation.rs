@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::candidate::Candidate;
+use super::cause::ProblemCause;
+use super::decision::decide;
+use super::evidence::CauseEvidence;
+use super::room::FreeRoom;
+use super::{finders, hindsight};
 use crate::acts::operations::Operation;
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
 use crate::types::Index;
-use super::{finders, hindsight};
-use super::candidate::Candidate;
-use super::cause::ProblemCause;
-use super::decision::decide;
-use super::evidence::CauseEvidence;
-use super::room::FreeRoom;
 
 const MAX_CANDIDATES: usize = 6;
 
@@ -55,12 +55,17 @@ impl Explanation {
             Inquiry::Job(job, JobInquiry::TaskFailure(failing)) if self.cause.is_some() => {
                 self.revised(|candidates| hindsight::of_failure(job, *failing, candidates))
             }
-            Inquiry::Job(job, JobInquiry::Placement) if hindsight::is_undone(job, self.cause.as_ref()?) => {
-                let mut candidates = finders::placement::as_of_last_evaluation(job);
+            Inquiry::Job(job, JobInquiry::Placement)
+                if self.cause().is_some_and(|cause| hindsight::is_undone(job, cause)) =>
+            {
+                let mut candidates = finders::placement::as_of_now(job);
                 let undone = self.candidates().first()?.clone().with(CauseEvidence::Undone);
                 candidates.retain(|other| !other.act.is_same(&undone.act));
                 candidates.push(undone);
                 Some(Explanation { room: FreeRoom::of(job), ..Explanation::of(candidates) })
+            }
+            Inquiry::Job(job, JobInquiry::Placement) if self.room.as_ref()?.is_outdated(job) => {
+                Some(Explanation { room: FreeRoom::of(job), ..self.clone() })
             }
             _ => None,
         }

@@ -5,10 +5,14 @@ use std::collections::BTreeSet;
 
 use foldhash::HashSet;
 
+use super::candidate::Candidate;
+use super::cause::ProblemCause;
+use super::evidence::CauseEvidence;
+use super::room::has_no_room;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::aspects::{Aspect, HEALTH, PLACEMENT, changed_fields};
 use crate::doctor::cluster::failures::FailingTask;
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, first_refused_group};
 use crate::doctor::cluster::nodes::absence;
 use crate::fsm::id::Id;
 use crate::health::Mark;
@@ -16,9 +20,6 @@ use crate::health::nodes::TrackedNode;
 use crate::health::tasks::TrackedTask;
 use crate::health::thresholds::TIME_TO_PLACE;
 use crate::types::Index;
-use super::candidate::Candidate;
-use super::cause::ProblemCause;
-use super::evidence::CauseEvidence;
 
 /// A version that fails on this many nodes does not fail because of its nodes.
 const MANY_NODES: usize = 3;
@@ -139,10 +140,14 @@ fn undoes(job: &CheckedJob<'_>, later: u64, update: u64, aspect: Aspect) -> bool
     job.row.groups.iter().all(|group| changed_fields(&before, &after, &group.name, aspect).is_empty())
 }
 
-/// Returns true if the cause of a failed placement has been undone, and the scheduler has failed again since.
+/// Returns true if the cause of a failed placement has been undone, and the group still finds no node.
 pub fn is_undone<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> bool {
     let (Some(unplaced), Some(undone)) = (&job.tracked.unplaced, time_of_undoing(job, cause)) else { return false };
-    cause.index < undone.index && undone.index < unplaced.last.index && job.cluster.has_passed(TIME_TO_PLACE, undone)
+    let lacks_room =
+        || cause.version.is_none() && first_refused_group(job).is_some_and(|group| has_no_room(job, &group));
+    cause.index < undone.index
+        && job.cluster.has_passed(TIME_TO_PLACE, undone)
+        && (undone.index < unplaced.last.index || lacks_room())
 }
 
 fn time_of_undoing<'e>(job: &'e CheckedJob<'e>, cause: &ProblemCause) -> Option<Mark> {

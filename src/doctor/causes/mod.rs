@@ -18,4 +18,3 @@ mod hindsight;
 pub mod naming;
 pub mod room;
 mod words;
-

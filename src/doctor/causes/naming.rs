@@ -1,11 +1,11 @@
 //! Compares a client's error with what changed between two versions of a job.
 
+use super::evidence::CauseEvidence;
 use crate::acts::versions::is_same;
 use crate::doctor::cluster::aspects::{Aspect, EXECUTION, IDENTITY, changed_fields, has_text, task_fields};
 use crate::doctor::cluster::errors::{ClientError, ErrorKind, FailedStep, FailureReason};
 use crate::health::stored::named;
 use crate::rows::Row;
-use super::evidence::CauseEvidence;
 
 /// Returns what the error says about the change from `old` to `new`, or `None` if it neither accuses nor clears it.
 pub fn evidence_in_error(error: &ClientError, old: &Row, new: &Row, group: &str) -> Option<CauseEvidence> {

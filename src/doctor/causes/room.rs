@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::job_name;
-use crate::acts::placement::Obstacle;
-use crate::doctor::cluster::job::CheckedJob;
+use crate::acts::placement::{Obstacle, UnplacedGroup};
+use crate::doctor::cluster::job::{CheckedJob, first_refused_group};
 use crate::doctor::cluster::view::CheckedNode;
 use crate::fsm::row::Alloc;
 use crate::health::Mark;
 use crate::health::resources::Resource;
+use crate::health::thresholds::FAIL_AFTER;
 use crate::types::JobKey;
-use super::finders::placement::unplaced_group;
 
 const MAX_HOLDERS: usize = 3;
 
@@ -46,16 +46,14 @@ impl FreeRoom {
     /// Returns `None` unless the scheduler found too little of a resource that the nodes report.
     pub fn of<'e>(job: &'e CheckedJob<'e>) -> Option<Self> {
         let cluster = job.cluster;
-        let group = unplaced_group(job)?;
-        let resource = group.obstacles.iter().find_map(exhausted_resource)?;
-        let needs = job.needs();
-        let needs = needs.group(&group.name)?;
-        let mut nodes = Vec::from_iter(cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)));
+        let group = first_refused_group(job)?;
+        let resource = scarce_resource(job, &group)?;
+        let mut nodes = suitable_nodes(job, &group.name);
         nodes.retain(|node| node.tracked.capacity.of(resource) > 0);
         if job.is_on_every_node() {
             let is_current =
                 |alloc: &Alloc| alloc.job_key == job.row.key && !job.tracked.allocs.outdated.contains(&alloc.id);
-            nodes.retain(|node| !node.live_allocs().any(is_current));
+            nodes.retain(|node| !node.live_allocs().any(is_current) && lacks(job, &group.name, *node, resource));
         }
         let roomiest = nodes.iter().min_by_key(|node| (Reverse(node.free(resource)), &node.tracked.name))?;
         let mut holders = holders(&nodes, resource);
@@ -70,6 +68,12 @@ impl FreeRoom {
             holders,
             held_by_others: others.iter().map(|holder| holder.amount).fold(0, i64::saturating_add),
         })
+    }
+
+    /// The scheduler reports a failure before it places the allocations that do fit, so those change the answer.
+    pub fn is_outdated(&self, job: &CheckedJob<'_>) -> bool {
+        let since_evaluation = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.last.elapsed(self.at));
+        job.tracked.allocs.last_placed > self.at.index || since_evaluation.is_some_and(|time| time > FAIL_AFTER)
     }
 
     /// `birch had 200 MB free; of its 2000 MB, hog held 1800 MB`.
@@ -87,6 +91,39 @@ impl FreeRoom {
             _ => format!("{node} had {free} free, the most of {nodes} suitable nodes; of their {capacity}, {held}"),
         }
     }
+}
+
+fn suitable_nodes<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<CheckedNode<'e>> {
+    let needs = job.needs();
+    let Some(needs) = needs.group(group) else { return Vec::new() };
+    job.cluster.nodes().filter(|node| node.takes_work() && needs.may_fit(node.tracked)).collect()
+}
+
+fn lacks(job: &CheckedJob<'_>, group: &str, node: CheckedNode<'_>, resource: Resource) -> bool {
+    let asked = job.cluster.stored.demand(job.row.origin, &group.into()).of(resource);
+    asked > 0 && node.tracked.capacity.of(resource) > 0 && node.free(resource) < asked
+}
+
+/// Returns the resource that the group lacks. The scheduler records no new reason when it blocks an evaluation again, so
+/// if every suitable node has arrived since the last reason, the nodes themselves must show it.
+pub fn scarce_resource<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> Option<Resource> {
+    if group.lacks_room() {
+        return exhausted_resource(group.obstacles.first()?);
+    }
+    let evaluated = job.tracked.unplaced.as_ref()?.last.index;
+    let nodes = suitable_nodes(job, &group.name);
+    if nodes.is_empty()
+        || !nodes.iter().all(|node| node.tracked.last_arrival().is_some_and(|turn| turn.at.index > evaluated))
+    {
+        return None;
+    }
+    Resource::ALL.into_iter().find(|resource| nodes.iter().all(|node| lacks(job, &group.name, *node, *resource)))
+}
+
+/// Returns true if no suitable node has enough of the scarce resource now.
+pub fn has_no_room<'e>(job: &'e CheckedJob<'e>, group: &UnplacedGroup) -> bool {
+    let Some(resource) = scarce_resource(job, group) else { return false };
+    suitable_nodes(job, &group.name).into_iter().all(|node| lacks(job, &group.name, node, resource))
 }
 
 pub fn exhausted_resource(obstacle: &Obstacle) -> Option<Resource> {

@@ -1,11 +1,11 @@
 //! The clause that says what a cause is.
 
+use super::candidate::Candidate;
+use super::cause::CauseLink;
 use crate::acts::{job_name, short};
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::fsm::id::Id;
 use crate::words::{counted, first_few, job_changes, node_changes, time_span};
-use super::candidate::Candidate;
-use super::cause::CauseLink;
 
 impl ChangedObject {
     fn words(&self) -> String {

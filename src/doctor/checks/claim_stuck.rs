@@ -1,9 +1,9 @@
 //! An allocation has ended, but its claim on a CSI volume is not released.
 
+use super::support::inquiry::Inquiry;
+use super::*;
 use crate::doctor::cluster::tracker::storage::{TrackedClaim, VolumeHolder};
 use crate::fsm::table::global;
-use super::*;
-use super::support::inquiry::Inquiry;
 
 /// A release that succeeds takes up to four entries.
 const RELEASES: usize = 10;

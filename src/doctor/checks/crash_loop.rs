@@ -1,7 +1,7 @@
 //! A task fails again and again, whether its client restarts it or the scheduler replaces it.
 
-use crate::doctor::cluster::failures::FailingTask;
 use super::*;
+use crate::doctor::cluster::failures::FailingTask;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CrashLoop {

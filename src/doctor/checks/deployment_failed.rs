@@ -2,9 +2,9 @@
 
 use std::fmt;
 
+use super::*;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::fsm::row::Deployment;
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentFailed {
@@ -136,8 +136,10 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
         .in_deployment(failed);
     if is_marked {
         let object = ChangedObject::Deployment { id: failed.id.to_string() };
-        return diagnosis
-            .set_by(move || Some(cluster.act(status.at, status.by.as_ref(), object, ActChange::MarkedFailed)));
+        // A snapshot has only the last change of the deployment, which can be later than the request.
+        let act = (!status.at.or_earlier)
+            .then(|| cluster.act(status.at, status.by.as_ref(), object, ActChange::MarkedFailed));
+        return diagnosis.for_reason(failed.id.to_string()).set_by(|| act);
     }
     diagnosis.about(job, failing.map_or(JobInquiry::FailedDeployment(failed), JobInquiry::TaskFailure))
 }

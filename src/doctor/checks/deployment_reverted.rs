@@ -1,9 +1,9 @@
 //! A deployment failed, and the servers are putting the last stable version back.
 
+use super::deployment_failed::FailedDeployment;
+use super::*;
 use crate::fsm::row::Deployment;
 use crate::health::rollouts::rollback_target;
-use super::*;
-use super::deployment_failed::FailedDeployment;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentReverted {

@@ -2,11 +2,11 @@
 
 use jiff::SignedDuration;
 
+use super::support::waits::AllocWait;
+use super::*;
 use crate::entry::body::details::DeploymentGroupDetails;
 use crate::fsm::row::{Deployment, DeploymentGroup};
 use crate::health::counts::AllocPhase;
-use super::*;
-use super::support::waits::AllocWait;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeploymentStalled {

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use super::*;
 use crate::acts::job_name;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DrainUnfinished {

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use crate::health::nodes::NodeDriver;
 use super::*;
+use crate::health::nodes::NodeDriver;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DriverUnhealthy {

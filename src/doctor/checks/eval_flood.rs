@@ -1,7 +1,7 @@
 //! One job gets evaluations at a high rate, or very many wait for the scheduler.
 
-use super::*;
 use super::support::commands::NextCommand;
+use super::*;
 
 /// So many pending evaluations are a flood, whichever jobs they are for.
 const BACKLOG: usize = 1000;

@@ -2,9 +2,9 @@
 //!
 //! A skipped launch writes no entry, so the schedule has to show it.
 
+use super::*;
 use crate::fsm::row::Job;
 use crate::rows::Row;
-use super::*;
 
 /// Up to so many skipped launches may be what `prohibit_overlap` is there for.
 const TOLERATED: usize = 2;

@@ -1,9 +1,9 @@
 //! A periodic job was due, and was not launched although no earlier run was in its way.
 
+use super::*;
 use crate::acts::schedule::launches_after;
 use crate::fsm::table::TableName;
 use crate::rows::Row;
-use super::*;
 
 pub const MOST_COUNTED: usize = 100;
 

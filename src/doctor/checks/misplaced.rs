@@ -1,7 +1,7 @@
 //! An allocation runs on a node that its job's pool, datacenters or constraints exclude.
 
-use super::*;
 use super::support::unfit_node::UnfitNode;
+use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Misplaced {

@@ -1,8 +1,8 @@
 //! A task group still claims a sticky host volume that was deleted.
 
+use super::*;
 use crate::fsm::table::TableName;
 use crate::health::acts::ActTarget;
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct MissingVolume {

@@ -52,9 +52,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::short;
-use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::tracker::tokens::TrackedToken;
 use crate::doctor::cluster::view::{CheckedNode, CheckedObject, ClusterView};
 use crate::fsm::table::{RowKey, TableRow};
@@ -63,6 +63,9 @@ use crate::health::runs::FailedTaskFacts;
 use crate::health::thresholds::*;
 use crate::types::JobKey;
 use crate::words::{Tense, counted, time_span};
+pub(crate) use eval_flood::EvalFlood;
+pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
+pub(crate) use scheduler_paused::SchedulerPaused;
 use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
 use support::failures::FailureScope;
 use support::inquiry::JobInquiry;
@@ -70,9 +73,6 @@ use support::name_list::NameList;
 use support::shared_error::SharedError;
 use support::terms::ProblemObject;
 use support::wording::{SymptomPhrase, Wording};
-pub(crate) use eval_flood::EvalFlood;
-pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
-pub(crate) use scheduler_paused::SchedulerPaused;
 
 /// A check looks for one symptom. The type that implements it holds the facts of that symptom, which ledgers store.
 ///

@@ -1,8 +1,8 @@
 //! A node sends no heartbeats.
 
+use super::*;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
-use super::*;
 
 /// A node was a large part of its pool unless this many others are up.
 const FEWEST_PEERS: usize = 4;

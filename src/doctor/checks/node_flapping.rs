@@ -1,7 +1,7 @@
 //! A node keeps going down and coming back.
 
-use crate::health::series::EventSeries;
 use super::*;
+use crate::health::series::EventSeries;
 
 /// A node flaps once it has gone down this many times in one series.
 const TIMES: usize = 3;

@@ -1,7 +1,7 @@
 //! A node is up, but the scheduler may not use it.
 
-use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
 use super::*;
+use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainFinished, MadeIneligible};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeIneligible {

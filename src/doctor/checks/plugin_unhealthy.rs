@@ -1,8 +1,8 @@
 //! An instance of a CSI plugin is unhealthy, or its volumes have no healthy instance.
 
+use super::*;
 use crate::acts::job_name;
 use crate::fsm::table::TableName;
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -1,7 +1,7 @@
 //! A batch job was killed or timed out, and nothing will run it again. Nomad calls its allocation complete.
 
-use crate::health::runs::{RunEnd, RunOutcome};
 use super::*;
+use crate::health::runs::{RunEnd, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunUnfinished {

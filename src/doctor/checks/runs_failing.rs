@@ -1,7 +1,7 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
-use crate::health::runs::RunOutcome;
 use super::*;
+use crate::health::runs::RunOutcome;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {

@@ -1,7 +1,7 @@
 //! raftscope cannot tell when a periodic job is due, so it cannot tell whether launches are missing.
 
-use crate::acts::schedule::is_readable;
 use super::*;
+use crate::acts::schedule::is_readable;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ScheduleUnreadable;

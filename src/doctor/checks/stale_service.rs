@@ -1,9 +1,9 @@
 //! A service is still registered for an allocation that has ended or no longer exists.
 
+use super::*;
 use crate::acts::job_key;
 use crate::entry::body::details::ServiceDetails;
 use crate::health::acts::ActTarget;
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StaleService {

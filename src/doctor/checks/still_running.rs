@@ -1,8 +1,8 @@
 //! Something runs that should not: it was told to stop, its version was rolled back, or its parent was stopped.
 
+use super::*;
 use crate::health::acts::{ActReason, ActTarget};
 use crate::health::rollouts::rollback_target;
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -1,8 +1,8 @@
 //! Somebody stopped several working services at once. The log cannot show whether that was meant.
 
+use super::*;
 use crate::acts::operations::StopMethod;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
-use super::*;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StoppedInBulk {

@@ -1,7 +1,7 @@
 //! A task failed for the first time, or for good, as in a batch or system job.
 
-use crate::doctor::cluster::failures::FailingTask;
 use super::*;
+use crate::doctor::cluster::failures::FailingTask;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TaskFailed {

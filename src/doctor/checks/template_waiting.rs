@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use super::support::places::Place;
+use super::*;
 use crate::acts::templates::variable_key;
 use crate::fsm::table::TableName;
-use super::*;
-use super::support::places::Place;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TemplateWaiting {

@@ -1,11 +1,11 @@
 //! Less works than a job asks for, and no other check says why. This is what finds the faults that have no check.
 
+use super::support::unfit_node::UnfitNode;
+use super::support::waits::AllocWait;
+use super::*;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::needs::Objection;
-use super::*;
-use super::support::unfit_node::UnfitNode;
-use super::support::waits::AllocWait;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -1,8 +1,8 @@
 //! The scheduler finds no node for a task group.
 
-use crate::acts::placement::{UnplacedGroup, self};
-use super::*;
 use super::support::obstacles::Obstacles;
+use super::*;
+use crate::acts::placement::{self, UnplacedGroup};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {

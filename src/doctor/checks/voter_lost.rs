@@ -1,7 +1,7 @@
 //! A voter has left the raft configuration, and those that remain can tolerate fewer failures.
 
-use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use super::*;
+use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VoterLost {

@@ -1,7 +1,7 @@
 //! A job has work for the scheduler, which is paused.
 
-use crate::fsm::row::Eval;
 use super::*;
+use crate::fsm::row::Eval;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct WaitingForScheduler {

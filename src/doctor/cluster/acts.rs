@@ -7,6 +7,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::tracker::scheduler::SwitchedOn;
+use super::view::ClusterView;
 use crate::acts::job_changes::JobChange;
 use crate::acts::node_changes::NodeChange;
 use crate::acts::operations::Operation;
@@ -15,8 +17,6 @@ use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::acts::ActTarget;
 use crate::types::{Index, JobKey};
-use super::tracker::scheduler::SwitchedOn;
-use super::view::ClusterView;
 
 /// A request or an event that the evidence shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

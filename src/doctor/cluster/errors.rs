@@ -9,10 +9,10 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
+use super::view::ClusterView;
 use crate::acts::placement::Obstacle;
 use crate::health::stored::Cache;
 use phrases::{NAMES, REASONS, STEPS};
-use super::view::ClusterView;
 
 /// This character stands for a name, in the phrases and in [`ClientError::words`].
 const NAME: char = '…';
@@ -202,7 +202,7 @@ fn subject(name: &str, kind: ErrorKind) -> Option<&str> {
 fn host(name: &str) -> Option<&str> {
     let address = name.split_once("://").map_or(name, |(_, rest)| rest);
     match address.split_once('/') {
-        Some((host, _)) => host.contains(['.', ':']).then_some(host),
+        Some((authority, _)) => authority.rsplit('@').next().filter(|host| host.contains(['.', ':'])),
         None => address.parse::<std::net::SocketAddr>().is_ok().then_some(address),
     }
 }

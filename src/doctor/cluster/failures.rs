@@ -4,15 +4,15 @@ use std::rc::Rc;
 
 use foldhash::HashMap;
 
+use super::errors::ClientError;
+use super::job::{CheckedAlloc, CheckedJob};
+use super::view::{CheckedNode, ClusterView};
 use crate::acts::tasks::TaskFailure;
 use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::{FailureRun, TrackedTask};
 use crate::health::thresholds::TIME_TO_START;
-use super::errors::ClientError;
-use super::job::{CheckedAlloc, CheckedJob};
-use super::view::{CheckedNode, ClusterView};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]

@@ -3,6 +3,9 @@
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
+use super::failures::FailingTask;
+use super::view::ClusterView;
+use crate::acts::placement::{UnplacedGroup, of_stored};
 use crate::acts::tasks::TaskWait;
 use crate::fsm::row::{Alloc, Deployment, Eval, Job, TaskGroup};
 use crate::fsm::table::{RowKey, TableName};
@@ -16,8 +19,6 @@ use crate::health::recount::belongs_to;
 use crate::health::thresholds::{FAIL_AFTER, WARN_AFTER};
 use crate::rows::Row;
 use crate::types::Index;
-use super::failures::FailingTask;
-use super::view::ClusterView;
 
 pub(crate) struct CheckedJob<'e> {
     pub cluster: &'e ClusterView<'e>,
@@ -309,4 +310,12 @@ pub fn csi_volumes(job: &CheckedJob<'_>, group: &str) -> Vec<RowKey> {
     })
     .cloned()
     .collect()
+}
+
+/// Returns the first group that the job's last evaluation could not place.
+pub fn first_refused_group(job: &CheckedJob<'_>) -> Option<UnplacedGroup> {
+    let state = job.cluster.state;
+    let unplaced = job.tracked.unplaced.as_ref()?;
+    let eval = state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked))?;
+    of_stored(eval.origin, job.cluster.stored).into_iter().next()
 }

@@ -12,4 +12,3 @@ pub mod track_record;
 pub mod tracker;
 pub mod versions;
 pub mod view;
-

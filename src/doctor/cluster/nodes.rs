@@ -1,16 +1,16 @@
 //! The acts by which a node takes no work, or no longer fits a job.
 
+use super::acts::{ActChange, ChangedObject, KnownAct};
+use super::view::{CheckedNode, ClusterView};
 use crate::acts::node_changes::{DriverState, NodeChange};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::needs::GroupNeeds;
-use crate::health::nodes::TrackedNode;
 use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
+use crate::health::nodes::TrackedNode;
 use crate::types::Index;
-use super::acts::{ActChange, ChangedObject, KnownAct};
-use super::view::{CheckedNode, ClusterView};
 
 /// A node that the cluster has, or had a short time ago.
 #[derive(Clone, Copy)]

@@ -2,14 +2,14 @@
 
 use jiff::Timestamp;
 
+use super::failures::FailingTask;
+use super::job::{CheckedAlloc, CheckedJob};
 use crate::acts::tasks::TaskWait;
 use crate::entry::body::details::AllocDetails;
 use crate::health::Mark;
 use crate::health::stored::named;
 use crate::health::thresholds::LONG_RETRY_DELAY;
 use crate::rows::Row;
-use super::failures::FailingTask;
-use super::job::{CheckedAlloc, CheckedJob};
 
 /// The next attempt to run a failed task. Its time is by the servers' clock.
 #[derive(Clone, Copy)]

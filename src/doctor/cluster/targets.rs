@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::tracker::Tracker;
 use crate::fsm::id::Id;
 use crate::fsm::outcome::RowChange;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::replay::Replayed;
 use crate::types::JobKey;
-use super::tracker::Tracker;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) enum CheckTarget {

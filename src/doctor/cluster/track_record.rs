@@ -1,5 +1,8 @@
 //! What the evidence shows of where, when and in which version a job has worked.
 
+use super::job::{CheckedAlloc, CheckedJob};
+use super::versions::JobVersion;
+use super::view::ClusterView;
 use crate::fsm::row::Eval;
 use crate::fsm::state::fold;
 use crate::health::Mark;
@@ -7,9 +10,6 @@ use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::tasks::{TaskRun, TrackedTask};
 use crate::health::thresholds::{RECENT_CHANGE, STEADY_RUN};
 use crate::types::JobKey;
-use super::job::{CheckedAlloc, CheckedJob};
-use super::versions::JobVersion;
-use super::view::ClusterView;
 
 /// A service that ran for long before its first failure had worked. A batch task shows that only by finishing.
 pub fn last_good_run(job: &CheckedJob<'_>, task: &TrackedTask) -> Option<TaskRun> {

@@ -3,6 +3,10 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::acts::{ActChange, ChangedObject, KnownAct};
+use super::aspects::{Aspect, ChangedField, changed_fields};
+use super::job::CheckedJob;
+use super::view::ClusterView;
 use crate::acts::job_changes::JobChange;
 use crate::acts::versions::KeptVersion;
 use crate::fsm::row::Job;
@@ -12,10 +16,6 @@ use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::needs::JobNeeds;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
-use super::acts::{ActChange, ChangedObject, KnownAct};
-use super::aspects::{Aspect, ChangedField, changed_fields};
-use super::job::CheckedJob;
-use super::view::ClusterView;
 
 /// The versions that Nomad keeps of one job, the oldest first.
 pub struct VersionHistory<'e> {

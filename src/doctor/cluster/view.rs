@@ -4,22 +4,22 @@ use std::cell::Cell;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::acts::short;
+use super::job::{CheckedAlloc, CheckedJob};
+use super::tracker::Tracker;
+use super::tracker::tokens::TrackedToken;
 use crate::acts::senders::Senders;
+use crate::acts::short;
 use crate::entry::body::details::{AllocDetails, EvalDetails};
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment, Eval, Node};
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableRow};
-use crate::health::{HealthRecord, Mark};
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::nodes::TrackedNode;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::StoredValues;
+use crate::health::{HealthRecord, Mark};
 use crate::types::{Index, JobKey};
-use super::job::{CheckedAlloc, CheckedJob};
-use super::tracker::Tracker;
-use super::tracker::tokens::TrackedToken;
 
 /// What changed the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

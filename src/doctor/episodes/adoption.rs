@@ -6,8 +6,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::doctor::checks::{CheckId, CheckRole};
+use super::episode::Episode;
+use super::{EpisodeKey, Episodes};
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::identity::ProblemTopic;
@@ -15,8 +17,6 @@ use crate::doctor::problems::problem::Problem;
 use crate::fsm::id::Id;
 use crate::health::acts::ActTarget;
 use crate::types::{Index, JobKey};
-use super::{EpisodeKey, Episodes};
-use super::episode::Episode;
 
 /// The problems that an earlier replay knew to be open.
 #[derive(Clone, Debug)]

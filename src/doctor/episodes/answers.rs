@@ -3,6 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::episode::Episode;
+use super::results::run_checks;
+use super::revisions::{ProblemRevision, Revisions};
+use super::{EpisodeKey, Episodes};
 use crate::doctor::advice::advise;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -10,10 +14,6 @@ use crate::doctor::problems::problem::Problem;
 use crate::fsm::row::Alloc;
 use crate::replay::Replayed;
 use crate::types::Index;
-use super::{EpisodeKey, Episodes};
-use super::episode::Episode;
-use super::results::run_checks;
-use super::revisions::{ProblemRevision, Revisions};
 
 /// Where the description of an open problem comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]

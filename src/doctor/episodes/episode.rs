@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::checks::{CheckId, CheckRole, Symptom};
+use super::description::Description;
 use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::checks::{CheckId, CheckRole, Symptom};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::problems::facts::{OtherTargets, ProblemFacts, StageFacts};
@@ -23,7 +24,6 @@ use crate::health::supply::Supply;
 use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::types::Index;
 use recorded::ProblemAlias;
-use super::description::Description;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Episode {

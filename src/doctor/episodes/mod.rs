@@ -11,6 +11,7 @@ mod recall;
 mod results;
 pub mod revisions;
 pub mod schedule;
+mod starts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -37,12 +38,13 @@ use crate::health::outages::Outage;
 use crate::health::supply::{Supply, SupplyMeasure};
 use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
 use crate::types::Index;
+pub(crate) use adoption::RecordedProblems;
+pub(crate) use answers::DescriptionSource;
 use description::Description;
 use episode::Episode;
 use results::{CheckResult, run_checks};
 use revisions::Revisions;
-pub(crate) use adoption::RecordedProblems;
-pub(crate) use answers::DescriptionSource;
+use starts::may_have_begun_unseen;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Episodes {
@@ -259,7 +261,10 @@ impl Episodes {
                     Arc::new(Explanation::of(vec![Candidate::new(restore, CauseEvidence::SetState)]));
             }
         }
-        if let Some(episode) = Episode::new(target, found, is_outage, outage) {
+        let is_bound = cluster.occasion != Occasion::Restore
+            && found.iter().any(|one| may_have_begun_unseen(target, one, cluster));
+        if let Some(mut episode) = Episode::new(target, found, is_outage, outage) {
+            episode.since.or_earlier |= is_bound;
             self.withdraw_ending(&episode);
             self.open.insert(key, episode);
         }

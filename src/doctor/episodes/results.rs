@@ -2,12 +2,13 @@
 
 use std::sync::{Arc, LazyLock};
 
+use super::description::Description;
 use crate::acts::{job_name, short};
-use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
 use crate::doctor::checks::support::inquiry::Inquiry;
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
 use crate::doctor::cluster::targets::CheckTarget;
@@ -16,7 +17,6 @@ use crate::doctor::cluster::view::{CheckedObject, ClusterView};
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
-use super::description::Description;
 
 /// One check's symptom in one target.
 pub(crate) struct CheckResult<'e> {

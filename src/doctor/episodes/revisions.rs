@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::EpisodeKey;
+use super::episode::Episode;
 use crate::doctor::advice::AdviceInputs;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
@@ -12,8 +14,6 @@ use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::health::Mark;
 use crate::types::Index;
-use super::EpisodeKey;
-use super::episode::Episode;
 
 /// What the doctor knew of a problem after an entry, and until its next revision. It has facts in place of sentences.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,11 +3,11 @@
 
 use foldhash::HashMap;
 
-use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
-use crate::doctor::checks::support::terms::ProblemObject;
-use crate::health::thresholds::REPORT_DELAY;
-use super::prominence;
 use super::members::{CauseKey, IncidentMember};
+use super::prominence;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
+use crate::health::thresholds::REPORT_DELAY;
 
 /// The search considers only this many of an object's latest problems.
 const MAX_CANDIDATES: usize = 64;

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::can_be_continued;
+use super::members::{CauseKey, IncidentMember};
+use super::nodes::SharedPlace;
 use crate::acts::operations::Operation;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::thresholds::{DECISION_MEMORY, JOINT_ONSET};
-use super::can_be_continued;
-use super::members::{CauseKey, IncidentMember};
-use super::nodes::SharedPlace;
 
 /// What the leading problems of a group have in common.
 #[derive(Clone, Debug)]

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::members::IncidentMember;
+use super::{count_objects, object_of};
 use crate::doctor::checks::support::excerpt::{common_words, excerpt};
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::words::{Tense, counted};
-use super::{count_objects, object_of};
-use super::members::IncidentMember;
 
 /// A headline names this many jobs, and counts them if there are more.
 pub(super) const MAX_NAMED: usize = 3;

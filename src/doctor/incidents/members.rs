@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 
+use super::operations::KnownOperations;
 use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::{ErrorSignature, SharedError};
 use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::cluster::acts::CauseIdentity;
 use crate::doctor::problems::facts::StageFacts;
 use crate::doctor::problems::problem::Problem;
 use crate::types::Index;
-use super::operations::KnownOperations;
 
 /// A problem without a cause is compared with at most this many of the latest proven causes of its error.
 const MAX_CANDIDATES: usize = 64;

@@ -21,16 +21,16 @@ use std::collections::BTreeSet;
 use foldhash::HashMap;
 
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::{CheckId, CheckRank};
 use crate::doctor::problems::identity::short_hash;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use loss::LossLevel;
 use members::IncidentMember;
-use words::BriefWords;
 pub(crate) use pages::page_id;
 pub(super) use summary::IncidentSummary;
+use words::BriefWords;
 
 /// Problems that share a cause, an error, a place or the way in which they began; or one problem alone.
 #[derive(Clone, Debug)]

@@ -3,11 +3,11 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::count_objects;
+use super::members::IncidentMember;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::places::Place;
 use crate::health::thresholds::JOINT_ONSET;
-use super::count_objects;
-use super::members::IncidentMember;
 
 /// Failures on this many nodes can show a trait although most nodes with it run none of the jobs.
 const FEWEST_NODES: usize = 3;

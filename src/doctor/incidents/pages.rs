@@ -5,12 +5,12 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use crate::doctor::checks::{CheckId, CheckRole};
-use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::problems::identity::short_hash;
-use crate::doctor::problems::problem::Problem;
 use super::group::Group;
 use super::summary::IncidentSummary;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::problems::identity::short_hash;
+use crate::doctor::problems::problem::Problem;
 
 /// The ID of a page that is named after this object.
 pub(crate) fn page_id(kind: ProblemObject, namespace: &str, object: &str) -> String {

@@ -3,17 +3,17 @@
 use foldhash::HashMap;
 use serde::Serialize;
 
-use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::checks::support::terms::ProblemSeverity;
-use crate::doctor::problems::problem::Problem;
-use crate::health::Mark;
-use super::{Incident, count_objects, incident_id, operations, prominence};
 use super::group::{Group, majority_cause};
 use super::loss::IncidentLoss;
 use super::members::IncidentMember;
 use super::pages::PageName;
 use super::words::{BriefWords, Headline, Story};
+use super::{Incident, count_objects, incident_id, operations, prominence};
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::checks::support::terms::ProblemSeverity;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
 
 /// An incident without its problems.
 #[derive(Clone, Debug, Serialize)]

@@ -7,6 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
 
+use super::group::{Commonality, Group};
+use super::harm::{self, JobHarm, counted_objects, noun, shared_error};
+use super::members::IncidentMember;
+use super::nodes::{self, SharedPlace, TraitSpread};
+use super::{count_objects, object_of};
 use crate::acts::job_name;
 use crate::acts::operations::OperationKind;
 use crate::doctor::causes::cause::ProblemCause;
@@ -17,11 +22,6 @@ use crate::doctor::problems::headline::fits_headline;
 use crate::health::Mark;
 use crate::health::thresholds::SUDDEN_LOSS;
 use crate::words::{Tense, counted, first_of, time_span};
-use super::{count_objects, object_of};
-use super::group::{Commonality, Group};
-use super::harm::{JobHarm, counted_objects, noun, self, shared_error};
-use super::members::IncidentMember;
-use super::nodes::{SharedPlace, TraitSpread, self};
 
 /// All that the headline of one incident is made from.
 pub(super) struct Story<'a> {

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::problem::{Problem, ProblemStage};
+use super::reasoning::Exposure;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::Explanation;
-use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::checks::support::wording::{Audience, Wording};
+use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
 use crate::doctor::cluster::errors::ErrorKind;
 use crate::health::Mark;
 use crate::health::supply::Supply;
 use crate::types::Index;
 use crate::words::{Tense, counted};
-use super::problem::{Problem, ProblemStage};
-use super::reasoning::Exposure;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ProblemFacts {

@@ -6,13 +6,13 @@ use std::fmt;
 
 use jiff::Timestamp;
 
+use super::facts::ProblemFacts;
+use super::problem::Problem;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::excerpt::excerpt;
 use crate::doctor::checks::support::wording::Audience;
 use crate::health::supply::Supply;
 use crate::words::Tense;
-use super::facts::ProblemFacts;
-use super::problem::Problem;
 
 /// In characters, without the sign of its severity.
 pub(crate) const LONGEST_HEADLINE: usize = 118;

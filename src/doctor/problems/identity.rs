@@ -6,6 +6,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::problem::Problem;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::CheckId;
 use crate::doctor::cluster::acts::ActChange;
@@ -13,7 +14,6 @@ use crate::health::Mark;
 use crate::health::capacity::LowestCapacity;
 use crate::health::thresholds::COLLECTED_JOB_MEMORY;
 use crate::types::{Index, JobKey};
-use super::problem::Problem;
 
 /// The topic of a problem that is about a job's own allocations, whichever check describes it at the moment.
 const OUTAGE: &str = "outage";

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::facts::ProblemFacts;
+use super::repair::RepairBasis;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::SharedError;
@@ -13,8 +15,6 @@ use crate::doctor::checks::support::terms::NeededObject;
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::health::capacity::LowestCapacity;
 use crate::types::Index;
-use super::facts::ProblemFacts;
-use super::repair::RepairBasis;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]

@@ -12,4 +12,3 @@ pub mod repair;
 pub mod review;
 pub mod running_counts;
 pub mod wrong_count;
-

@@ -4,13 +4,13 @@ use std::sync::{Arc, LazyLock};
 
 use regex_lite::Regex;
 
-use crate::acts::job_name;
-use crate::doctor::causes::explanation::Explanation;
-use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
-use crate::doctor::checks::support::terms::ProblemObject;
-use crate::types::JobKey;
 use super::facts::{ProblemFacts, StageFacts};
 use super::problem::Problem;
+use crate::acts::job_name;
+use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
+use crate::types::JobKey;
 
 /// The clauses at the end of a sentence that say how things stood at that moment.
 static MOMENTARY: LazyLock<Option<Regex>> = LazyLock::new(|| {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use foldhash::HashMap;
 
+use super::facts::StageFacts;
+use super::problem::Problem;
 use crate::acts::job_changes::JobChange;
 use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::types::Index;
-use super::facts::StageFacts;
-use super::problem::Problem;
 
 /// An update is compared with at most this many earlier operations.
 const MAX_OPERATIONS: usize = 50;

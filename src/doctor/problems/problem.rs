@@ -3,6 +3,9 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::links::ProblemLinks;
+use super::reasoning::{Exposure, JudgedCandidate};
+use super::repair::ProblemRepair;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::support::terms::{ProblemEvidence, ProblemObject, ProblemSeverity};
@@ -10,9 +13,6 @@ use crate::doctor::cluster::errors::ExternalSystem;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::words::time_span;
-use super::links::ProblemLinks;
-use super::reasoning::{Exposure, JudgedCandidate};
-use super::repair::ProblemRepair;
 
 /// In nanoseconds.
 pub(crate) const SECOND: i64 = 1_000_000_000;

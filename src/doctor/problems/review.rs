@@ -4,23 +4,25 @@
 //! No other job may have failed yet when a symptom gets its candidates. The review needs only the problems, so a ledger
 //! gives the same causes as its log. It first takes back what an earlier review added, so it can run any number of times.
 
+mod drivers;
+mod systems;
+
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
 use jiff::SignedDuration;
 
-use crate::doctor::causes::candidate::Candidate;
-use crate::doctor::causes::cause::{CauseLink, ProblemCause};
-use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::explanation::Explanation;
-use crate::doctor::checks::CheckId;
-use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
-use crate::health::Mark;
-use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
 use super::facts::StageFacts;
 use super::operations::has_common_change;
 use super::problem::Problem;
+use crate::doctor::causes::cause::{CauseLink, ProblemCause};
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::health::Mark;
+use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
+use drivers::add_late_reports;
+use systems::weigh_failing_systems;
 
 /// Each problem is compared with at most so many that began before it, and as many that began after it.
 const NEIGHBOURS: usize = 50;
@@ -59,43 +61,6 @@ fn without_review(explanation: &Explanation) -> Option<Explanation> {
     })
 }
 
-/// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
-fn add_late_reports(problems: &mut [Problem]) {
-    let mut reports = HashMap::<String, Vec<Candidate>>::default();
-    for problem in problems.iter().filter(|problem| problem.check == CheckId::DriverUnhealthy.name()) {
-        if let (Some(node), Some(cause)) = (problem.evidence.nodes.first(), &problem.cause) {
-            reports.entry(node.clone()).or_default().extend(Candidate::of_cause(cause, CauseEvidence::ReportedLate));
-        }
-    }
-    for problem in problems {
-        let own = Vec::from_iter(problem.failing_nodes().filter_map(|node| reports.get(node)).flatten());
-        // Tasks end with any exit code when their driver dies, so the error of one stage speaks for the others.
-        if own.is_empty()
-            || !problem
-                .stage_facts()
-                .any(|stage| stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown))
-        {
-            continue;
-        }
-        problem.revise_stages(|stage| {
-            stage.symptom.failure()?;
-            let report = own
-                .iter()
-                .filter(|report| are_within(REPORT_DELAY, report.act.at(), stage.since))
-                .min_by_key(|report| report.act.index)?;
-            let fits = stage.error_kind.is_none_or(|kind| kind.reason == FailureReason::DriverDown);
-            stage.explanation.revised(|candidates| {
-                if fits
-                    && !stage.cause().is_some_and(ProblemCause::is_proven)
-                    && !candidates.iter().any(|known| known.act.is_same(&report.act))
-                {
-                    candidates.push((*report).clone());
-                }
-            })
-        });
-    }
-}
-
 fn weigh_shared_failures(problems: &mut [Problem]) {
     let mut by_error = HashMap::<_, Vec<(usize, &Problem)>>::default();
     for (position, problem) in problems.iter().enumerate().filter(|(_, one)| one.object_kind == ProblemObject::Job) {
@@ -130,30 +95,6 @@ fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<Explan
             update.add(evidence);
         }
     })
-}
-
-/// A system that is down or refuses everybody also fails a request for a new name, so such an error proves nothing then.
-fn weigh_failing_systems(problems: &mut [Problem]) {
-    let is_unspecific = |kind: &ErrorKind| {
-        kind.system().is_some() && (kind.is_outside_fault() || kind.reason == FailureReason::Waiting)
-    };
-    let stages = problems.iter().filter(|problem| !problem.never_worked).flat_map(Problem::stage_facts);
-    let unexplained = Vec::from_iter(
-        stages.filter(|stage| stage.cause().is_none() && stage.error_kind.as_ref().is_some_and(is_unspecific)).cloned(),
-    );
-    for problem in problems {
-        problem.revise_stages(|stage| {
-            let system = stage.error_kind.filter(is_unspecific)?.system();
-            stage.cause()?.version?;
-            let fails_too = unexplained.iter().any(|other| {
-                other.error_kind.and_then(ErrorKind::system) == system
-                    && other.since.is_within(UNRELATED_FAILURES, stage.since)
-                    && other.until.is_none_or(|until| until.is_after(stage.since))
-                    && stage.until.is_none_or(|until| !other.since.is_after(until))
-            });
-            if fails_too { against_updates(stage, CauseEvidence::SystemFails) } else { None }
-        });
-    }
 }
 
 /// Other jobs say nothing about an update if the error names what that update changed.
@@ -208,7 +149,8 @@ fn weight(other: &Problem, problem: &Problem, update: &ProblemCause) -> usize {
     let mut suspects = other.cause.iter().flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten();
     let shares_suspect =
         update.alternative.as_ref().is_some_and(|own| suspects.any(|suspect| suspect.identity() == own.identity()));
-    let shares_node = share_node(other, problem);
+    // Crashing tasks visit many nodes by chance, so only their present ones count here.
+    let shares_node = other.evidence.nodes.iter().any(|node| problem.evidence.nodes.contains(node));
     let has_own_update = other.cause.as_ref().is_some_and(|cause| cause.version.is_some() && !has_worked(cause));
     if problem.links.error.as_ref().is_some_and(|error| error.is_distinctive) {
         let is_related = shares_node || begin_within(UNRELATED_FAILURES, other, problem);

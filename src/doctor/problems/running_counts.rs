@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::checks::{EvalFlood, SchedulerPaused, Symptom};
 use super::problem::Problem;
+use crate::doctor::checks::{EvalFlood, SchedulerPaused, Symptom};
 
 /// Each count is `None` if the problem has no such fact. Ledgers store this type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,9 @@
 //! A job's summary counts wrong. The audit finds that; here its faults become problems.
 
+use super::links::ProblemLinks;
+use super::problem::Problem;
 use crate::audit::fault::{DatedEntry, Fault, FaultEnd};
+use crate::audit::mechanism::Mechanism;
 use crate::audit::words::{FaultWords, entry_clause};
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -8,8 +11,6 @@ use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use super::links::ProblemLinks;
-use super::problem::Problem;
 
 pub fn problem(fault: &Fault) -> Problem {
     let known = fault.causes.first().and_then(|cause| Some((cause, entry_clause(&cause.first)?)));
@@ -17,7 +18,10 @@ pub fn problem(fault: &Fault) -> Problem {
         let by = cause.first.by.as_deref().map(str::to_owned);
         let sender = by.as_ref().map(|by| format!(", sent by {by}")).unwrap_or_default();
         let at = Mark { index: cause.first.at.index, time: cause.time.map(|at| at.time), or_earlier: false };
-        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender) }.judged_by(CauseEvidence::SetState)
+        // If the audit has not seen the purge, it names the entry that made the count wrong in its place.
+        let lacks_purge = cause.first.mechanism() == Mechanism::SurvivedPurge && at.index >= fault.since.at.index;
+        let evidence = if lacks_purge { CauseEvidence::UnseenActs } else { CauseEvidence::SetState };
+        ProblemCause { by, ..ProblemCause::of_text(at, clause + &sender) }.judged_by(evidence)
     });
     let next = NextCommand::Audit { has_healed_too: !fault.wrong_now };
     let job = RowKey::new(fault.namespace.to_string(), fault.parent.to_string());

@@ -5,6 +5,8 @@
 use foldhash::HashSet;
 use jiff::Timestamp;
 
+use super::attribution::CauseAttribution;
+use super::report::DoctorReport;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::incidents::Incident;
@@ -13,8 +15,6 @@ use crate::doctor::problems::problem::{Problem, SECOND, seconds_in_words};
 use crate::doctor::problems::repair::ProblemRepair;
 use crate::health::Mark;
 use crate::words::{counted, times};
-use super::attribution::CauseAttribution;
-use super::report::DoctorReport;
 
 /// If a filter leaves at most this many problems of an incident, the view is about them and not about the incident.
 const FEW_PROBLEMS: usize = 4;

@@ -8,4 +8,3 @@ pub mod next;
 pub mod report;
 pub mod screen;
 pub mod verdict;
-

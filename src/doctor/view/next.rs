@@ -1,8 +1,8 @@
 //! Chooses the command that shows more about a problem or an incident.
 
-use crate::acts::short;
 use crate::acts::object::ObjectKind;
 use crate::acts::operations::{Operation, OperationKind};
+use crate::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};

@@ -5,7 +5,8 @@ use std::path::Path;
 
 use serde::{Serialize, Serializer};
 
-use crate::shell;
+use super::next::{EvidenceUse, operation_history};
+use super::verdict::JobCondition;
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
@@ -13,18 +14,17 @@ use crate::doctor::advice::cross_check;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::incidents::{Incident, IncidentSummary, self};
-use crate::doctor::problems::wrong_count;
+use crate::doctor::incidents::{self, Incident, IncidentSummary};
 use crate::doctor::problems::identity::assign_ids;
 use crate::doctor::problems::operations::complete_operations;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::problems::wrong_count;
 use crate::evidence::{Evidence, EvidenceError};
 use crate::filter::{EntryType, Facts, Filter, JobFact, carried};
 use crate::health::Mark;
 use crate::replay::Replay;
+use crate::shell;
 use crate::types::{JobKey, Term};
-use super::next::{EvidenceUse, operation_history};
-use super::verdict::JobCondition;
 
 #[derive(Clone, Debug)]
 #[non_exhaustive]

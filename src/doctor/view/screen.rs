@@ -1,6 +1,5 @@
 //! Decides how much of each incident a short terminal shows.
 
-
 /// How much is said of an incident. Each level adds to the one before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IncidentDetail {

@@ -27,15 +27,14 @@ fn each_cause_of_a_night_has_the_basis_that_its_links_allow() {
         ("checkout", json!([893, "marek", "proven"])),
         ("warehouse", json!([1135, "tomas", "proven"])),
         ("sentinel", json!([1018, "tomas", "proven"])),
-        // The old version works beside the new one, which added the task that fails.
-        ("catalog", json!([714, "ines", "proven"])),
         // A template restarted the task.
         ("kafka-bridge", json!([620, "priya", "proven"])),
         ("flag-proxy", json!([884, "flag-sync", "proven"])),
         ("orders", json!([1255, "tomas", "proven"])),
         // The scaling of another job took the port. The job's own later update changed only a variable.
         ("grafana", json!([1231, "ines", "proven"])),
-        // No old version runs beside these, and an exit code names nothing.
+        // No old version has started beside these, and an exit code names nothing.
+        ("catalog", json!([714, "ines", "suspected"])),
         ("storefront", json!([1170, "ci-deploy", "suspected"])),
         ("refunds", json!([1332, "tomas", "suspected"])),
     ] {

@@ -108,7 +108,10 @@ fn deployment_stalled() {
 fn every_check_is_tested() {
     for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/doctor/checks")).unwrap() {
         let name = file.unwrap().file_name().into_string().unwrap().replace(".rs", "");
-        assert!(["mod", "info", "deployment_stalled"].contains(&&*name) || COVERED.contains(&&*name), "{name}");
+        assert!(
+            ["mod", "info", "support", "deployment_stalled"].contains(&&*name) || COVERED.contains(&&*name),
+            "{name}"
+        );
     }
 }
 

@@ -18,6 +18,7 @@ mod long_night;
 mod next;
 mod nights;
 mod outages;
+mod reasoning;
 mod repairs;
 mod stops;
 mod subjects;

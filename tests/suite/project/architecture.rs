@@ -81,6 +81,41 @@ fn imports_run_one_way() {
     assert!(wrong.is_empty(), "a module uses one that comes after it:\n{}", wrong.join("\n"));
 }
 
+/// Each stage of the doctor may use only those before it.
+const STAGES: &[&str] = &["cluster", "checks", "causes", "problems", "advice", "episodes", "incidents", "view"];
+
+#[test]
+fn the_stages_of_the_doctor_import_one_way() {
+    let place = |stage: &str| STAGES.iter().position(|known| *known == stage);
+    let mut wrong = Vec::new();
+    for (file, _, lines) in files() {
+        let Ok(inside) = file.strip_prefix("src/doctor") else { continue };
+        let folder = inside.iter().next().unwrap().to_str().unwrap();
+        if ["mod.rs", "continuation.rs", "manual.rs", "watch.rs", "watch"].contains(&folder) {
+            continue;
+        }
+        let own = place(folder).unwrap_or_else(|| panic!("{folder} is not a stage"));
+        let depth = inside.iter().count() - usize::from(inside.ends_with("mod.rs"));
+        for line in lines.iter().take_while(|line| *line != "mod tests {") {
+            // A path must name its stage, because the doctor's own exports come from every stage.
+            for prefix in ["crate::doctor::".to_owned(), "super::".repeat(depth)] {
+                if line.split(&prefix).skip(1).any(|path| place(word(path)).is_none_or(|used| used > own)) {
+                    wrong.push(format!("{}: {line}", file.display()));
+                }
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "a stage uses one that comes after it:\n{}", wrong.join("\n"));
+}
+
+#[test]
+fn only_the_decision_proves_a_cause() {
+    let proves = |line: &String| line.replace("== CauseBasis::Proven", "").contains("CauseBasis::Proven");
+    let provers =
+        Vec::from_iter(files().into_iter().filter(|(.., lines)| lines.iter().any(proves)).map(|(file, ..)| file));
+    assert_eq!(provers, [Path::new("src/doctor/causes/decision.rs")]);
+}
+
 #[test]
 fn a_type_name_that_leaves_its_module_is_unique() {
     let mut names: BTreeMap<String, Vec<String>> = BTreeMap::new();

@@ -1,8 +1,8 @@
+use super::*;
 use crate::acts::object;
 use crate::doctor::advice::eligibility::IneligibleNode;
 use crate::doctor::advice::stalled::StalledTasks;
 use crate::doctor::problems::repair::RepairKind;
-use super::*;
 
 /// Changes one fact of a situation.
 type Variation<T> = fn(&mut T);

@@ -1,8 +1,8 @@
+use super::*;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence::*;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject, KnownAct};
 use crate::types::Index;
-use super::*;
 
 /// Returns an act at this entry, with a sender of its own.
 pub fn candidate(index: u64, evidence: &[CauseEvidence]) -> Candidate {

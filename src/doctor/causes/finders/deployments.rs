@@ -1,12 +1,12 @@
 //! Why a deployment fails. The version that it rolls out is to blame only if its allocations are.
 
+use super::{placement, tasks};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::row::Deployment;
 use crate::health::Mark;
 use crate::types::Index;
-use super::{placement, tasks};
 
 /// Proposes acts for a deployment that failed at `at`, although none of its tasks did.
 pub fn of_failure<'e>(job: &'e CheckedJob<'e>, deployment: &Deployment, at: Mark) -> Vec<Candidate> {

@@ -2,13 +2,14 @@
 
 use foldhash::HashSet;
 
+use super::tasks::{TaskSymptom, TroubleKind};
 use crate::acts::node_changes::{NodeChange, NodeField, NodeValue, is_version};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::cluster::nodes::{KnownNode, self};
+use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::health::counts::AllocPhase;
 use crate::health::needs::property_name;
 use crate::health::nodes::NodeTurnKind;
@@ -16,7 +17,6 @@ use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY};
 use crate::rows::Row;
 use crate::types::Index;
-use super::tasks::{TaskSymptom, TroubleKind};
 
 /// The upgrade or the arrival by which a node came to have versions that the task had not run on.
 struct NewVersions<'e> {

@@ -15,13 +15,13 @@ mod tasks;
 mod updates;
 mod variables;
 
+use super::candidate::Candidate;
+use super::evidence::CauseEvidence;
 use crate::doctor::checks::support::inquiry::{Inquiry, JobInquiry};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
-use super::candidate::Candidate;
-use super::evidence::CauseEvidence;
 
 pub fn candidates<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Vec<Candidate> {
     match inquiry {

@@ -3,49 +3,42 @@
 //! What stopped an allocation is why the group needs a node. It is not why the group finds none: that follows from the
 //! obstacle on the nodes that came closest.
 
-use crate::acts::placement::{Obstacle, UnplacedGroup, of_stored};
+use super::{capacity, ports, requirements, storage};
+use crate::acts::placement::Obstacle;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::room::exhausted_resource;
+use crate::doctor::causes::room::scarce_resource;
 use crate::doctor::cluster::acts::KnownAct;
-use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::cluster::nodes::{KnownNode, self};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob, first_refused_group};
+use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::view::{CheckedNode, ClusterView};
 use crate::health::Mark;
 use crate::health::needs::GroupNeeds;
 use crate::health::thresholds::{RECENT_CHANGE, TIME_TO_PLACE};
 use crate::types::Index;
-use super::{capacity, ports, requirements, storage};
-
-/// Returns the first group that the job's last evaluation could not place.
-pub fn unplaced_group(job: &CheckedJob<'_>) -> Option<UnplacedGroup> {
-    let state = job.cluster.state;
-    let unplaced = job.tracked.unplaced.as_ref()?;
-    let eval = state.eval(&unplaced.latest).or_else(|| state.eval(&unplaced.blocked))?;
-    of_stored(eval.origin, job.cluster.stored).into_iter().next()
-}
 
 /// Proposes the acts up to the first evaluation that could not place the job.
 pub fn of_job<'e>(job: &'e CheckedJob<'e>) -> Vec<Candidate> {
     job.tracked.unplaced.as_ref().and_then(|unplaced| as_of(job, unplaced.since)).unwrap_or_default()
 }
 
-/// Proposes the acts up to the last evaluation, apart from the job's own versions since the first.
-pub fn as_of_last_evaluation<'e>(job: &'e CheckedJob<'e>) -> Vec<Candidate> {
+/// Proposes the acts up to now, apart from the versions that the job has got since it failed to be placed.
+pub fn as_of_now<'e>(job: &'e CheckedJob<'e>) -> Vec<Candidate> {
     let Some(unplaced) = &job.tracked.unplaced else { return Vec::new() };
-    let mut candidates = as_of(job, unplaced.last).unwrap_or_default();
+    let mut candidates = as_of(job, job.cluster.now).unwrap_or_default();
     candidates.retain(|candidate| candidate.version.is_none() || candidate.act.index <= unplaced.since.index);
     candidates
 }
 
 fn as_of<'e>(job: &'e CheckedJob<'e>, since: Mark) -> Option<Vec<Candidate>> {
-    let group = unplaced_group(job)?;
+    let group = first_refused_group(job)?;
     let obstacle = group.obstacles.first()?;
     let needs = job.needs();
     let needs = needs.group(&group.name)?;
     let displaced = displaced(job, &group.name);
-    let mut candidates = match (obstacle, exhausted_resource(obstacle)) {
+    let resource = scarce_resource(job, &group);
+    let mut candidates = match (obstacle, resource) {
         (_, Some(resource)) => capacity::shortage(job, needs, resource, since, &displaced),
         (Obstacle::PortTaken { port, .. }, _) => Vec::from_iter(ports::holder(job, &group.name, *port, since)),
         (Obstacle::Exhausted { .. } | Obstacle::Quota(_), _) => Vec::new(),
@@ -64,7 +57,7 @@ fn as_of<'e>(job: &'e CheckedJob<'e>, since: Mark) -> Option<Vec<Candidate>> {
             more.push(Candidate::new(act, CauseEvidence::StartedAgain));
         } else if lacks_nodes {
             more.push(Candidate::new(act, CauseEvidence::TookAllocation));
-        } else if candidates.is_empty() && exhausted_resource(obstacle).is_none() {
+        } else if candidates.is_empty() && resource.is_none() {
             more.push(Candidate::new(act, CauseEvidence::CameBefore));
         }
     }

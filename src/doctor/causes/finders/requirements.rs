@@ -9,10 +9,10 @@ use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::room::exhausted_resource;
 use crate::doctor::checks::support::unfit_node::Unfitness;
-use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE, PLACEMENT, task_fields};
 use crate::doctor::cluster::errors::SchedulerFilter;
 use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::nodes;
 use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::doctor::cluster::view::CheckedNode;
@@ -56,15 +56,13 @@ pub fn of_group<'e>(
         let change = RequirementChange { job, group, needs, version, previous };
         let evidence = change.evidence(is_count_at_fault);
         let Some(mut candidate) = Candidate::update(version, evidence) else { break };
+        let is_seen = job.cluster.has_seen_all_since(version.at().index);
         let began_at_once = since.is_within(TIME_TO_PLACE, version.at());
-        if evidence == CauseEvidence::OtherSubject && began_at_once && !since.or_earlier && !group.lacks_room() {
+        if evidence == CauseEvidence::OtherSubject && began_at_once && is_seen && !group.lacks_room() {
             candidate.add(CauseEvidence::StartedAgain);
         }
         // A snapshot does not show whether nodes have changed between the version and the trouble.
-        if evidence == CauseEvidence::NamedInError
-            && !began_at_once
-            && !job.cluster.has_seen_all_since(version.at().index)
-        {
+        if evidence == CauseEvidence::NamedInError && !began_at_once && !is_seen {
             candidate.add(CauseEvidence::UnseenActs);
         }
         candidates.push(candidate);

@@ -5,6 +5,8 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
+use super::placement;
+use super::tasks::{self, TaskSymptom};
 use crate::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
@@ -21,8 +23,6 @@ use crate::health::stored::named;
 use crate::health::tasks::TaskRun;
 use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SURVIVAL_WITHOUT_SERVICE};
 use crate::rows::Row;
-use super::placement;
-use super::tasks::{TaskSymptom, self};
 
 /// Jobs can depend on each other in a circle.
 const LONGEST_CHAIN: usize = 4;

@@ -1,5 +1,6 @@
 //! Proposes the acts by which a volume cannot be used.
 
+use super::placement;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
@@ -10,7 +11,6 @@ use crate::fsm::id::Id;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::acts::ActTarget;
 use crate::health::needs::GroupNeeds;
-use super::placement;
 
 /// Proposes what ended the allocation that still holds a claim.
 pub fn of_claim<'e>(cluster: &'e ClusterView<'e>, holder: &Id, claim: &TrackedClaim) -> Vec<Candidate> {

@@ -3,11 +3,12 @@
 
 use std::rc::Rc;
 
+use super::{hosts, placement, services, updates, variables};
 use crate::acts::tasks::TaskFailure;
 use crate::acts::trouble::Trouble;
-use crate::doctor::causes::hindsight;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::hindsight;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::errors::{ClientError, FailureReason};
 use crate::doctor::cluster::failures::FailingTask;
@@ -16,9 +17,8 @@ use crate::doctor::cluster::track_record::last_good_run;
 use crate::health::Mark;
 use crate::health::runs::{FailedRuns, RunOutcome};
 use crate::health::tasks::TaskRun;
-use crate::health::thresholds::{RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
+use crate::health::thresholds::{FIRST_ATTEMPT, RECENT_CHANGE, REPORT_DELAY, SOON_AFTER_DEPLOY, UNRELATED_FAILURES};
 use crate::types::Index;
-use super::{hosts, placement, services, updates, variables};
 
 /// The trouble of one task, as far as it decides which acts bear on it.
 pub struct TaskSymptom<'s> {
@@ -131,7 +131,10 @@ fn of_inputs<'e>(
     let mut candidates = Vec::from_iter(property.filter(|change| is_suspect(change.act.at())));
     // What a template renders cannot keep a driver from starting a task.
     if !matches!(&failing.run.failure, TaskFailure::Start { step, .. } if step == "driver failure") {
-        candidates.extend(variables::of_task(job, &spec, symptom, is_suspect));
+        let first_attempt = failing.run.first_attempt.and_then(|attempt| attempt.lasted).unwrap_or_default();
+        let ran_at_first = symptom.reloaded.is_some() && first_attempt >= FIRST_ATTEMPT;
+        let writes = variables::of_task(job, &spec, symptom, is_suspect);
+        candidates.extend(writes.into_iter().map(|write| write.with_if(ran_at_first, CauseEvidence::RanAtFirst)));
         candidates.extend(services::outages(
             job,
             &services::services_read(&spec, symptom.group, symptom.task),

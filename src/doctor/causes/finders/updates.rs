@@ -3,6 +3,7 @@
 //! The search goes back through the versions that changed something which bears on the symptom, and ends at the first
 //! in which the task may have worked.
 
+use super::tasks::{TaskSymptom, TroubleKind};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -19,7 +20,6 @@ use crate::health::stored::named;
 use crate::health::thresholds::{RECENT_CHANGE, SOON_AFTER_DEPLOY, STEADY_RUN};
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
-use super::tasks::{TaskSymptom, TroubleKind};
 
 #[derive(Default)]
 pub struct ProposedUpdates {
@@ -74,7 +74,7 @@ impl TaskSymptom<'_> {
                 Candidate::update(version, CauseEvidence::FailedSoonAfter)?.linked(link)
             }
             _ if !self.since.is_within(RECENT_CHANGE, version.at()) => return None,
-            TrackRecord::Unknown if is_named => {
+            TrackRecord::Unknown if is_named && !version.was_stable => {
                 Candidate::update(version, CauseEvidence::CameBefore)?.with(CauseEvidence::UnseenActs)
             }
             TrackRecord::Unknown => return None,

@@ -1,5 +1,6 @@
 //! Proposes the writes of the variables that a task's templates read, and of the ACL policies that let it read them.
 
+use super::tasks::TaskSymptom;
 use crate::acts::job_name;
 use crate::acts::templates::{variable_key, variables_read, variables_that_restart};
 use crate::doctor::causes::candidate::Candidate;
@@ -15,7 +16,6 @@ use crate::health::Mark;
 use crate::health::acts::{ActTarget, RecentAct};
 use crate::health::thresholds::REPORT_DELAY;
 use crate::rows::Row;
-use super::tasks::TaskSymptom;
 
 /// Returns the suspect writes and deletions of these variables, the newest last.
 fn writes(cluster: &ClusterView<'_>, variables: &[RowKey], is_suspect: impl Fn(Mark) -> bool) -> Vec<KnownAct> {

@@ -2,6 +2,11 @@
 
 use std::rc::Rc;
 
+use super::commands::{NextCommand, NomadCommand};
+use super::inquiry::{Inquiry, JobInquiry};
+use super::places::Place;
+use super::shared_error::SharedError;
+use super::terms::{NeededObject, ProblemEvidence, ProblemObject, ProblemSeverity};
 use crate::acts::short;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::KnownAct;
@@ -11,11 +16,6 @@ use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Deployment};
 use crate::health::Mark;
 use crate::types::JobKey;
-use super::commands::{NextCommand, NomadCommand};
-use super::inquiry::{Inquiry, JobInquiry};
-use super::places::Place;
-use super::shared_error::SharedError;
-use super::terms::{NeededObject, ProblemEvidence, ProblemObject, ProblemSeverity};
 
 /// The `object` of the scheduler's problems.
 pub(crate) const SCHEDULER: &str = "scheduler";

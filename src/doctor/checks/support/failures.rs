@@ -5,6 +5,12 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::diagnosis::Diagnosis;
+use super::inquiry::JobInquiry;
+use super::name_list::NameList;
+use super::shared_error::SharedError;
+use super::terms::ProblemObject;
+use super::wording::Wording;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -12,12 +18,6 @@ use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::tasks::TrackedTask;
 use crate::words::{Tense, counted};
-use super::diagnosis::Diagnosis;
-use super::inquiry::JobInquiry;
-use super::name_list::NameList;
-use super::shared_error::SharedError;
-use super::terms::ProblemObject;
-use super::wording::Wording;
 
 /// Which allocations have a failure, and when they are tried again.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

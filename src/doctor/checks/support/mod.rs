@@ -13,4 +13,3 @@ pub mod terms;
 pub mod unfit_node;
 pub mod waits;
 pub mod wording;
-

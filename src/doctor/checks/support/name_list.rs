@@ -1,7 +1,7 @@
 //! A list of names in a symptom. It keeps only those that a sentence shows, so its size is bounded.
 
-use std::fmt;
 use std::collections::BTreeSet;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 

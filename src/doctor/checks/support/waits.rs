@@ -3,14 +3,14 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::shared_error::SharedError;
+use super::wording::Wording;
 use crate::acts::short;
 use crate::acts::tasks::TaskWait;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::Mark;
 use crate::health::needs::TaskStage;
 use crate::types::Index;
-use super::shared_error::SharedError;
-use super::wording::Wording;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 
 use jiff::Timestamp;
 
+use super::excerpt::excerpt;
 use crate::health::runs::FailedTaskFacts;
 use crate::words::{Tense, times};
-use super::excerpt::excerpt;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Wording {

@@ -5,9 +5,9 @@ use std::sync::LazyLock;
 
 use regex_lite::Regex;
 
-use super::{FailedStep, FailureReason};
 use super::FailedStep::*;
 use super::FailureReason::*;
+use super::{FailedStep, FailureReason};
 
 /// Finds the names in a message. Each is the only group of its alternative.
 pub static NAMES: LazyLock<Option<Regex>> = LazyLock::new(|| {

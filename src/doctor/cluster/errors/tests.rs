@@ -1,7 +1,7 @@
 use serde_json::json;
 
-use crate::acts::placement::Obstacle;
 use super::*;
+use crate::acts::placement::Obstacle;
 
 /// Each line has a step, a reason, the subjects and a message. Nomad 1.11.3 recorded the messages with real Docker,
 /// Vault and Consul. Their names and addresses were then replaced, and their lines were joined.

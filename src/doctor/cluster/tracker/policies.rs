@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::Tracker;
 use crate::acts::senders::Sender;
 use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName, TableRow};
@@ -13,7 +14,6 @@ use crate::health::constraints::is_glob_match;
 use crate::health::stored::StoredValues;
 use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
-use super::Tracker;
 
 /// Beyond this many, the oldest are forgotten.
 const KEPT: usize = 1000;

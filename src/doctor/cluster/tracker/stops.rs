@@ -3,10 +3,11 @@
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::acts::{Act, Action, Effect, JobAction};
+use super::Tracker;
 use crate::acts::job_changes::JobChange;
 use crate::acts::operations::{Operation, StopMethod};
 use crate::acts::senders::Sender;
+use crate::acts::{Act, Action, Effect, JobAction};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::fsm::row::{Alloc, Job};
 use crate::fsm::state::State;
@@ -15,7 +16,6 @@ use crate::health::capacity::Capacity;
 use crate::health::thresholds::BULK_STOP_MEMORY;
 use crate::replay::Replayed;
 use crate::types::{Index, JobKey};
-use super::Tracker;
 
 /// A burst must leave this many working services stopped at once.
 const FEWEST_IN_BURST: usize = 3;

@@ -1,13 +1,14 @@
 //! Who holds each CSI volume, how far its release has come, and since when a plugin has been unhealthy.
 
-use std::fmt;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
-use crate::acts::{job_key, job_name, short};
+use super::Tracker;
 use crate::acts::storage::ClaimState;
+use crate::acts::{job_key, job_name, short};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::entry::body::volume::CsiVolumeClaim;
@@ -17,7 +18,6 @@ use crate::fsm::state::State;
 use crate::fsm::table::{RowKey, TableName};
 use crate::health::Mark;
 use crate::types::{Index, JobKey};
-use super::Tracker;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedStorage {

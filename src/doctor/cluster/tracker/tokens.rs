@@ -5,6 +5,7 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
+use super::Tracker;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::entry::body::details::TokenDetails;
 use crate::fsm::state::State;
@@ -14,7 +15,6 @@ use crate::health::acts::ActTarget;
 use crate::health::stored::StoredValues;
 use crate::health::thresholds::EXPIRED_TOKEN_MEMORY;
 use crate::types::Index;
-use super::Tracker;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedTokens {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::evidence::{LogType, Record};
-use crate::evidence::configuration::{Server, self};
+use crate::evidence::configuration::{self, Server};
 use crate::evidence::snapshot::SnapshotInfo;
+use crate::evidence::{LogType, Record};
 use crate::health::Mark;
 use crate::types::Index;
 

@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
+use super::{Episode, Stage};
 use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::explanation::Explanation;
-use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::checks::support::inquiry::Inquiry;
+use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::view::ClusterView;
 use crate::doctor::episodes::description::Description;
 use crate::types::Index;
-use super::{Episode, Stage};
 
 impl Episode {
     pub fn causes(&self) -> impl Iterator<Item = &ProblemCause> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::{CoveredOutages, Episode, Stage};
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::Explanation;
 use crate::doctor::checks::{CheckId, CheckRole};
@@ -17,7 +18,6 @@ use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
 use crate::health::supply::Supply;
 use crate::types::Index;
-use super::{CoveredOutages, Episode, Stage};
 
 /// An older release can have recorded several problems for one outage. Each keeps its ID and start until the end.
 #[derive(Clone, Serialize, Deserialize)]

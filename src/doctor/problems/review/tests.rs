@@ -1,14 +1,15 @@
 use serde_json::json;
 
+use super::*;
 use crate::doctor::causes::candidate;
-use crate::doctor::causes::cause::CauseBasis::{Proven, Suspected, self};
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::CauseBasis::{self, Proven, Suspected};
 use crate::doctor::causes::evidence::CauseEvidence::*;
 use crate::doctor::checks::support::shared_error::SharedError;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::doctor::cluster::errors::ClientError;
 use crate::fsm::table::RowKey;
 use crate::types::Index;
-use super::*;
 
 const EXIT: &str = "a task ended with exit code 1";
 const MESSAGE: &str = "failed to set up the network";

@@ -2,12 +2,12 @@
 
 use serde::Serialize;
 
+use super::{HealthStanding, IdleReason, VersionTrial};
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::view::report::DoctorReport;
 use crate::health::runs::RunOutcome;
-use super::{HealthStanding, IdleReason, VersionTrial};
 
 /// The state of one job in a word, for programs such as the gate of a deploy pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -1,9 +1,12 @@
 //! Derives the standing of a job, a node or a volume from the record of health.
 
-use crate::acts::short;
+use super::{
+    FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working,
+};
 use crate::acts::object::{ClusterObject, ObjectKind};
+use crate::acts::short;
 use crate::acts::versions::KeptVersion;
-use crate::doctor::checks::deployment_reverted::{DeploymentReverted, self};
+use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
@@ -15,7 +18,6 @@ use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::capacity::Capacity;
 use crate::health::supply::{Supply, SupplyMeasure};
 use crate::types::{Index, JobKey};
-use super::{FailedChild, HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, VersionTrial, Working};
 
 pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
     let Some(row) = cluster.state.job(key) else { return of_removed_job(key, cluster) };

@@ -1,5 +1,6 @@
 //! The sentence of a verdict.
 
+use super::{HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict, VerdictFinding, Working};
 use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
@@ -7,7 +8,6 @@ use crate::health::Mark;
 use crate::health::runs::RunOutcome;
 use crate::health::supply::Supply;
 use crate::words::{Tense, counted, first_few, time_span};
-use super::{HealthStanding, Idle, IdleAct, IdleReason, LastRestart, ParentStanding, Verdict, VerdictFinding, Working};
 
 impl Verdict {
     /// `healthy_since` is `None` unless the object is healthy `now`.

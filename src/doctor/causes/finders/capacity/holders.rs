@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use foldhash::HashSet;
 
+use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
@@ -14,7 +15,6 @@ use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
 use crate::fsm::row::Job;
 use crate::health::thresholds::{OVERDUE_RUN, TIME_TO_PLACE};
 use crate::types::Index;
-use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 
 /// Reading a job's versions takes time, so only so many jobs that hold the most are looked at.
 const GROWN_JOBS: usize = 4;

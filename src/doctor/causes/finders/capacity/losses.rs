@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 use crate::acts::node_changes::NodeChange;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::acts::{ActChange, CauseIdentity, KnownAct};
-use crate::doctor::cluster::nodes::{KnownNode, self};
+use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::health::Mark;
 use crate::health::nodes::NodeTurnKind;
 use crate::health::thresholds::JOINT_LOSS;
-use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 
 /// Nodes that left for one reason. The act is that of the first.
 struct LostNodes {
@@ -62,11 +62,7 @@ impl CapacitySearch<'_, '_> {
             .iter()
             .filter_map(|node| if self.is_usable(*node) { self.shrinkage_of(*node) } else { self.loss_of(*node) });
         let mut changes = Vec::from_iter(by_reason(lost.collect()).map(|nodes| self.change_by(nodes)));
-        let is_new = |node: &&KnownNode<'_>| {
-            let joined = node.tracked.last(&[NodeTurnKind::Joined]);
-            joined.is_some_and(|turn| turn.at.index > self.job.row.indexes.create && self.is_recent(turn.at))
-        };
-        let mut gained = sum(self.nodes.iter().filter(is_new).map(|node| self.capacity_of(*node)));
+        let mut gained = sum(self.nodes.iter().filter(|node| self.is_new(**node)).map(|node| self.capacity_of(*node)));
         changes.sort_by_key(|change| (change.evidence, change.amount));
         for change in &mut changes {
             let replaced = gained.min(change.amount);
@@ -75,6 +71,11 @@ impl CapacitySearch<'_, '_> {
         }
         changes.retain(|change| change.amount > 0);
         changes
+    }
+
+    pub(super) fn is_new(&self, node: KnownNode<'_>) -> bool {
+        let joined = node.tracked.last(&[NodeTurnKind::Joined]);
+        joined.is_some_and(|turn| turn.at.index > self.job.row.indexes.create && self.is_recent(turn.at))
     }
 
     fn loss_of(&self, node: KnownNode<'_>) -> Option<LostNodes> {

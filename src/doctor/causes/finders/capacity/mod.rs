@@ -12,7 +12,7 @@ use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
-use crate::doctor::cluster::nodes::{KnownNode, self};
+use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::track_record::is_unplaced;
 use crate::doctor::cluster::versions::JobVersion;
 use crate::health::Mark;
@@ -143,23 +143,25 @@ impl<'e> CapacitySearch<'_, 'e> {
         let has_equal = second.is_some_and(|second| {
             change.amount < second.amount.saturating_mul(CLEAR_LEAD) && !(has_displaced && second.evidence >= Earlier)
         });
+        // A loss shortly before the replay's first state is unseen. The group's own request may have fitted without that
+        // loss, and a new node may only have made up for it.
+        let base = cluster.health.replayed_from;
+        let may_follow_loss = base.index > Index(0) && self.since.is_within(RECENT_CHANGE, base);
         if candidate.version.is_some() {
-            // The request may have fitted before a loss that came shortly before the replay's first state.
-            let may_follow_loss = cluster.health.replayed_from.index > Index(0)
-                && self.since.is_within(RECENT_CHANGE, cluster.health.replayed_from);
             return Some(
                 candidate
                     .with_if(has_equal || taken >= change.amount, CauseEvidence::SimilarChange)
                     .with_if(may_follow_loss, CauseEvidence::UnseenActs),
             );
         }
-        let is_unseen = !cluster.has_seen_all_since(candidate.act.index);
+        let is_unseen = (!has_displaced && !cluster.has_seen_all_since(candidate.act.index))
+            || (may_follow_loss && self.nodes.iter().any(|node| self.is_new(*node)));
         Some(
             candidate
                 .with_if(!matches!(change.evidence, OtherJobFitted | Earlier), CauseEvidence::TookCapacity)
                 .with_if(has_equal, CauseEvidence::SimilarChange)
                 .with_if(change.amount < self.asked && !has_displaced, CauseEvidence::TooSmall)
-                .with_if(is_unseen && !has_displaced, CauseEvidence::UnseenActs),
+                .with_if(is_unseen, CauseEvidence::UnseenActs),
         )
     }
 

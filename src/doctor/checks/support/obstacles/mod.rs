@@ -4,6 +4,11 @@ mod search;
 
 use serde::{Deserialize, Serialize};
 
+use super::name_list::NameList;
+use super::shared_error::SharedError;
+use super::terms::NeededObject;
+use super::unfit_node::Unfitness;
+use super::wording::Wording;
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::state::fold;
@@ -12,11 +17,6 @@ use crate::health::needs::GroupNeeds;
 use crate::types::Index;
 use crate::words::Tense;
 use search::ClusterSearch;
-use super::name_list::NameList;
-use super::shared_error::SharedError;
-use super::terms::NeededObject;
-use super::unfit_node::Unfitness;
-use super::wording::Wording;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Obstacles {

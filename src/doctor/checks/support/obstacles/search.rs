@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::acts::{job_name, short};
+use super::{Detail, LaterAct, NodeArrival};
 use crate::acts::placement::{Obstacle, UnplacedGroup};
+use crate::acts::{job_name, short};
 use crate::doctor::checks::support::name_list::NameList;
 use crate::doctor::checks::support::terms::{NeededObject, ProblemObject};
 use crate::doctor::checks::support::unfit_node::Unfitness;
@@ -20,7 +21,6 @@ use crate::health::nodes::NodeTurnKind;
 use crate::health::resources::{Resource, ResourceAmounts};
 use crate::health::stored::named;
 use crate::rows::Row;
-use super::{Detail, LaterAct, NodeArrival};
 
 pub(super) struct ClusterSearch<'s, 'e> {
     pub job: &'e CheckedJob<'e>,

@@ -1,0 +1,49 @@
+//! Proposes a broken driver that its node reported only after tasks had failed.
+
+use foldhash::HashMap;
+
+use super::are_within;
+use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::cause::ProblemCause;
+use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::errors::FailureReason;
+use crate::doctor::problems::problem::Problem;
+use crate::health::thresholds::REPORT_DELAY;
+
+/// A client checks its drivers only twice a minute, so its tasks can fail before it reports why.
+pub fn add_late_reports(problems: &mut [Problem]) {
+    let mut reports = HashMap::<String, Vec<Candidate>>::default();
+    for problem in problems.iter().filter(|problem| problem.check == CheckId::DriverUnhealthy.name()) {
+        if let (Some(node), Some(cause)) = (problem.evidence.nodes.first(), &problem.cause) {
+            reports.entry(node.clone()).or_default().extend(Candidate::of_cause(cause, CauseEvidence::ReportedLate));
+        }
+    }
+    for problem in problems {
+        let own = Vec::from_iter(problem.failing_nodes().filter_map(|node| reports.get(node)).flatten());
+        // Tasks end with any exit code when their driver dies, so the error of one stage speaks for the others.
+        if own.is_empty()
+            || !problem
+                .stage_facts()
+                .any(|stage| stage.error_kind.is_some_and(|kind| kind.reason == FailureReason::DriverDown))
+        {
+            continue;
+        }
+        problem.revise_stages(|stage| {
+            stage.symptom.failure()?;
+            let report = own
+                .iter()
+                .filter(|report| are_within(REPORT_DELAY, report.act.at(), stage.since))
+                .min_by_key(|report| report.act.index)?;
+            let fits = stage.error_kind.is_none_or(|kind| kind.reason == FailureReason::DriverDown);
+            stage.explanation.revised(|candidates| {
+                if fits
+                    && !stage.cause().is_some_and(ProblemCause::is_proven)
+                    && !candidates.iter().any(|known| known.act.is_same(&report.act))
+                {
+                    candidates.push((*report).clone());
+                }
+            })
+        });
+    }
+}

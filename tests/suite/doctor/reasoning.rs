@@ -1,0 +1,134 @@
+//! The evidence that clears an innocent act, and how `doctor` shows its reasoning.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::{problem, problems, says};
+use crate::support::cases::{self, read_text};
+use crate::support::commands::{fixture, run};
+
+const INNOCENT_ACTS: &str = "incidents/innocent-acts/raft.tar.xz";
+const LATE_ARRIVAL: &str = "incidents/late-arrival/raft.tar.xz";
+
+fn text(options: &[&str], evidence: &str) -> String {
+    let ran = run(&[&["doctor"], options, &[&fixture(evidence)]].concat());
+    format!("{}{}", ran.stdout, ran.stderr)
+}
+
+fn open_error(evidence: &str, job: &str) -> Value {
+    problems(evidence, &["-v", job]).into_iter().find(|problem| problem["severity"] == "error").expect(job)
+}
+
+#[test]
+fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
+    let answers = read_text(&cases::fixture("incidents/innocent-acts").join("answers.json"));
+    let answers: Value = serde_json::from_str(&answers).unwrap();
+    let entry = |act: &Value| &answers["acts"][act.as_str().unwrap()]["index"];
+    for file in ["raft.tar.xz", "backup.snap", "after-gc.snap"] {
+        let all = problems(&format!("incidents/innocent-acts/{file}"), &["--all"]);
+        for (job, answer) in answers["jobs"].as_object().unwrap() {
+            let own = all.iter().filter(|problem| problem["object"] == *job);
+            let causes = Vec::from_iter(
+                own.flat_map(|problem| problem["stages"].as_array().unwrap()).map(|stage| &stage["cause"]),
+            );
+            let is_named =
+                |act, basis: &str| causes.iter().any(|cause| cause["index"] == *entry(act) && cause["basis"] == basis);
+            for act in answer["innocent"].as_array().unwrap() {
+                assert!(!is_named(act, "proven"), "{file}: {job}: {act}");
+            }
+            if file == "raft.tar.xz" && !answer["true_act"].is_null() {
+                let basis = if answer["log_can_prove"] == true { "proven" } else { "suspected" };
+                assert!(is_named(&answer["true_act"], basis), "{job}: {causes:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_reasoning_says_what_cleared_a_deploy() {
+    for (evidence, job, reason) in [
+        (INNOCENT_ACTS, "resizer", "the error names a fault of the node"),
+        (INNOCENT_ACTS, "invoices", "a system does not answer"),
+        (INNOCENT_ACTS, "quotes", "it was undone"),
+        (INNOCENT_ACTS, "reports", "the task has worked since"),
+        ("incidents/late-arrival/after-gc.snap", "sms-sender", "the job was already failing before it"),
+    ] {
+        assert_eq!(open_error(evidence, job)["cause"], Value::Null, "{job}");
+        let reasoning = text(&["-v", job], evidence);
+        assert!(
+            reasoning.contains("  Cleared: ") && reasoning.contains(&format!("    Against: {reason}")),
+            "{reasoning}"
+        );
+        assert!(!text(&[job], evidence).contains("Cleared"), "{job}");
+    }
+}
+
+#[test]
+fn a_drain_that_only_moved_a_job_is_named_without_its_sender() {
+    assert_eq!(open_error(INNOCENT_ACTS, "reports")["exposed_by"]["text"], "a drain of node old-1");
+}
+
+#[test]
+fn a_constraint_is_proven_only_for_the_version_that_added_it() {
+    for (job, entry) in [("export", 55), ("alpha", 71), ("beta", 73), ("web", 75)] {
+        let cause = &open_error("incidents/unchecked-proofs/raft.tar.xz", job)["cause"];
+        assert_eq!(json!([cause["index"], cause["basis"]]), json!([entry, "proven"]), "{job}");
+    }
+    assert_eq!(open_error("incidents/unchecked-proofs/backup.snap", "web")["cause"], Value::Null);
+}
+
+#[test]
+fn a_backup_shows_that_a_service_was_stopped_after_the_deploy() {
+    assert_eq!(open_error("incidents/docker-deploys/backup.snap", "sessions")["cause"]["index"], 542);
+}
+
+#[test]
+fn a_job_that_does_not_fit_says_what_holds_the_room() {
+    let answer = text(&["agent"], "reports/who-holds-the-memory/raft.tar.xz");
+    assert!(answer.contains("Capacity: birch had 200 MB free; of its 2000 MB, hog held 1800 MB"), "{answer}");
+}
+
+#[test]
+fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
+    for (evidence, jobs) in [
+        (LATE_ARRIVAL, ["thumbnailer", "pdf-render", "ocr"]),
+        ("incidents/late-arrival/early.snap", ["otp-api", "sms-sender", "reminder"]),
+    ] {
+        let mut own = problems(evidence, &["--all"]);
+        own.retain(|problem| problem["severity"] == "error" && jobs.iter().any(|job| problem["object"] == *job));
+        assert_eq!(own.len(), 3, "{own:?}");
+        assert_eq!(BTreeSet::from_iter(own.iter().map(|problem| problem["incident"].as_str())).len(), 1, "{evidence}");
+    }
+}
+
+#[test]
+fn compacted_evidence_says_what_it_does_know() {
+    assert!(open_error(LATE_ARRIVAL, "reminder")["since"]["time"].as_str().unwrap().starts_with("2026-12-27T11:06:52"));
+    says(&problem(LATE_ARRIVAL, "unplaceable card-vault"), "excludes 48 nodes");
+    assert!(text(&[], "incidents/late-arrival/final.snap").contains("Cause: tariq started a drain"));
+    let backup = fixture("incidents/late-arrival/early.snap");
+    assert!(text(&["--backup", &backup], LATE_ARRIVAL).contains(&format!("doctor can still read {backup} alone")));
+}
+
+#[test]
+fn the_table_of_a_ledger_has_the_causes_that_doctor_prints() {
+    for evidence in [INNOCENT_ACTS, "incidents/client-upgrade/raft.tar.zst"] {
+        let folder = tempfile::tempdir().unwrap();
+        let ledger = folder.path().join("ledger.db");
+        let all = problems(evidence, &["--all"]);
+        let printed = BTreeSet::from_iter(
+            all.iter().map(|one| json!([one["id"], one["cause"]["index"], one["cause"]["basis"]]).to_string()),
+        );
+        // Later runs must correct the rows of earlier ones.
+        for until in [&["--until", "500"][..], &["--until", "800"], &[]] {
+            run(&[&["audit", "--exit-zero", "--db", ledger.to_str().unwrap()], until, &[&fixture(evidence)]].concat())
+                .expect_code(0);
+        }
+        let connection = rusqlite::Connection::open(&ledger).unwrap();
+        let mut query =
+            connection.prepare("SELECT json_array(json ->> 'id', cause_idx, cause_basis) FROM problem").unwrap();
+        let stored: BTreeSet<String> = query.query_map([], |row| row.get(0)).unwrap().map(Result::unwrap).collect();
+        assert_eq!(stored, printed, "{evidence}");
+    }
+}
