@@ -597,7 +597,7 @@ pub struct MessageFlags {
     /// Print no notes and no progress. `audit` then prints nothing if nothing is wrong.
     #[arg(short = 'q', long, global = true)]
     pub quiet: bool,
-    /// Also say how far each replay went, and why `doctor` blames or clears each act.
+    /// Also say how far each replay went, and how `doctor` chose its causes.
     #[arg(short = 'v', long, global = true, conflicts_with = "quiet")]
     pub verbose: bool,
 }

@@ -157,9 +157,7 @@ impl<'t> ProblemText<'t> {
             times += &format!(": {}", words::first_of(names, NAMES));
         }
         self.line(2, &times);
-        for attribution in
-            view.attributions.iter().filter(|one| view.cause_in_headline.is_none() || one.act().is_none())
-        {
+        for attribution in view.attributions.iter().filter(|_| view.cause_in_headline.is_none()) {
             self.attribution(2, attribution);
         }
     }
@@ -182,7 +180,10 @@ impl<'t> ProblemText<'t> {
     /// Prints the candidates of each listed problem. Stages that have the same candidates share one list.
     pub fn reasoning(&mut self, all: bool) {
         for problem in self.report.problems.iter().filter(|problem| all || problem.open) {
-            for stages in problem.stages.chunk_by(|a, b| a.candidates == b.candidates) {
+            let telling = Vec::from_iter(
+                problem.stages.iter().filter(|stage| stage.check == problem.check || !stage.candidates.is_empty()),
+            );
+            for stages in telling.chunk_by(|a, b| a.candidates == b.candidates) {
                 let Some(first) = stages.first() else { continue };
                 let symptoms = Vec::from_iter(stages.iter().map(|stage| stage.check.replace('_', " "))).join(", ");
                 self.line(

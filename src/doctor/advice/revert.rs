@@ -13,12 +13,10 @@ use crate::acts::trouble::Trouble;
 use crate::acts::versions::is_same;
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::naming::{evidence_in_error, has_changed_login};
+use crate::doctor::causes::naming::TaskChange;
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::ActChange;
-use crate::doctor::cluster::aspects::{
-    Aspect, ChangedField, EXECUTION, IDENTITY, PLACEMENT, changed_fields, task_fields,
-};
+use crate::doctor::cluster::aspects::{Aspect, ChangedField, EXECUTION, PLACEMENT, changed_fields, task_fields};
 use crate::doctor::cluster::errors::FailureReason;
 use crate::doctor::cluster::failures::FailingTask;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -117,14 +115,16 @@ impl RevertCandidate {
             return None;
         }
         let first_crash = blamed.links.iter().find_map(CauseLink::time_to_failure);
+        let runs_between_crashes = job.failing_tasks().iter().any(|failing| runs_as_long_as_before(failing.run));
         let mut candidate = RevertCandidate {
             revert,
             is_change_named: blamed.links.contains(&CauseLink::NamedInError),
             is_about_resources: comparison.is_unplaced() || comparison.is_out_of_memory(),
-            has_new_run_steadily: first_crash.is_some_and(|after| after >= STEADY_RUN),
+            // If every attempt lasts about as long as the first, then the first was not steady either.
+            has_new_run_steadily: !runs_between_crashes && first_crash.is_some_and(|after| after >= STEADY_RUN),
             crashed_soon_after_risky_change: first_crash.is_some_and(|after| after < SOON_AFTER_DEPLOY)
                 && comparison.has_risky_change(),
-            runs_between_crashes: job.failing_tasks().iter().any(|failing| runs_as_long_as_before(failing.run)),
+            runs_between_crashes,
             has_other_suspect: blamed.alternative.as_ref().is_some_and(|other| other.version.is_none()),
             has_old_failed: comparison.has_old_failed(symptoms),
             would_old_fail_too: comparison.has_outside_fault() || !comparison.would_old_be_placed(inputs),
@@ -244,11 +244,11 @@ impl Comparison<'_, '_> {
             let error = self.job.cluster.error(message);
             error.kind.is_outside_fault()
                 && self.job.row.groups.iter().all(|group| {
-                    let (old, new) = (self.old, &*self.versions.current);
-                    let has_new_login = error.kind.reason == FailureReason::Denied
-                        && has_changed_login(error.kind, old, new, &group.name);
-                    !has_new_login
-                        && evidence_in_error(&error, old, new, &group.name) != Some(CauseEvidence::NamedInError)
+                    let change =
+                        TaskChange { old: self.old, new: &self.versions.current, group: &group.name, task: None };
+                    let has_new_login =
+                        error.kind.reason == FailureReason::Denied && change.has_new_login(error.kind.step);
+                    !has_new_login && change.evidence_in(&error) != Some(CauseEvidence::NamedInError)
                 })
         })
     }
@@ -320,7 +320,7 @@ impl Comparison<'_, '_> {
             let differs = || {
                 let spec = self.versions.spec(alloc.version()).or_else(|| job.spec_of(alloc));
                 spec.is_none_or(|spec| {
-                    [EXECUTION, PLACEMENT, IDENTITY]
+                    [EXECUTION, PLACEMENT]
                         .into_iter()
                         .any(|aspect| !changed_fields(self.old, &spec, group, aspect).is_empty())
                 })

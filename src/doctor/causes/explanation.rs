@@ -21,7 +21,7 @@ use crate::types::Index;
 const MAX_CANDIDATES: usize = 6;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Explanation {
+pub struct CauseExplanation {
     cause: Option<ProblemCause>,
     /// The best candidate is first. 0.4.0 and earlier stored only the cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -31,22 +31,22 @@ pub struct Explanation {
     pub room: Option<FreeRoom>,
 }
 
-impl Explanation {
+impl CauseExplanation {
     pub fn of(mut candidates: Vec<Candidate>) -> Self {
         let cause = decide(&mut candidates);
         candidates.truncate(MAX_CANDIDATES);
-        Explanation { cause, candidates, room: None }
+        CauseExplanation { cause, candidates, room: None }
     }
 
     /// Wraps a cause that an earlier release stored without candidates.
     pub fn stored(cause: Option<ProblemCause>) -> Self {
-        Explanation { cause, ..Explanation::default() }
+        CauseExplanation { cause, ..CauseExplanation::default() }
     }
 
     /// Looks for the cause of a symptom that began at `since`.
     pub fn find<'e>(inquiry: Inquiry<'e>, since: Mark, cluster: &'e ClusterView<'e>) -> Self {
         let room = if let Inquiry::Job(job, JobInquiry::Placement) = inquiry { FreeRoom::of(job) } else { None };
-        Explanation { room, ..Explanation::of(finders::candidates(inquiry, since, cluster)) }
+        CauseExplanation { room, ..CauseExplanation::of(finders::candidates(inquiry, since, cluster)) }
     }
 
     /// Adds what the job has shown since the search. It returns `None` if that changes nothing.
@@ -62,10 +62,10 @@ impl Explanation {
                 let undone = self.candidates().first()?.clone().with(CauseEvidence::Undone);
                 candidates.retain(|other| !other.act.is_same(&undone.act));
                 candidates.push(undone);
-                Some(Explanation { room: FreeRoom::of(job), ..Explanation::of(candidates) })
+                Some(CauseExplanation { room: FreeRoom::of(job), ..CauseExplanation::of(candidates) })
             }
             Inquiry::Job(job, JobInquiry::Placement) if self.room.as_ref()?.is_outdated(job) => {
-                Some(Explanation { room: FreeRoom::of(job), ..self.clone() })
+                Some(CauseExplanation { room: FreeRoom::of(job), ..self.clone() })
             }
             _ => None,
         }
@@ -98,12 +98,13 @@ impl Explanation {
         let before = self.candidates();
         let mut candidates = before.to_vec();
         change(&mut candidates);
-        (candidates != *before).then(|| Explanation { room: self.room.clone(), ..Explanation::of(candidates) })
+        (candidates != *before)
+            .then(|| CauseExplanation { room: self.room.clone(), ..CauseExplanation::of(candidates) })
     }
 
     /// Adds the acts that a later search has found for a symptom that began at `since`. For the acts that both searches
     /// have, the first one counts, because garbage collection and newer task events remove evidence.
-    pub fn with_later(&self, later: &Explanation, since: Mark) -> Self {
+    pub fn with_later(&self, later: &CauseExplanation, since: Mark) -> Self {
         let merged = self.revised(|candidates| {
             for found in &later.candidates {
                 if !candidates.iter().any(|known| known.act.is_same(&found.act)) {
@@ -112,7 +113,10 @@ impl Explanation {
                 }
             }
         });
-        Explanation { room: self.room.clone().or_else(|| later.room.clone()), ..merged.unwrap_or_else(|| self.clone()) }
+        CauseExplanation {
+            room: self.room.clone().or_else(|| later.room.clone()),
+            ..merged.unwrap_or_else(|| self.clone())
+        }
     }
 
     /// Takes what is now known of an operation. It returns `None` unless that is news for one of the acts.

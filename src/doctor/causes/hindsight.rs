@@ -17,7 +17,7 @@ use crate::doctor::cluster::nodes::absence;
 use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::nodes::TrackedNode;
-use crate::health::tasks::TrackedTask;
+use crate::health::tasks::{TaskRun, TrackedTask};
 use crate::health::thresholds::TIME_TO_PLACE;
 use crate::types::Index;
 
@@ -47,7 +47,10 @@ pub fn of_failure<'e>(job: &CheckedJob<'e>, failing: FailingTask<'e>, candidates
         if old.is_empty() && update.has(CauseEvidence::NotWorkedSince) && comparison.old_version_starts() {
             update.add(CauseEvidence::OldVersionStarts);
         }
-        update.evidence.remove(&CauseEvidence::WorksOnOtherNodes);
+        // An allocation that seemed to work may only have taken longer to crash.
+        if comparison.failures.iter().any(|failing| failing.run.first_attempt.is_some_and(TaskRun::may_have_worked)) {
+            update.evidence.remove(&CauseEvidence::WorksOnOtherNodes);
+        }
         if comparison.works_on_other_nodes(update.act.index) {
             update.add(CauseEvidence::WorksOnOtherNodes);
         }

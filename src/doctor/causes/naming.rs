@@ -1,38 +1,107 @@
 //! Compares a client's error with what changed between two versions of a job.
 
+use std::collections::BTreeSet;
+
 use super::evidence::CauseEvidence;
 use crate::acts::versions::is_same;
-use crate::doctor::cluster::aspects::{Aspect, EXECUTION, IDENTITY, changed_fields, has_text, task_fields};
+use crate::doctor::cluster::aspects::{Aspect, EXECUTION, IDENTITY, changed_fields, task_fields};
 use crate::doctor::cluster::errors::{ClientError, ErrorKind, FailedStep, FailureReason};
 use crate::health::stored::named;
 use crate::rows::Row;
 
-/// Returns what the error says about the change from `old` to `new`, or `None` if it neither accuses nor clears it.
-pub fn evidence_in_error(error: &ClientError, old: &Row, new: &Row, group: &str) -> Option<CauseEvidence> {
-    let ErrorKind { step, reason } = error.kind;
-    let subjects = &error.subjects;
-    let known = subjects.iter().filter(|subject| mentions(old, group, subject, error.kind)).count();
-    let current = subjects.iter().filter(|subject| mentions(new, group, subject, error.kind)).count();
-    if known == 0 && current > 0 {
-        return Some(CauseEvidence::NamedInError);
-    }
-    // A template or a variable of the environment can compute a name that neither version spells out.
-    let may_be_new = known < subjects.len() && !changed_fields(old, new, group, sources(step, new, group)).is_empty();
-    match reason {
-        FailureReason::NodeFault | FailureReason::DriverDown => Some(CauseEvidence::FaultOfNode),
-        FailureReason::Unreachable if may_be_new && step != FailedStep::Other => None,
-        FailureReason::Unreachable => Some(CauseEvidence::SameAddress),
-        _ if may_be_new || has_changed_login(error.kind, old, new, group) => None,
-        FailureReason::Denied => Some(CauseEvidence::SameAddress),
-        // A command or a user that the job has always named can be missing from a new image.
-        _ if matches!(step, FailedStep::Other | FailedStep::Render) => None,
-        FailureReason::Unknown | FailureReason::Invalid
-            if !changed_fields(old, new, group, fields_of(step)).is_empty() =>
-        {
-            None
+/// One group in two versions of its job.
+pub struct TaskChange<'c> {
+    pub old: &'c Row,
+    pub new: &'c Row,
+    pub group: &'c str,
+    /// The task that has the error; `None` stands for any task of the group.
+    pub task: Option<&'c str>,
+}
+
+impl TaskChange<'_> {
+    /// Returns what the error says about the change, or `None` if it neither accuses nor clears it.
+    pub fn evidence_in(&self, error: &ClientError) -> Option<CauseEvidence> {
+        use FailureReason::*;
+        let ErrorKind { step, reason } = error.kind;
+        let mut added = 0;
+        let mut kept = 0;
+        for subject in &error.subjects {
+            let [old, new] = [self.old, self.new].map(|job| self.mentions(job, subject, error.kind));
+            if !new.is_subset(&old) {
+                added += 1;
+            } else if !old.is_empty() {
+                kept += 1;
+            }
         }
-        _ => Some(CauseEvidence::OtherSubject),
+        if added > 0 && kept == 0 {
+            return Some(CauseEvidence::NamedInError);
+        }
+        // A template or an environment variable can compute a name that neither version spells out.
+        let fields = fields_of(step);
+        let sources = if reads_environment(self.new, self.group, fields) { EXECUTION } else { fields };
+        let may_be_new = kept < error.subjects.len() && self.has_changed(sources);
+        match (reason, step) {
+            (NodeFault | DriverDown, _) => Some(CauseEvidence::FaultOfNode),
+            (Unreachable, FailedStep::Other) if self.has_changed_config("logging") => None,
+            (Unreachable, FailedStep::Pull | FailedStep::Download) if may_be_new => None,
+            (Unreachable, _) => Some(CauseEvidence::SameAddress),
+            _ if may_be_new || self.has_new_login(step) => None,
+            // A command or a user that the job has always named can be missing from a new image.
+            (_, FailedStep::Other | FailedStep::Render) => None,
+            // Object stores answer a request for a mistyped path with a refusal.
+            (Unknown | Invalid, _) | (Denied, FailedStep::Download) if self.has_changed(fields) => None,
+            (Denied, _) => Some(CauseEvidence::SameAddress),
+            _ => Some(CauseEvidence::OtherSubject),
+        }
     }
+
+    fn has_changed(&self, aspect: Aspect) -> bool {
+        !changed_fields(self.old, self.new, self.group, aspect).is_empty()
+    }
+
+    fn has_changed_config(&self, key: &str) -> bool {
+        let configs = changed_fields(self.old, self.new, self.group, task_fields(&["Config"]));
+        configs.iter().any(|config| !is_same(&config.old[key], &config.new[key]))
+    }
+
+    pub fn has_new_login(&self, step: FailedStep) -> bool {
+        match step {
+            FailedStep::Pull => self.has_changed_config("auth"),
+            FailedStep::Download | FailedStep::Mount | FailedStep::Render | FailedStep::Other => false,
+            _ => self.has_changed(IDENTITY),
+        }
+    }
+
+    /// Returns the spellings in which the task has the subject of an error.
+    fn mentions<'r>(&self, job: &'r Row, subject: &str, kind: ErrorKind) -> BTreeSet<&'r str> {
+        let mut found = BTreeSet::new();
+        for text in task_texts(job, self.group, self.task, fields_of(kind.step)) {
+            found.extend(text.match_indices(subject).filter_map(|(at, _)| whole_name(text, at, subject.len(), kind)));
+        }
+        found
+    }
+}
+
+/// Returns the name at a position of a text, unless it is only a part of another name.
+fn whole_name(text: &str, at: usize, length: usize, kind: ErrorKind) -> Option<&str> {
+    use FailedStep::{ConsulRead, Pull, ServiceQuery, VariableRead, VaultRead};
+    const QUOTES: [char; 2] = ['"', '`'];
+    let (before, rest) = text.split_at_checked(at)?;
+    let (name, after) = rest.split_at_checked(length)?;
+    let punctuation = match kind.step {
+        // A query is quoted, and can end with a qualifier such as a datacenter.
+        ConsulRead | ServiceQuery | VariableRead | VaultRead => {
+            let is_whole =
+                before.trim_end_matches('/').ends_with(QUOTES) && after.starts_with(['"', '`', '@', '|', '?']);
+            return if is_whole { rest.split(QUOTES).next() } else { None };
+        }
+        // A host or a repository is only the start of a name.
+        _ if kind.is_outside_fault() => "._-",
+        Pull => "._-/:",
+        _ => "._-/",
+    };
+    let is_part = |c: char| c.is_alphanumeric() || punctuation.contains(c);
+    (!before.ends_with(is_part) && !after.starts_with(is_part)).then_some(name)
 }
 
 /// Returns the fields in which a job names what this step asks for.
@@ -47,52 +116,34 @@ fn fields_of(step: FailedStep) -> Aspect {
     }
 }
 
-/// Returns the fields that decide what this step asks for.
-fn sources(step: FailedStep, job: &Row, group: &str) -> Aspect {
-    if reads_environment(job, group, fields_of(step)) { EXECUTION } else { fields_of(step) }
-}
-
 /// Returns true if one of these fields interpolates a variable, or is a template that reads one.
 pub fn reads_environment(job: &Row, group: &str, aspect: Aspect) -> bool {
-    has_task_text(job, group, aspect, &|text| text.contains("${") || text.contains("env \""))
+    task_texts(job, group, None, aspect).iter().any(|text| text.contains("${") || text.contains("env \""))
 }
 
-fn has_task_text(job: &Row, group: &str, aspect: Aspect, test: &dyn Fn(&str) -> bool) -> bool {
-    let tasks = named(job, "TaskGroups", group).list("Tasks");
-    tasks.iter().any(|task| aspect.task.iter().any(|field| has_text(&task[field], test)))
-}
-
-/// Returns true if the job has the subject of an error as a whole name.
-fn mentions(job: &Row, group: &str, subject: &str, kind: ErrorKind) -> bool {
-    use FailedStep::{ConsulRead, ServiceQuery, VariableRead, VaultRead};
-    let is_query = matches!(kind.step, ConsulRead | ServiceQuery | VariableRead | VaultRead);
-    // A host or a repository is only the start of a name.
-    let inner = if kind.is_outside_fault() && !is_query { "._-" } else { "._-/" };
-    let is_inner = |c: char| {
-        c.is_alphanumeric()
-            || inner.contains(c)
-            || (c == ':' && kind.step == FailedStep::Pull && !kind.is_outside_fault())
-    };
-    has_task_text(job, group, fields_of(kind.step), &|text| {
-        text.match_indices(subject).any(|(at, _)| {
-            let before = text.get(..at).unwrap_or_default();
-            let after = text.get(at + subject.len()..).unwrap_or_default();
-            let begins =
-                if is_query { before.trim_end_matches('/').ends_with(['"', '`']) } else { !before.ends_with(is_inner) };
-            begins && !after.starts_with(is_inner)
-        })
-    })
-}
-
-pub fn has_changed_login(kind: ErrorKind, old: &Row, new: &Row, group: &str) -> bool {
-    match kind.step {
-        FailedStep::Pull => {
-            let configs = changed_fields(old, new, group, fields_of(kind.step));
-            configs.iter().any(|config| !is_same(&config.old["auth"], &config.new["auth"]))
+/// Returns the texts and the keys in these fields of one task, or of all tasks of the group.
+fn task_texts<'r>(job: &'r Row, group: &str, task: Option<&str>, aspect: Aspect) -> Vec<&'r str> {
+    let mut values = Vec::new();
+    for own in named(job, "TaskGroups", group).list("Tasks") {
+        if task.is_none_or(|name| own.text("Name") == name) {
+            values.extend(aspect.task.iter().map(|field| &own[field]));
         }
-        FailedStep::Download | FailedStep::Mount | FailedStep::Render | FailedStep::Other => false,
-        _ => !changed_fields(old, new, group, IDENTITY).is_empty(),
     }
+    let mut texts = Vec::<&str>::new();
+    while let Some(value) = values.pop() {
+        match value {
+            Row::Text(text) => texts.push(text),
+            Row::List(items) => values.extend(items.iter()),
+            Row::Object(fields) => {
+                for (key, field) in fields.iter() {
+                    texts.push(key);
+                    values.push(field);
+                }
+            }
+            Row::Null | Row::Bool(_) | Row::Number(_) => {}
+        }
+    }
+    texts
 }
 
 #[cfg(test)]
@@ -107,7 +158,7 @@ mod tests {
             task["Name"] = "t".into();
             Row::from(json!({"TaskGroups": [{"Name": "g", "Tasks": [task]}]}))
         });
-        evidence_in_error(&ClientError::parse(message), &old, &new, "g")
+        TaskChange { old: &old, new: &new, group: "g", task: Some("t") }.evidence_in(&ClientError::parse(message))
     }
 
     #[test]
@@ -119,6 +170,7 @@ mod tests {
             ("write /var/x: no space left on device", "hub.test/web:1", Some(FaultOfNode)),
             ("connection refused", "hub.test/web:1", Some(SameAddress)),
             ("connection refused", "old.test/web:2", Some(NamedInError)),
+            ("dial tcp: lookup hub.test: server misbehaving", "hub.test/web:1", Some(SameAddress)),
             ("unauthorized", "hub.test/web:1", Some(SameAddress)),
             ("unauthorized", "hub.test/shop:2", Some(NamedInError)),
             ("open /var/x: no such file or directory", "hub.test/web:1", None),
@@ -130,6 +182,19 @@ mod tests {
                 "{reason} {old}"
             );
         }
+    }
+
+    #[test]
+    fn a_new_qualifier_or_a_refused_new_path_is_not_cleared() {
+        let templates =
+            [r#"{{ key "db" }}"#, r#"{{ key "db@dc2" }}"#].map(|text| json!({"Templates": [{"EmbeddedTmpl": text}]}));
+        assert_eq!(evidence("Missing: kv.block(db@dc2)", templates), Some(NamedInError));
+        let artifacts =
+            ["http://s3.test/a", "http://s3.test/b"].map(|url| json!({"Artifacts": [{"GetterSource": url}]}));
+        assert_eq!(
+            evidence(r#"failed to download artifact "http://s3.test/b": bad response code: 403"#, artifacts),
+            None
+        );
     }
 
     #[test]

@@ -23,19 +23,25 @@ pub const NODE_CHOICE: Aspect = Aspect {
 pub const START: Aspect = Aspect {
     job: &[],
     group: &["Networks", "Volumes", "Consul"],
-    task: &["Driver", "Config", "Templates", "Artifacts", "User", "Resources", "Vault", "Consul", "VolumeMounts"],
+    task: &[
+        "Driver",
+        "Config",
+        "Templates",
+        "Artifacts",
+        "User",
+        "Resources",
+        "Vault",
+        "Consul",
+        "Identity",
+        "Identities",
+        "VolumeMounts",
+    ],
 };
 
 /// These fields decide what a task does when it runs.
 pub const EXECUTION: Aspect = Aspect {
     job: &["Meta"],
-    group: &["Meta", "Networks", "Volumes"],
-    task: &["Driver", "Config", "Env", "Meta", "Templates", "Artifacts", "User", "Resources", "Vault", "VolumeMounts"],
-};
-
-/// These fields decide whether a client calls an allocation healthy.
-pub const HEALTH: Aspect = Aspect {
-    group: &["Meta", "Networks", "Volumes", "Services", "Update"],
+    group: &["Meta", "Networks", "Volumes", "Consul"],
     task: &[
         "Driver",
         "Config",
@@ -46,6 +52,29 @@ pub const HEALTH: Aspect = Aspect {
         "User",
         "Resources",
         "Vault",
+        "Consul",
+        "Identity",
+        "Identities",
+        "VolumeMounts",
+    ],
+};
+
+/// These fields decide whether a client calls an allocation healthy.
+pub const HEALTH: Aspect = Aspect {
+    group: &["Meta", "Networks", "Volumes", "Consul", "Services", "Update"],
+    task: &[
+        "Driver",
+        "Config",
+        "Env",
+        "Meta",
+        "Templates",
+        "Artifacts",
+        "User",
+        "Resources",
+        "Vault",
+        "Consul",
+        "Identity",
+        "Identities",
         "VolumeMounts",
         "Services",
     ],
@@ -59,7 +88,7 @@ pub const PLACEMENT: Aspect = Aspect {
     ..NODE_CHOICE
 };
 
-/// Nomad may replace an allocation if one of these fields changes, or one of [`EXECUTION`] or [`PLACEMENT`].
+/// These fields decide as whom a task logs in to Nomad, Vault and Consul.
 pub const IDENTITY: Aspect =
     Aspect { job: &[], group: &["Consul"], task: &["Vault", "Consul", "Identity", "Identities"] };
 
@@ -87,14 +116,4 @@ pub fn changed_fields<'v>(old: &'v Row, new: &'v Row, group: &str, aspect: Aspec
         .into_iter()
         .flat_map(|(old, new, keys)| keys.iter().map(move |key| ChangedField { old: &old[key], new: &new[key] }));
     fields.filter(|field| !is_same(field.old, field.new)).collect()
-}
-
-/// Returns true if any text or key within a value passes the test.
-pub fn has_text(value: &Row, test: &dyn Fn(&str) -> bool) -> bool {
-    match value {
-        Row::Text(text) => test(text),
-        Row::List(items) => items.iter().any(|item| has_text(item, test)),
-        Row::Object(fields) => fields.iter().any(|(key, field)| test(key) || has_text(field, test)),
-        Row::Null | Row::Bool(_) | Row::Number(_) => false,
-    }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::places::Place;
@@ -32,7 +32,7 @@ pub struct Description {
     /// A group of the job has nothing that runs steadily.
     pub is_down: bool,
     pub never_worked: bool,
-    pub explanation: Arc<Explanation>,
+    pub explanation: Arc<CauseExplanation>,
     /// The error or the obstacle that `explanation` is about; `None` if the evidence does not have it, or no longer does.
     pub reason: Option<String>,
     pub error_kind: Option<ErrorKind>,

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
@@ -200,7 +200,7 @@ impl Episodes {
             .filter(|ended| key.topic == ProblemTopic::Outage && ended.covers(description.since));
         match episode.or(ended.map(|ended| &ended.episode)) {
             Some(episode) => episode.explain(&mut description, inquiry, cluster),
-            None => description.explanation = Arc::new(Explanation::find(inquiry, description.since, cluster)),
+            None => description.explanation = Arc::new(CauseExplanation::find(inquiry, description.since, cluster)),
         }
         Some(description)
     }
@@ -258,7 +258,7 @@ impl Episodes {
                 description.since = cluster.now;
                 let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
                 description.explanation =
-                    Arc::new(Explanation::of(vec![Candidate::new(restore, CauseEvidence::SetState)]));
+                    Arc::new(CauseExplanation::of(vec![Candidate::new(restore, CauseEvidence::SetState)]));
             }
         }
         let is_bound = cluster.occasion != Occasion::Restore

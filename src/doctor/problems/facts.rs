@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::problem::{Problem, ProblemStage};
 use super::reasoning::Exposure;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::doctor::checks::{CheckId, Symptom};
 use crate::doctor::cluster::acts::KnownAct;
@@ -51,7 +51,7 @@ pub(crate) struct StageFacts {
     pub since: Mark,
     pub until: Option<Mark>,
     #[serde(flatten)]
-    pub explanation: Arc<Explanation>,
+    pub explanation: Arc<CauseExplanation>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_kind: Option<ErrorKind>,
 }

@@ -7,7 +7,7 @@ use regex_lite::Regex;
 use super::facts::{ProblemFacts, StageFacts};
 use super::problem::Problem;
 use crate::acts::job_name;
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, OlderSymptom, Symptom};
 use crate::types::JobKey;
@@ -47,7 +47,7 @@ impl ProblemFacts {
             symptom: Symptom::Older(OlderSymptom { check, words }),
             since: problem.since,
             until: None,
-            explanation: Arc::new(Explanation::stored(problem.cause.clone())),
+            explanation: Arc::new(CauseExplanation::stored(problem.cause.clone())),
             error_kind: None,
         };
         Some(ProblemFacts {

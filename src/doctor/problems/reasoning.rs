@@ -56,7 +56,7 @@ impl JudgedCandidate {
         };
         let mut evidence_for = Vec::new();
         let mut evidence_against = Vec::new();
-        for evidence in &candidate.evidence {
+        for evidence in candidate.evidence.iter().filter(|evidence| evidence.weight() != Weight::Neutral) {
             let side = if evidence.weight() < Weight::Neutral { &mut evidence_against } else { &mut evidence_for };
             side.push(evidence.words());
         }
@@ -67,7 +67,7 @@ impl JudgedCandidate {
                 CandidateOutcome::Outranked => {
                     Some("another act has stronger evidence, or has the same and came later")
                 }
-                CandidateOutcome::Cleared => Some("it changed nothing that bears on the symptom"),
+                CandidateOutcome::Cleared => Some("it only made the job start a new allocation"),
             });
         }
         JudgedCandidate { at: candidate.act.at(), text: candidate.words(), outcome, evidence_for, evidence_against }

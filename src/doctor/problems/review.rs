@@ -17,10 +17,10 @@ use super::operations::has_common_change;
 use super::problem::Problem;
 use crate::doctor::causes::cause::{CauseLink, ProblemCause};
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::health::Mark;
-use crate::health::thresholds::{REPORT_DELAY, UNRELATED_FAILURES};
+use crate::health::thresholds::{REPORT_DELAY, TRIAL_RUN, UNRELATED_FAILURES};
 use drivers::add_late_reports;
 use systems::weigh_failing_systems;
 
@@ -49,7 +49,7 @@ pub fn review(problems: &mut [Problem]) {
     weigh_failing_systems(problems);
 }
 
-fn without_review(explanation: &Explanation) -> Option<Explanation> {
+fn without_review(explanation: &CauseExplanation) -> Option<CauseExplanation> {
     if !explanation.candidates().iter().any(|candidate| REVIEW_EVIDENCE.iter().any(|kind| candidate.has(*kind))) {
         return None;
     }
@@ -89,7 +89,7 @@ fn weigh_shared_failures(problems: &mut [Problem]) {
     }
 }
 
-fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<Explanation> {
+fn against_updates(stage: &StageFacts, evidence: CauseEvidence) -> Option<CauseExplanation> {
     stage.explanation.revised(|candidates| {
         for update in candidates.iter_mut().filter(|candidate| candidate.version.is_some() && candidate.is_suspect()) {
             update.add(evidence);
@@ -132,15 +132,12 @@ fn evidence_of_others(problem: &Problem, update: &ProblemCause, others: &[&Probl
     if weight >= CONCLUSIVE {
         return Some(CauseEvidence::OtherJobsFail);
     }
-    if recent.iter().any(|other| share_node(other, problem)) {
+    let nodes = HashSet::from_iter(problem.failing_nodes());
+    if recent.iter().flat_map(|other| other.failing_nodes()).any(|node| nodes.contains(node)) {
         return Some(CauseEvidence::NeighboursFail);
     }
     let jobs = HashSet::from_iter(recent.iter().map(|other| other.object_key()));
     (weight > 0 || jobs.len() >= TOO_MANY_BAD_UPDATES).then_some(CauseEvidence::OtherJobFails)
-}
-
-fn share_node(a: &Problem, b: &Problem) -> bool {
-    a.failing_nodes().any(|node| b.failing_nodes().any(|other| other == node))
 }
 
 /// How much the same error in another job speaks for the update. Unrelated jobs often end with the same exit code, so
@@ -164,8 +161,9 @@ fn begin_within(limit: SignedDuration, a: &Problem, b: &Problem) -> bool {
     are_within(limit, a.since, b.since)
 }
 
+/// A version that crashes within its first minute may be bad, even if it passed its health checks.
 fn has_worked(update: &ProblemCause) -> bool {
-    update.links.iter().any(|link| matches!(link, CauseLink::FailedSoonAfter { .. }))
+    update.links.iter().filter_map(CauseLink::time_to_failure).any(|time| time >= TRIAL_RUN)
 }
 
 fn are_within(limit: SignedDuration, a: Mark, b: Mark) -> bool {
@@ -188,7 +186,7 @@ impl Problem {
     }
 
     /// Replaces the explanation of each stage for which `revise` returns one. The problem's cause follows its stage.
-    pub(super) fn revise_stages(&mut self, revise: impl Fn(&StageFacts) -> Option<Explanation>) {
+    pub(super) fn revise_stages(&mut self, revise: impl Fn(&StageFacts) -> Option<CauseExplanation>) {
         let revised = Vec::from_iter(
             self.stage_facts().enumerate().filter_map(|(position, stage)| Some((position, revise(stage)?))),
         );

@@ -237,6 +237,10 @@ impl<'p> Incident<'p> {
         if let Some(problem) = described.filter(has_cause) {
             return problem.attributions();
         }
+        // The proven cause of a whole incident already says what took the room.
+        if self.cause.is_some_and(ProblemCause::is_proven) {
+            return vec![self.shared_attribution()];
+        }
         let room = self.problems.first().and_then(|problem| problem.room.as_deref()).map(CauseFinding::Room);
         std::iter::once(self.shared_attribution()).chain(room.map(CauseAttribution::of)).collect()
     }

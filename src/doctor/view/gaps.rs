@@ -118,10 +118,9 @@ impl EndEvidence {
         use CheckId::*;
         match check {
             // These checks read settings and live objects, which every snapshot has.
-            AwaitingPromotion | DeploymentPaused | DrainUnfinished | DuplicateName | MissingKey | NodeIneligible
-            | RegistrationRejected | ScheduleUnreadable | SchedulerPaused | StaleService | VolumeUnreachable => {
-                HidingTime::Never
-            }
+            AwaitingPromotion | Misplaced | PluginUnhealthy | DeploymentPaused | DrainUnfinished | DuplicateName
+            | MissingKey | NodeIneligible | RegistrationRejected | ScheduleUnreadable | SchedulerPaused
+            | StaleService | VolumeUnreachable => HidingTime::Never,
             DriverUnhealthy | NodeDown => HidingTime::UpTo(SignedDuration::ZERO),
             // A deployment stays failed for as long as its version is wanted.
             DeploymentFailed if !self.has_new_version => HidingTime::UpTo(SignedDuration::MAX),

@@ -78,7 +78,9 @@ impl Moment<'_> {
     }
 
     fn faults_in(&self, incident: &Incident) -> BTreeSet<FaultNumber> {
-        self.problems_in(incident).filter_map(|problem| self.owner_of(problem)).collect()
+        // The scheduler can give up the evaluations of any job, which is a fault of its own that no story plans.
+        let planned = self.problems_in(incident).filter(|problem| problem.leading.check != "evals_failing");
+        planned.filter_map(|problem| self.owner_of(problem)).collect()
     }
 
     fn blame(&self, fault: FaultNumber, cause: Option<&Cause>) -> Blame {

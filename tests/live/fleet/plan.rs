@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 
 use super::truth::{Fault, FaultKind, FaultNumber};
 use crate::dice::Dice;
-pub use jobs::{Change, HEALTHY_DEADLINE, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY};
+pub use jobs::{Change, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY};
 pub use names::{Names, shuffled};
 use planner::Planner;
 use scene::Scene;

@@ -159,7 +159,11 @@ pub struct Score<'a>(pub &'a [Verdict]);
 
 impl Score<'_> {
     pub fn is_pass(&self) -> bool {
-        self.0.len() < MIN_SCORED_SEEDS || (self.explained().is_enough() && self.proven().is_enough())
+        // A few seeds are too few for the targets, but a doctor that names no cause must not pass.
+        if self.0.len() < MIN_SCORED_SEEDS {
+            return 2 * self.explained().reached >= self.explained().total;
+        }
+        self.explained().is_enough() && self.proven().is_enough()
     }
 
     fn faults(&self) -> impl Iterator<Item = &FaultResult> {

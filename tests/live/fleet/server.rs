@@ -89,7 +89,8 @@ impl Server {
     pub fn collect_garbage(&self) {
         let deployments = || self.get("deployments?namespace=*").body.as_array().unwrap().len();
         let before = deployments();
-        http::request(self.ports.http, &self.root, "PUT", "system/gc", &Value::Null).unwrap();
+        eventually(|| http::request(self.ports.http, &self.root, "PUT", "system/gc", &Value::Null).ok())
+            .expect("the server refuses to collect garbage");
         eventually(|| (deployments() < before).then_some(())).expect("the server collects no garbage");
     }
 

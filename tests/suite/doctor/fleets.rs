@@ -56,7 +56,6 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
     let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &[]));
     let headlines = [
         ("B1", "model-train", "autoscaler drained 20 nodes of pool compute; 12 jobs cannot be placed, and 7 have"),
-        ("B2", "ads-web", "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs; 20 of them fail"),
         ("B6", "send-receipt", "upload-hook dispatched 260 runs of batch/transcode"),
     ];
     for (id, job, headline) in headlines {
@@ -65,6 +64,10 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
         assert_eq!(incident["cause"]["basis"], "proven");
         assert_eq!(incident["cause"]["by"], fault(&truth, id)["sender"]);
     }
+    // No task of an old version starts again, so nothing rules out a fault that breaks only new starts.
+    let suspect = &incident_of(&report, "ads-web")["cause"];
+    assert_eq!(suspect["text"], "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs");
+    assert_eq!(suspect["basis"], "suspected");
 }
 
 #[test]

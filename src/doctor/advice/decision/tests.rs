@@ -1,5 +1,4 @@
 use super::*;
-use crate::acts::object;
 use crate::doctor::advice::eligibility::IneligibleNode;
 use crate::doctor::advice::stalled::StalledTasks;
 use crate::doctor::problems::repair::RepairKind;

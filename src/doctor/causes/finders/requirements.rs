@@ -3,6 +3,8 @@
 //! A version is named by the scheduler's reason only if it added the very thing that is in the way. So each version is
 //! compared with the one before it, on the nodes as they are now.
 
+use std::collections::BTreeSet;
+
 use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::acts::versions::is_same;
 use crate::doctor::causes::candidate::Candidate;
@@ -111,7 +113,11 @@ impl RequirementChange<'_, '_> {
                 let before = distinct_rules(self.previous, old);
                 distinct_rules(self.version.row(), new).iter().any(|rule| !before.contains(rule))
             }
-            Some(SchedulerFilter::Claims | SchedulerFilter::CsiVolume) => !is_same(&old["Volumes"], &new["Volumes"]),
+            Some(SchedulerFilter::Claims | SchedulerFilter::CsiVolume) => {
+                let Obstacle::Constraint { text, .. } = obstacle else { return false };
+                let is_named = |source: &&str| text.split([' ', '[']).any(|word| word == *source);
+                volume_sources(new).difference(&volume_sources(old)).any(is_named)
+            }
             Some(SchedulerFilter::HostVolume) => old["Volumes"].is_empty() && !new["Volumes"].is_empty(),
             Some(SchedulerFilter::Devices) => {
                 let resources = self.version.changed_fields(&self.group.name, task_fields(&["Resources"]));
@@ -131,18 +137,28 @@ impl RequirementChange<'_, '_> {
     fn exclusion(&self) -> Option<CauseEvidence> {
         let [before, after] = self.version.needs_before_and_after()?;
         let after = after.group(&self.group.name)?;
-        let Some(before) = before.group(&self.group.name) else {
-            return Some(if self.group.lacks_room() { CauseEvidence::CameBefore } else { CauseEvidence::NamedInError });
-        };
         let nodes = Vec::from_iter(self.job.cluster.nodes().filter(CheckedNode::takes_work).map(|node| node.tracked));
+        let has_node = nodes.iter().any(|node| after.may_fit(node));
+        let Some(before) = before.group(&self.group.name) else {
+            // A group that is new or renamed is at fault only if the groups before it would still find nodes.
+            let did_others_fit = before.groups().iter().all(|other| nodes.iter().any(|node| other.may_fit(node)));
+            return Some(if did_others_fit && !has_node {
+                CauseEvidence::NamedInError
+            } else {
+                CauseEvidence::CameBefore
+            });
+        };
         let reached = nodes.iter().copied().filter(|node| before.reaches(node));
         let (excluded, others): (Vec<_>, Vec<_>) = reached.partition(|node| {
             let [old, new, current] = [before, after, self.needs].map(|needs| objections(needs, node));
             new.iter().any(|objection| !old.contains(objection) && current.contains(objection))
         });
         let has_lost_node = excluded.iter().any(|node| before.may_fit(node));
-        let has_node = nodes.iter().any(|node| after.may_fit(node));
-        if !has_node && (has_lost_node || (others.is_empty() && !excluded.is_empty())) {
+        // The old version may have had no node either. The new requirement then counts only if no node at all meets it.
+        let is_impossible = others.is_empty()
+            && !excluded.is_empty()
+            && !self.job.cluster.known_nodes().any(|node| after.may_fit(node.tracked));
+        if !has_node && (has_lost_node || is_impossible) {
             return Some(CauseEvidence::NamedInError);
         }
         // If a node seems to fit, only the scheduler can judge the constraint that is in the way.
@@ -172,6 +188,11 @@ fn reserves(group: &Row, port: i64) -> bool {
     let of_tasks = group.list("Tasks").iter().flat_map(|task| task["Resources"].list("Networks"));
     let mut ports = group.list("Networks").iter().chain(of_tasks).flat_map(|network| network.list("ReservedPorts"));
     ports.any(|reserved| reserved.int("Value") == port)
+}
+
+fn volume_sources(group: &Row) -> BTreeSet<&str> {
+    let Row::Object(volumes) = &group["Volumes"] else { return BTreeSet::new() };
+    volumes.iter().map(|(_, volume)| volume.text("Source")).collect()
 }
 
 fn distinct_rules<'r>(job: &'r Row, group: &'r Row) -> Vec<&'r Row> {

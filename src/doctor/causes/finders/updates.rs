@@ -7,7 +7,7 @@ use super::tasks::{TaskSymptom, TroubleKind};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::naming::{evidence_in_error, reads_environment};
+use crate::doctor::causes::naming::{TaskChange, reads_environment};
 use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, SCHEDULE, START};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::track_record::{has_no_success, last_good_run};
@@ -59,7 +59,8 @@ impl TaskSymptom<'_> {
         if self.kind == TroubleKind::OutOfMemory && self.memory_limit(version.row()) < self.memory_limit(previous) {
             return Some(CauseEvidence::NamedInError);
         }
-        evidence_in_error(self.error.as_ref()?, previous, version.row(), self.group)
+        TaskChange { old: previous, new: version.row(), group: self.group, task: Some(self.task) }
+            .evidence_in(self.error.as_ref()?)
     }
 
     fn propose(&self, version: JobVersion<'_>, record: TrackRecord) -> Option<Candidate> {

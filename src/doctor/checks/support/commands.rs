@@ -93,3 +93,16 @@ impl NextCommand {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_stay_single_operands() {
+        let revert = |namespace, job| NomadCommand::new("job revert").in_namespace(namespace).with(job).with(3).line();
+        assert_eq!(revert("default", "web"), "nomad job revert web 3");
+        assert_eq!(revert("shop", "-web"), "nomad job revert -namespace=shop -- -web 3");
+        assert_eq!(revert("", "a;$(b)"), "nomad job revert 'a;$(b)' 3");
+    }
+}

@@ -84,9 +84,10 @@ pub const REASONS: &[ReasonPhrases] = &[
         ],
     },
     ReasonPhrases { reason: NodeFault, steps: &[Pull], phrases: &["read-only file system"] },
+    ReasonPhrases { reason: Unreachable, steps: &[Other], phrases: &["logging driver: dial unix"] },
     ReasonPhrases {
         reason: DriverDown,
-        steps: &[],
+        steps: &[Pull, Other],
         phrases: &["connect to the docker daemon", "connect to docker", "dial unix"],
     },
     ReasonPhrases {
@@ -156,6 +157,8 @@ pub const REASONS: &[ReasonPhrases] = &[
         steps: &[],
         phrases: &[
             "dial tcp …",
+            "dial tcp: ",
+            "dial unix",
             "connection refused",
             "connection reset",
             "no such host",
@@ -183,6 +186,7 @@ pub const REASONS: &[ReasonPhrases] = &[
             "code: 429",
             "code: 5",
             "http status: 5",
+            "api error (5",
             "service unavailable",
             "bad gateway",
             "internal server error",

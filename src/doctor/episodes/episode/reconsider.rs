@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Episode, Stage};
 use crate::acts::operations::Operation;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::support::inquiry::Inquiry;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::view::ClusterView;
@@ -25,7 +25,7 @@ impl Episode {
         let Some(stage) = self.stage_like(description) else {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
             if !is_wait || description.reason.is_some() {
-                description.explanation = Arc::new(Explanation::find(inquiry, description.since, cluster));
+                description.explanation = Arc::new(CauseExplanation::find(inquiry, description.since, cluster));
             }
             return;
         };
@@ -38,7 +38,7 @@ impl Episode {
             stage.until.is_some() || stage.check() != check
         };
         if stage.is_cause_outdated || (is_new && known.cause().is_none()) {
-            let found = Explanation::find(inquiry, description.since, cluster);
+            let found = CauseExplanation::find(inquiry, description.since, cluster);
             if !stage.is_cause_outdated {
                 let since = if earlier.symptom.failure().is_some() { stage.since } else { cluster.now };
                 known = Arc::new(known.with_later(&found, since));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{CoveredOutages, Episode, Stage};
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::explanation::Explanation;
+use crate::doctor::causes::explanation::CauseExplanation;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
@@ -180,7 +180,7 @@ impl Episode {
 }
 
 /// Returns true if today's rules have judged an act that an earlier release only guessed, or proved too readily.
-fn supersedes(judged: &Explanation, stored: &Explanation) -> bool {
+fn supersedes(judged: &CauseExplanation, stored: &CauseExplanation) -> bool {
     let Some(cause) = stored.cause() else { return false };
     stored.is_from_earlier_release()
         && (cause.act.is_none() || cause.version.is_some())
@@ -188,7 +188,7 @@ fn supersedes(judged: &Explanation, stored: &Explanation) -> bool {
 }
 
 /// Chooses between the recorded explanation of a symptom and that of this replay, which may not see the cause.
-fn continued(recorded: &Description, own: &Description, replayed_from: Index) -> Arc<Explanation> {
+fn continued(recorded: &Description, own: &Description, replayed_from: Index) -> Arc<CauseExplanation> {
     let Some(cause) = recorded.explanation.cause() else {
         return Arc::new(recorded.explanation.with_later(&own.explanation, recorded.since));
     };

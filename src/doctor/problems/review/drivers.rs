@@ -35,7 +35,10 @@ pub fn add_late_reports(problems: &mut [Problem]) {
                 .iter()
                 .filter(|report| are_within(REPORT_DELAY, report.act.at(), stage.since))
                 .min_by_key(|report| report.act.index)?;
-            let fits = stage.error_kind.is_none_or(|kind| kind.reason == FailureReason::DriverDown);
+            let fits = match stage.error_kind {
+                Some(kind) => kind.reason == FailureReason::DriverDown,
+                None => stage.symptom.scope().is_some_and(|scope| scope.follows_steady_run),
+            };
             stage.explanation.revised(|candidates| {
                 if fits
                     && !stage.cause().is_some_and(ProblemCause::is_proven)

@@ -1,7 +1,5 @@
 //! Doubts an error about a new key, secret or image if its system fails other requests too.
 
-use foldhash::HashSet;
-
 use super::against_updates;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::cluster::errors::{ErrorKind, ExternalSystem, FailureReason};
@@ -68,11 +66,12 @@ pub fn weigh_failing_systems(problems: &mut [Problem]) {
             let kind = stage
                 .error_kind
                 .filter(|kind| matches!(kind.reason, FailureReason::Waiting | FailureReason::Denied))?;
-            let others = Vec::from_iter(
-                requests.iter().filter(|other| other.kind.system() == kind.system() && other.overlaps(stage)),
-            );
-            let jobs = HashSet::from_iter(others.iter().map(|other| &other.job));
-            let fails_too = jobs.len() > 1 || others.iter().any(|other| other.accounts_for(kind.reason, &nodes));
+            let mut others = requests
+                .iter()
+                .filter(|other| other.kind.system() == kind.system() && other.overlaps(stage))
+                .peekable();
+            let first = *others.peek()?;
+            let fails_too = others.any(|other| other.job != first.job || other.accounts_for(kind.reason, &nodes));
             if fails_too { against_updates(stage, CauseEvidence::SystemFails) } else { None }
         });
     }

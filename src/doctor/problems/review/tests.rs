@@ -1,8 +1,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::doctor::causes::candidate;
-use crate::doctor::causes::candidate::Candidate;
+use crate::doctor::causes::candidate::{self, Candidate};
 use crate::doctor::causes::cause::CauseBasis::{self, Proven, Suspected};
 use crate::doctor::causes::evidence::CauseEvidence::*;
 use crate::doctor::checks::support::shared_error::SharedError;
@@ -23,7 +22,7 @@ fn failure(job: &str, second: u64, node: &str, error: &str, candidates: Vec<Cand
     let failure = json!({"task": "t", "trouble": "out_of_memory"});
     let symptom =
         serde_json::from_value(json!({"reschedules_exhausted": {"attempts": 1, "failure": failure}})).unwrap();
-    let explanation = Arc::new(Explanation::of(candidates));
+    let explanation = Arc::new(CauseExplanation::of(candidates));
     let stage = StageFacts {
         symptom,
         since: moment(second),

@@ -1,6 +1,7 @@
 //! A simulated allocation: its tasks, its status and its health.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::Value;
@@ -8,7 +9,7 @@ use serde_json::Value;
 use super::events::{self, WireTime};
 use super::task::{Phase, Task, TaskReport};
 use crate::agent::text;
-use crate::fleet::plan::{Failure, HEALTHY_DEADLINE, JobPlan, MIN_HEALTHY_TIME};
+use crate::fleet::plan::{Failure, JobPlan, MIN_HEALTHY_TIME};
 
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "PascalCase")]
@@ -43,6 +44,8 @@ pub struct Allocation {
     steady_seconds: u32,
     /// For how many seconds the allocation has been part of its deployment.
     deployed_seconds: u32,
+    /// After this many seconds in its deployment, an allocation that is not healthy becomes unhealthy.
+    healthy_deadline: u64,
     health: Option<Health>,
     has_new_health: bool,
     is_ending: bool,
@@ -64,6 +67,8 @@ impl Allocation {
             tasks: specs.iter().map(|spec| Task::new(spec.clone(), job.run_seconds)).collect(),
             steady_seconds: 0,
             deployed_seconds: 0,
+            healthy_deadline: Duration::from_nanos(group["Update"]["HealthyDeadline"].as_u64().unwrap_or(u64::MAX))
+                .as_secs(),
             health: None,
             has_new_health: false,
             is_ending: false,
@@ -106,7 +111,7 @@ impl Allocation {
             self.fail(&failed);
         } else if self.steady_seconds > MIN_HEALTHY_TIME {
             self.decide_health(true);
-        } else if self.deployed_seconds == HEALTHY_DEADLINE {
+        } else if u64::from(self.deployed_seconds) == self.healthy_deadline {
             self.miss_deadline();
         }
         self.is_ending |= self.is_over();
@@ -182,7 +187,10 @@ impl Allocation {
             return;
         }
         for task in self.tasks.iter_mut().filter(|task| task.report.state == Phase::Pending) {
-            task.emit(events::unhealthy(&format!("Task not running by healthy_deadline of {HEALTHY_DEADLINE}s")));
+            task.emit(events::unhealthy(&format!(
+                "Task not running by healthy_deadline of {}s",
+                self.healthy_deadline
+            )));
         }
         self.decide_health(false);
     }

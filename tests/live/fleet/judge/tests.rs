@@ -129,7 +129,8 @@ fn score_passes(seeds: usize, misses: usize, instead: &Value, needs_proof: bool)
 fn ten_seeds_need_nine_causes_in_ten() {
     assert!(score_passes(10, 1, &Value::Null, false));
     assert!(!score_passes(10, 2, &Value::Null, false));
-    assert!(score_passes(9, 9, &Value::Null, false));
+    assert!(score_passes(9, 4, &Value::Null, false));
+    assert!(!score_passes(9, 5, &Value::Null, false));
 }
 
 #[test]

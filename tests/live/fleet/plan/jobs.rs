@@ -10,7 +10,7 @@ const RESTART_ATTEMPTS: u32 = 2;
 // These times are in seconds. They are shorter than Nomad's defaults, so that a run takes only a few minutes.
 pub const RESTART_DELAY: u32 = 4;
 pub const MIN_HEALTHY_TIME: u32 = 4;
-pub const HEALTHY_DEADLINE: u32 = 50;
+const HEALTHY_DEADLINE: u32 = 50;
 const PROGRESS_DEADLINE: u64 = 60;
 const RESCHEDULE_DELAY: u64 = 6;
 

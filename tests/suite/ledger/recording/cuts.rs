@@ -144,6 +144,7 @@ fn the_time_that_an_older_recorder_gave_the_end_of_a_gap_is_corrected() {
     let text = ledger.run(3, &["doctor", "--all", "mail"]).stdout;
     assert!(text.contains("for 94 s to 5 min"), "{text}");
     assert!(text.contains("ended between 11:07:45, entry 530, and 11:11:20, entry 831"), "{text}");
+    assert!(!text.contains("unless it outlasted"), "{text}");
     // Just after the gap, `mail` has not yet run for ten minutes.
     let early = ledger.run(3, &["doctor", "--all", "--until", "832", "mail"]).stdout;
     assert!(early.contains("unless it outlasted that gap"), "{early}");

@@ -12,6 +12,7 @@ use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::health::Mark;
 use crate::health::nodes::NodeTurnKind;
 use crate::health::thresholds::JOINT_LOSS;
+use crate::types::Index;
 
 /// Nodes that left for one reason. The act is that of the first.
 struct LostNodes {
@@ -104,9 +105,15 @@ impl CapacitySearch<'_, '_> {
         let ActChange::Reregistered { changes } = &act.what.change else { return None };
         let amount = changes.iter().find_map(lost).filter(|amount| *amount > 0)?;
         let would_fit = self.job.cluster.node(node.id)?.free(self.resource).saturating_add(amount) >= self.asked;
-        let is_relevant = self.is_recent(act.at()) || act.index > self.job.tracked.allocs.last_placed;
+        let is_relevant = self.is_recent(act.at()) || self.fitted_until(act.index);
         let evidence = if would_fit { ShortageEvidence::Substantial } else { ShortageEvidence::Earlier };
         is_relevant.then_some(LostNodes { act, count: 1, amount, evidence })
+    }
+
+    /// Returns true if the group was last placed before this entry, and has not asked for more since.
+    fn fitted_until(&self, entry: Index) -> bool {
+        (Index(1)..entry).contains(&self.job.tracked.allocs.last_placed)
+            && self.own_growth(|version| self.added_demand(version, &self.needs.name) > 0).is_none()
     }
 
     /// Returns what the node offered before it came back smaller.

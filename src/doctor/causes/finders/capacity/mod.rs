@@ -147,11 +147,16 @@ impl<'e> CapacitySearch<'_, 'e> {
         // loss, and a new node may only have made up for it.
         let base = cluster.health.replayed_from;
         let may_follow_loss = base.index > Index(0) && self.since.is_within(RECENT_CHANGE, base);
-        if candidate.version.is_some() {
+        if let Some(version) = candidate.version {
+            let before = self
+                .job
+                .version(version.saturating_sub(1))
+                .map(|job| cluster.stored.demand(job.origin, &self.needs.name.as_str().into()));
+            let has_doubled = before.is_some_and(|before| (1..=self.asked / 2).contains(&before.of(self.resource)));
             return Some(
                 candidate
                     .with_if(has_equal || taken >= change.amount, CauseEvidence::SimilarChange)
-                    .with_if(may_follow_loss, CauseEvidence::UnseenActs),
+                    .with_if(may_follow_loss && !has_doubled, CauseEvidence::UnseenActs),
             );
         }
         let is_unseen = (!has_displaced && !cluster.has_seen_all_since(candidate.act.index))

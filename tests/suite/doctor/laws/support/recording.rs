@@ -66,7 +66,11 @@ struct FoundLog {
 
 static SHUFFLED_LOGS: LazyLock<Vec<FoundLog>> = LazyLock::new(|| {
     let mut paths = logs(&chosen_folder().unwrap_or_else(fixtures));
-    paths.sort_by_cached_key(|path| dice_for(path).next());
+    // These recordings were made to mislead the doctor, so a sample takes them first.
+    let is_misleading = |path: &Path| {
+        ["innocent-acts/", "late-arrival/", "unchecked-proofs/"].iter().any(|folder| name_of(path).starts_with(folder))
+    };
+    paths.sort_by_cached_key(|path| (!is_misleading(path), dice_for(path).next()));
     paths.into_iter().map(|path| FoundLog { path, answer: OnceLock::new() }).collect()
 });
 
