@@ -1,8 +1,9 @@
 use serde_json::json;
 
 use super::*;
-use crate::doctor::causes::candidate::{self, Candidate};
+use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseBasis::{self, Proven, Suspected};
+use crate::doctor::causes::decision::tests::candidate;
 use crate::doctor::causes::evidence::CauseEvidence::*;
 use crate::doctor::checks::support::shared_error::SharedError;
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
