@@ -61,6 +61,11 @@ fn portable_pattern(text: &str) -> Option<Regex> {
 }
 
 impl Constraint {
+    /// Returns true if either side is this property of a node, such as `meta.rack`.
+    pub fn reads(&self, property: &str) -> bool {
+        [&self.left, &self.right].contains(&&format!("${{{property}}}"))
+    }
+
     pub fn of(details: &ConstraintDetails<'_>) -> Self {
         let [left, operator, right] = [&details.left, &details.operator, &details.right].map(ToString::to_string);
         let pattern = (operator == "regexp").then(|| portable_pattern(&right)).flatten();

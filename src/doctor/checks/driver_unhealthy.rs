@@ -56,6 +56,16 @@ impl Check for DriverUnhealthy {
             let drivers = if broken.is_empty() { Vec::from_iter(&node.tracked.drivers) } else { broken };
             let reported =
                 drivers.iter().map(|driver| driver.updated).filter(|at| at.time.is_some()).max_by_key(|at| at.time);
+            // A client registers some seconds after it has checked its drivers, and the log dates the problem by that entry.
+            let registered =
+                Mark::at(node.row.indexes.modify, node.row.status_updated_at.saturating_mul(1_000_000_000));
+            let reported = reported.map(|at| {
+                if registered.is_within(REPORT_DELAY, at) {
+                    Mark { time: registered.time.max(at.time), ..at }
+                } else {
+                    at
+                }
+            });
             let since = act.as_ref().map_or(reported.unwrap_or(node.cluster.now).at_the_latest(), |act| act.at());
             let states = NameList::of(drivers.iter().map(|driver| BrokenDriver {
                 name: driver.name.clone(),

@@ -1,13 +1,14 @@
 //! The acts by which a node takes no work, or no longer fits a job.
 
 use super::acts::{ActChange, ChangedObject, KnownAct};
+use super::job::CheckedJob;
 use super::view::{CheckedNode, ClusterView};
-use crate::acts::node_changes::{DriverState, NodeChange};
+use crate::acts::node_changes::{DriverState, NodeChange, NodeValue};
 use crate::fsm::id::Id;
 use crate::fsm::row::Alloc;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
-use crate::health::needs::GroupNeeds;
+use crate::health::needs::{GroupNeeds, Objection, property_name};
 use crate::health::nodes::NodeTurnKind::{DrainChanged, DrainStarted, MadeEligible, MadeIneligible, Returned};
 use crate::health::nodes::TrackedNode;
 use crate::types::Index;
@@ -87,7 +88,9 @@ pub fn loss<'e>(cluster: &'e ClusterView<'e>, alloc: &Alloc, by: Index) -> Optio
 }
 
 pub fn purge(cluster: &ClusterView<'_>, id: &Id, name: String) -> Option<KnownAct> {
-    cluster.deletion(&ActTarget::Node(id.clone()), ChangedObject::Node { id: id.to_string(), name })
+    // A purged node can join again under its ID, so only the last purge counts.
+    let purge = cluster.health.acts.on(&ActTarget::Node(id.clone())).last().filter(|act| act.is_deletion)?;
+    Some(cluster.act(purge.at, purge.by.as_ref(), ChangedObject::Node { id: id.to_string(), name }, ActChange::Deleted))
 }
 
 /// The start of the node's last drain.
@@ -153,13 +156,35 @@ pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<KnownAct> {
     )
 }
 
-/// The first of the changes by which a node that fitted a group no longer does.
-pub fn unfitness<'e>(node: impl Into<KnownNode<'e>>, needs: &GroupNeeds) -> Option<KnownAct> {
+/// Returns the first of the changes by which a node that fitted a group of the job no longer does.
+pub fn unfitness<'e>(node: impl Into<KnownNode<'e>>, job: &CheckedJob<'_>, needs: &GroupNeeds) -> Option<KnownAct> {
     let node = node.into();
-    let acts = needs
-        .objections(node.tracked)
-        .map(|objection| last_change(node, |change| needs.is_due_to(objection, change, node.tracked)));
+    let acts = needs.objections(node.tracked).map(|objection| change_behind(objection, node, job, needs));
     acts.collect::<Option<Vec<_>>>()?.into_iter().min_by_key(|act| act.index)
+}
+
+/// Returns the change of the node that raised an objection. If the old value is hidden, only an allocation that the
+/// node had before the change shows that it fitted.
+pub fn change_behind(
+    objection: Objection<'_>,
+    node: KnownNode<'_>,
+    job: &CheckedJob<'_>,
+    needs: &GroupNeeds,
+) -> Option<KnownAct> {
+    if let Some(act) = last_change(node, |change| needs.is_due_to(objection, change, node.tracked)) {
+        return Some(act);
+    }
+    let Objection::Constraint(constraint) = objection else { return None };
+    let act = last_change(node, |change| match change {
+        NodeChange::Value { field, from: NodeValue::Hidden, .. } => constraint.reads(&property_name(field)),
+        _ => false,
+    })?;
+    let mut earlier = job.rows().filter(|alloc| alloc.node_id == *node.id && alloc.indexes.create < act.index);
+    let had_fitted = earlier.any(|alloc| {
+        let then = alloc.job.as_ref().map(|version| job.cluster.stored.needs(version.origin)).unwrap_or_default();
+        then.group(&alloc.task_group).is_some_and(|group| group.has_constraint(&constraint.to_string()))
+    });
+    had_fitted.then_some(act)
 }
 
 /// Returns the missed heartbeat or the purge of a node that is down or gone.

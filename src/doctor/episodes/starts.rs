@@ -18,7 +18,16 @@ pub fn may_have_begun_unseen(target: &CheckTarget, found: &Description, cluster:
     };
     let base = cluster.health.replayed_from;
     let job = CheckedJob::new(cluster, row);
+    let outage = job.tracked.allocs.outage.as_deref().filter(|outage| !outage.is_over(cluster.now));
+    let was_short_at_base = outage.is_some_and(|outage| outage.since.or_earlier);
     match found.symptom.check() {
+        CheckId::Unplaceable
+            if was_short_at_base
+                && cluster.has_seen_all_since(found.since.index)
+                && job.row.job_modify_index > base.index =>
+        {
+            true
+        }
         CheckId::RunsFailing => job.tracked.runs().last_success == Index(0) && !has_all_children(cluster, key),
         CheckId::EvalFlood => found.since.is_within(FLOOD_WINDOW, base),
         CheckId::Unplaceable => {

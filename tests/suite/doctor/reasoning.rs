@@ -132,3 +132,10 @@ fn the_table_of_a_ledger_has_the_causes_that_doctor_prints() {
         assert_eq!(stored, printed, "{evidence}");
     }
 }
+
+#[test]
+fn a_node_that_was_purged_twice_took_its_allocations_with_the_second_purge() {
+    let all = problems("replay/tables/simulated-1.9.7/raft.tar.xz", &["--until", "750", "job:plug2"]);
+    let mut stages = all.iter().flat_map(|problem| problem["stages"].as_array().into_iter().flatten());
+    assert_eq!(stages.find(|stage| stage["since"]["index"] == 749).unwrap()["cause"]["index"], 742);
+}

@@ -89,7 +89,7 @@ pub fn of_loss<'e>(job: &'e CheckedJob<'e>, group: &str) -> Vec<Candidate> {
 
 /// Proposes what keeps a system job's group off this node, or else what took its last allocation there.
 pub fn of_removal<'e>(job: &'e CheckedJob<'e>, group: &str, node: CheckedNode<'e>) -> Vec<Candidate> {
-    if let Some(change) = job.needs().group(group).and_then(|needs| nodes::unfitness(node, needs)) {
+    if let Some(change) = job.needs().group(group).and_then(|needs| nodes::unfitness(node, job, needs)) {
         return vec![Candidate::new(change, CauseEvidence::SetState)];
     }
     let allocs = &job.tracked.allocs;
@@ -145,7 +145,7 @@ fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index)
     let mut departures = Vec::new();
     for node in job.cluster.known_nodes() {
         let fits = needs.may_fit(node.tracked);
-        let act = if fits { nodes::absence(node) } else { nodes::unfitness(node, needs) };
+        let act = if fits { nodes::absence(node) } else { nodes::unfitness(node, job, needs) };
         match act.filter(|act| act.index <= by && needs.has_known_constraints(node.tracked)) {
             Some(act) => departures.push((node, act)),
             None if fits && job.cluster.state.node(node.id).is_some() => return None,
@@ -171,7 +171,7 @@ fn last_fitting_node<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, by: Index)
 /// Proposes the last node that fitted the group, and left or changed a short time before.
 fn last_departure<'e>(job: &'e CheckedJob<'e>, needs: &GroupNeeds, since: Mark) -> Option<Candidate> {
     let departure = |node: KnownNode<'_>| {
-        if needs.may_fit(node.tracked) { nodes::absence(node) } else { nodes::unfitness(node, needs) }
+        if needs.may_fit(node.tracked) { nodes::absence(node) } else { nodes::unfitness(node, job, needs) }
     };
     let recent = job.cluster.known_nodes().filter_map(departure).filter(|act| {
         (job.row.indexes.create..=since.index).contains(&act.index) && since.is_within(RECENT_CHANGE, act.at())

@@ -208,7 +208,7 @@ pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) 
     let needs = job.needs();
     let (Some(node), Some(needs)) = (job.cluster.node(&alloc.node_id), needs.group(group)) else { return Vec::new() };
     let Some(objection) = needs.exclusion(node.tracked) else { return Vec::new() };
-    let change = nodes::last_change(node, |change| needs.is_due_to(objection, change, node.tracked));
+    let change = nodes::change_behind(objection, node.into(), job, needs);
     let mut candidates = Vec::from_iter(change.map(super::of_state));
     let history = job.history();
     let excluding = history.changes(group, NODE_CHOICE, since.index).find(|version| {

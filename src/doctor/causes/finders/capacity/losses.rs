@@ -80,7 +80,7 @@ impl CapacitySearch<'_, '_> {
     }
 
     fn loss_of(&self, node: KnownNode<'_>) -> Option<LostNodes> {
-        let act = if node.takes_work() { nodes::unfitness(node, self.needs) } else { nodes::absence(node) }?;
+        let act = if node.takes_work() { nodes::unfitness(node, self.job, self.needs) } else { nodes::absence(node) }?;
         // An allocation that preempted one of the group's can itself have come from this node.
         let has_displaced = self.displaced.iter().any(|alloc| {
             let previous =

@@ -73,7 +73,7 @@ pub fn shortage<'e>(
     displaced: &[CheckedAlloc<'e>],
 ) -> Vec<Candidate> {
     let cluster = job.cluster;
-    let fits = |node: &KnownNode<'_>| needs.may_fit(node.tracked) || nodes::unfitness(*node, needs).is_some();
+    let fits = |node: &KnownNode<'_>| needs.may_fit(node.tracked) || nodes::unfitness(*node, job, needs).is_some();
     let mut nodes = Vec::from_iter(cluster.known_nodes().filter(fits));
     nodes.sort_by_key(|node| node.id);
     let winners = displaced.iter().filter_map(|alloc| cluster.alloc(&alloc.row.preempted_by));
@@ -147,16 +147,11 @@ impl<'e> CapacitySearch<'_, 'e> {
         // loss, and a new node may only have made up for it.
         let base = cluster.health.replayed_from;
         let may_follow_loss = base.index > Index(0) && self.since.is_within(RECENT_CHANGE, base);
-        if let Some(version) = candidate.version {
-            let before = self
-                .job
-                .version(version.saturating_sub(1))
-                .map(|job| cluster.stored.demand(job.origin, &self.needs.name.as_str().into()));
-            let has_doubled = before.is_some_and(|before| (1..=self.asked / 2).contains(&before.of(self.resource)));
+        if candidate.version.is_some() {
             return Some(
                 candidate
                     .with_if(has_equal || taken >= change.amount, CauseEvidence::SimilarChange)
-                    .with_if(may_follow_loss && !has_doubled, CauseEvidence::UnseenActs),
+                    .with_if(may_follow_loss, CauseEvidence::UnseenActs),
             );
         }
         let is_unseen = (!has_displaced && !cluster.has_seen_all_since(candidate.act.index))
