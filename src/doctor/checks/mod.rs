@@ -157,7 +157,7 @@ fn phrase<C: Check>(facts: &C, wording: Wording) -> SymptomPhrase {
     SymptomPhrase { state, separator: C::BEFORE_REASON, reason: facts.reason(wording) }
 }
 
-/// A symptom of which only the words are known. The doctor shows them if garbage collection has removed the evidence.
+/// An older release stored this symptom as text. The doctor shows it if garbage collection has removed the evidence.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct OlderSymptom {
     pub check: CheckId,

@@ -127,7 +127,7 @@ impl Problem {
     /// The `check` of the audit's faults.
     pub const WRONG_COUNT: &str = "wrong_count";
 
-    /// Returns an open error of which nothing else is known yet.
+    /// Returns an open error without any details.
     pub(crate) fn new(check: &str, object_kind: ProblemObject, object: &RowKey, since: Mark) -> Self {
         Problem {
             check: check.to_owned(),

@@ -12,7 +12,7 @@ use super::{FailedStep, FailureReason};
 /// Finds the names in a message. Each is the only group of its alternative.
 pub static NAMES: LazyLock<Option<Regex>> = LazyLock::new(|| {
     let alternatives = [
-        // These words have a slash, but are no paths.
+        // These words contain a slash, but they are not paths.
         r"\b(?:i/o|input/output|fork/exec|net/http)[ :]",
         r#"(`[^`]*`|"(?:[^"\\]|\\.)*"|\B'[^']*'|<[^<>]*>|…)"#,
         // A template names its query as a call, such as `kv.block(web/rates)`.
