@@ -74,7 +74,8 @@ enum LostInput<'e> {
 
 impl<'e> LostInput<'e> {
     fn lost_through(cause: &ProblemCause, job: &'e CheckedJob<'e>) -> Option<Self> {
-        match (cause.links.last(), &cause.act.as_ref()?.object) {
+        let service = cause.links.iter().rfind(|link| matches!(link, CauseLink::ServiceDown { .. }));
+        match (service, &cause.act.as_ref()?.object) {
             (Some(CauseLink::ServiceDown { service, .. }), _) => {
                 let providers =
                     job.cluster.health.providers.get(&RowKey::new(job.row.key.namespace.clone(), &**service))?;
