@@ -2,24 +2,16 @@
 
 use std::path::Path;
 
-use super::checks::{CheckId, CheckInfo, SeverityRule};
+use super::checks::{CheckId, CheckInfo};
 use super::problems::problem::Problem;
 
 #[test]
 fn the_table_of_checks_is_made_from_the_checks() {
-    const START: &str = "| check | finds | severity |\n| --- | --- | --- |\n";
-    let audit =
-        CheckInfo::new(Problem::WRONG_COUNT, "a wrong count in a job summary, as `audit` does", SeverityRule::Error);
+    const START: &str = "| check | finds |\n| --- | --- |\n";
+    let audit = CheckInfo::new(Problem::WRONG_COUNT, "a wrong count in a job summary, as `audit` does");
     let mut rows = Vec::from_iter(CheckId::ALL.iter().map(|check| check.info()).chain([&audit]));
     rows.sort_by_key(|info| info.name);
-    let made = String::from_iter(rows.iter().map(|CheckInfo { name, finds, severity, .. }| {
-        let severity = match severity {
-            SeverityRule::Error => "error".to_owned(),
-            SeverityRule::Warning => "warning".to_owned(),
-            SeverityRule::WarningIf(condition) => format!("warning if {condition}"),
-        };
-        format!("| `{name}` | {finds} | {severity} |\n")
-    }));
+    let made = String::from_iter(rows.iter().map(|CheckInfo { name, finds, .. }| format!("| `{name}` | {finds} |\n")));
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/doctor.md");
     let text = std::fs::read_to_string(&page).unwrap();
     let (head, rest) = text.split_once(START).unwrap();

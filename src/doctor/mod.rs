@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | `cluster/` | What does the cluster look like now, and what do its errors say? |
 //! | `checks/` | Which symptoms are there? |
+//! | `severity/` | Should somebody act now? |
 //! | `causes/` | Which act explains a symptom, and how surely? |
 //! | `problems/` | What do outputs and ledgers get to know about a problem? |
 //! | `advice/` | What should a person do? |
@@ -26,6 +27,7 @@ mod incidents;
 #[cfg(test)]
 mod manual;
 mod problems;
+mod severity;
 mod view;
 mod watch;
 
@@ -226,9 +228,14 @@ impl<'b> Doctor<'b> {
                 self.schedule.recheck(time, target);
             }
         };
-        due.iter().for_each(|target| examine(&mut self.episodes, target));
-        if due.iter().any(|target| matches!(target, CheckTarget::Node(_))) {
-            self.episodes.nodes_to_judge_again().iter().for_each(|target| examine(&mut self.episodes, target));
+        for target in &due {
+            examine(&mut self.episodes, target);
+            if let Some(dead) = self.episodes.dead_namesake(target, &cluster) {
+                examine(&mut self.episodes, &dead);
+            }
+        }
+        for target in self.episodes.take_unjudged() {
+            self.schedule.recheck_soon(&target, self.now);
         }
         let postponed = Vec::from_iter(postponed.into_iter().map(CheckTarget::Job));
         postponed.iter().for_each(|target| self.episodes.count(target, &cluster));

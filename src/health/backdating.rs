@@ -105,6 +105,9 @@ impl HealthRecord {
             let live = own().filter(|row| !row.is_terminal()).filter_map(|row| self.allocs.get(&row.id));
             bound(mark, &mut live.flat_map(|alloc| &alloc.tasks).filter_map(|task| task.running_since));
         }
+        if first_loss.is_some() {
+            tracked.availability.load(job, &tracked.allocs.groups);
+        }
         let short_since = tracked.allocs.short_since().filter(|_| !is_start_hidden).unwrap_or(now.at_the_latest());
         let JobAllocs { groups, outage, .. } = &mut tracked.allocs;
         if let Some(outage) = outage.as_mut().filter(|outage| outage.since == now) {

@@ -4,11 +4,13 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
+use super::availability::Availability;
 use super::counts::JobAllocs;
 use super::evals::{EvalRate, FailedEvals, Unplaced};
 use super::needs::JobNeeds;
 use super::recount::is_finished_run;
 use super::rollouts::Rollout;
+use super::run_tally::RunTally;
 use super::runs::{ParentRuns, RunEnd};
 use super::stored::StoredValues;
 use super::{HealthRecord, Mark};
@@ -20,6 +22,7 @@ use crate::types::{Index, JobKey};
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct TrackedJob {
     pub allocs: JobAllocs,
+    pub availability: Availability,
     /// Only for a service or a system job.
     #[serde(skip)]
     pub needs: Option<Rc<JobNeeds>>,
@@ -46,6 +49,8 @@ impl TrackedJob {
             last_launch: Index(0),
             last_success: Index(0),
             longest_success: None,
+            succeeded_at: None,
+            tally: RunTally::EMPTY,
             live: 0,
             schedules: Vec::new(),
             live_launch: None,
@@ -103,6 +108,9 @@ impl HealthRecord {
                 }
             }
             self.alloc_changed(alloc, state, stored);
+            if self.alloc(&alloc.id).interrupted == Some(now) && self.job(&alloc.job_key).needs.is_some() {
+                self.note_exit(alloc, state);
+            }
             if recounted.last() != Some(&alloc.job_key) {
                 recounted.push(alloc.job_key.clone());
             }
@@ -151,6 +159,7 @@ impl HealthRecord {
     fn compare(&mut self, job: &Job, state: &State) {
         if let Some(tracked) = self.jobs.get_mut(&job.key) {
             tracked.allocs.compare(job, self.now);
+            tracked.availability.follow(job, &tracked.allocs.groups, self.now);
             self.follow_outage(job, state);
         }
     }

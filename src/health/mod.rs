@@ -6,13 +6,15 @@
 //! - `tasks.rs` and `allocs.rs` follow each task and allocation through the reports of its client.
 //! - `counts.rs` counts them for each group, and `recount.rs` keeps those counts up to date.
 //! - `outages.rs` turns the counts into stretches in which less works than is wanted.
-//! - `runs.rs` says how the runs of batch jobs ended.
+//! - `availability.rs` has the stretches in which nothing of a group works.
+//! - `runs.rs` says how the runs of batch jobs ended, and `run_tally.rs` how often they fail.
 //!
 //! Requests fill the record, so entries that are older than every snapshot count too. `backdating.rs` adds what a
 //! snapshot shows of the past. A ledger stores the record in its checkpoints, within the limits of `checkpoint.rs`.
 
 pub mod acts;
 pub mod allocs;
+pub mod availability;
 mod backdating;
 pub mod capacity;
 mod checkpoint;
@@ -21,6 +23,7 @@ pub mod constraints;
 pub mod counts;
 pub mod evals;
 pub mod jobs;
+pub mod joint_exits;
 pub mod needs;
 pub mod nodes;
 pub mod outages;
@@ -28,6 +31,7 @@ pub mod recount;
 pub mod resources;
 pub mod restart_history;
 pub mod rollouts;
+pub mod run_tally;
 pub mod runs;
 pub mod series;
 pub mod services;
@@ -75,6 +79,8 @@ pub struct HealthRecord {
     pub removed_nodes: HashMap<Id, RemovedNode>,
     /// The allocations of each node that its client has not ended.
     on_node: HashMap<Id, HashSet<Id>>,
+    /// The last tasks that ended unexpectedly on each node.
+    pub joint_exits: HashMap<Id, joint_exits::JointExit>,
     /// How many nodes have each trait.
     pub traits: HashMap<Arc<str>, usize>,
     /// The last entry that changed how many nodes have a trait.
@@ -261,10 +267,11 @@ impl HealthRecord {
         self.nodes.extend(node.map(|node| (id.clone(), node)));
     }
 
-    /// Forgets the nodes that were removed too long ago to explain a new problem.
+    /// Forgets the removals of nodes, and the exits on nodes, that are too old to explain a new problem.
     pub fn forget_removed_nodes(&mut self) {
         let now = self.now;
         self.removed_nodes.retain(|_, node| now.is_within(RECENT_CHANGE, node.at));
+        self.joint_exits.retain(|_, exit| now.is_within(RECENT_CHANGE, exit.last));
     }
 
     /// Makes the record fit the state of a snapshot.

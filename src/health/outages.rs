@@ -91,7 +91,7 @@ pub struct JobShortfall {
 
 impl Loss {
     /// Says why an allocation no longer works. `is_drained` is true if a drain marked it for migration.
-    pub(super) fn of(alloc: &Alloc, is_drained: bool) -> Self {
+    pub fn of(alloc: &Alloc, is_drained: bool) -> Self {
         let kind = match alloc.client_status.as_str() {
             "lost" | "unknown" => LossKind::LostNode,
             "failed" => LossKind::Failure,

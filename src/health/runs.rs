@@ -5,6 +5,7 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
+use super::run_tally::RunTally;
 use super::{HealthRecord, Mark};
 use crate::acts::trouble::Trouble;
 use crate::acts::{Act, Action, JobAction, JobTarget, job_name, short};
@@ -70,7 +71,7 @@ pub struct ChildRun {
 /// What the runs of a periodic or parameterized job have shown.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ParentRuns {
-    /// The newest children, if none of them succeeded.
+    /// The newest children, if none or few of them succeeded.
     pub failing: Option<FailedRuns>,
     /// The newest child that did not succeed, even if later children did.
     pub last_failed: Option<ChildRun>,
@@ -78,6 +79,9 @@ pub struct ParentRuns {
     pub last_launch: Index,
     /// The entry that launched the newest child that succeeded.
     pub last_success: Index,
+    /// When a child last succeeded.
+    pub succeeded_at: Option<Mark>,
+    pub tally: RunTally,
     /// The longest time that an allocation of a child took to succeed.
     pub longest_success: Option<SignedDuration>,
     /// How many children have not ended, without those that are schedules of their own.
@@ -230,10 +234,12 @@ impl HealthRecord {
         let lasted = end.at.elapsed(self.alloc(&end.alloc).placed);
         self.changes.jobs.extend(job.parent());
         let Some(runs) = self.runs_of_parent(job, state) else { return };
+        runs.tally.count(launch, end.outcome != RunOutcome::Succeeded);
         if end.outcome == RunOutcome::Succeeded {
+            runs.succeeded_at = Some(runs.succeeded_at.map_or(end.at, |earlier| earlier.max_by_entry(end.at)));
             runs.longest_success = runs.longest_success.max(lasted);
             runs.last_success = runs.last_success.max(launch);
-            runs.failing.take_if(|failing| failing.last.launch <= launch);
+            runs.failing.take_if(|failing| failing.last.launch <= launch && !runs.tally.is_mostly_failing);
             runs.last_failed.take_if(|failed| failed.launch == launch);
             return;
         }
@@ -272,6 +278,9 @@ impl HealthRecord {
                 own.count = own.count.max(recorded.count + later);
             }
             None => runs.failing = Some(recorded),
+        }
+        if let Some(failing) = &runs.failing {
+            runs.tally.streak = failing.count.try_into().unwrap_or(u32::MAX);
         }
     }
 

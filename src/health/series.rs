@@ -11,7 +11,7 @@ pub struct EventSeries {
     pub first: Mark,
     pub last: Mark,
     pub count: usize,
-    longest_gap: SignedDuration,
+    pub longest_gap: SignedDuration,
     limits: SeriesLimits,
 }
 

@@ -271,6 +271,9 @@ impl TrackedTask {
             TaskStep::Waiting(_) => {}
             TaskStep::Unhealthy(message) => self.unhealthy = Some(message),
             TaskStep::Signalled => self.signal = Some(Box::new(Signal { reported: context.at, sent: time })),
+            // A client that gives up a task can still report an exit with 0 for it.
+            TaskStep::Failed(TaskFailure::CLEAN_EXIT) | TaskStep::Finished
+                if attempt.is_none() && self.run.as_ref().is_some_and(|run| run.failure.is_at_start()) => {}
             // A worker that exits with 0 and is restarted works as designed.
             TaskStep::Failed(TaskFailure::CLEAN_EXIT)
                 if !is_final && (attempt.is_none() || lasted >= Some(SHORTEST_WORK)) =>

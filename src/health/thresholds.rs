@@ -33,6 +33,14 @@ pub const LONG_RETRY_DELAY: SignedDuration = minutes(1);
 pub const WARN_AFTER: SignedDuration = seconds(90);
 /// A difference between what a job wants and what works becomes an error after this time.
 pub const FAIL_AFTER: SignedDuration = minutes(5);
+/// A group that had been working is listed as a problem once it has had nothing working for this long.
+pub const SHORTEST_OUTAGE: SignedDuration = seconds(10);
+/// A group that wants several allocations is an error once it has had nothing working for this long.
+pub const TOLERATED_OUTAGE: SignedDuration = seconds(30);
+/// Two crashes are a loop if the task ran for less than this between them.
+pub const QUICK_CRASH: SignedDuration = minutes(1);
+/// A scheduled run that has failed can wait for the next launch if that comes within this time.
+pub const TOLERATED_LAUNCH_WAIT: SignedDuration = minutes(60);
 /// The scheduler may take this long to place or move an allocation if it has nothing else to do for the job.
 pub const TIME_TO_PLACE: SignedDuration = seconds(10);
 /// An allocation may take this long to be placed by a busy scheduler, and to start its first task.
@@ -82,6 +90,8 @@ pub const WITHDRAWN_SERVICE_MEMORY: SignedDuration = minutes(60);
 pub const REPORT_DELAY: SignedDuration = minutes(1);
 /// Nodes that go down this close together have probably failed for one reason.
 pub const JOINT_LOSS: SignedDuration = minutes(1);
+/// The tasks of a node end together if all do so within this time. Docker gives a container 10 seconds to stop.
+pub const JOINT_EXIT: SignedDuration = seconds(15);
 /// Jobs or nodes begin to fail at the same time if each does so within this time of the last.
 pub const JOINT_ONSET: SignedDuration = seconds(30);
 /// A problem continues the incident of the same act or operation unless that incident ended longer ago than this.

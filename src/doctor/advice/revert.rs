@@ -93,7 +93,7 @@ impl RevertCandidate {
     /// Returns `None` unless an update is blamed, the current version has the trouble, and an older one has worked.
     pub fn of<'e>(job: &'e CheckedJob<'e>, symptoms: &JobSymptoms<'e>, inputs: &mut AdviceInputs) -> Option<Self> {
         // Any version can crash once and be restarted.
-        let is_serious = symptoms.problems.iter().any(|problem| problem.is_open_error())
+        let is_serious = symptoms.problems.iter().any(|problem| problem.links.is_fault || problem.is_open_error())
             || job.failing_tasks().iter().any(|failing| failing.alloc.row.is_terminal());
         if job.is_child() || !is_serious {
             return None;

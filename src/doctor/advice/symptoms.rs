@@ -14,7 +14,7 @@ pub struct JobSymptoms<'p> {
 pub fn takes_advice(problem: &Problem) -> bool {
     use CheckId::{AwaitingPromotion, DeploymentPaused, DeploymentStalled, EvalsFailing, RunsFailing};
     problem.stage_facts().map(|stage| stage.symptom.check()).any(|check| {
-        check.info().role != CheckRole::Other
+        (check.info().role != CheckRole::Other && !check.is_replacement())
             || matches!(check, AwaitingPromotion | DeploymentPaused | DeploymentStalled | EvalsFailing | RunsFailing)
     })
 }

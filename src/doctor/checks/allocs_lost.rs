@@ -17,7 +17,6 @@ impl Check for AllocsLost {
         ..CheckInfo::new(
             "allocs_lost",
             "allocations on a node that is down or disconnected, until their replacements run",
-            SeverityRule::WarningIf("the replacements are placed"),
         )
     };
 
@@ -30,9 +29,9 @@ impl Check for AllocsLost {
         found(move || {
             let nodes = NameList::of(lost.iter().map(|alloc| job.cluster.host_of(alloc.row)));
             let symptom = AllocsLost { count: lost.len(), nodes, is_disconnected: first.row.client_status != "lost" };
-            Diagnosis::error(first.tracked.changed, symptom)
+            Diagnosis::new(first.tracked.changed, symptom)
                 .extent(lost.len())
-                .warning_if(lost.iter().all(|alloc| job.is_replaced(*alloc)))
+                .effect_if(job.lacks_replacements(&lost), Effect::Unplaced { since: first.tracked.changed })
                 .set_by(move || nodes::loss(job.cluster, first.row, first.tracked.changed.index))
                 .for_reason(first.row.node_id.to_string())
                 .needing(ProblemObject::Node, Some(job.cluster.host_of(first.row)))

@@ -9,8 +9,7 @@ pub struct AwaitingPromotion {
 }
 
 impl Check for AwaitingPromotion {
-    const INFO: CheckInfo =
-        CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`", SeverityRule::Warning);
+    const INFO: CheckInfo = CheckInfo::new("awaiting_promotion", "healthy canaries without `auto_promote`");
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let last = job.deployments().pop().filter(|last| last.status == "running")?;
@@ -26,7 +25,7 @@ impl Check for AwaitingPromotion {
             let canaries: Vec<_> = own.filter(|alloc| alloc.row.health.is_some_and(|health| health.canary)).collect();
             let since = canaries.iter().filter_map(|alloc| alloc.tracked.healthy).max_by_key(|at| at.index);
             let symptom = AwaitingPromotion { version: last.job_version, canaries: canaries.len() };
-            Diagnosis::warning(since.unwrap_or(job.cluster.by_now()), symptom)
+            Diagnosis::new(since.unwrap_or(job.cluster.by_now()), symptom)
                 .about(job, JobInquiry::Promotion(last))
                 .in_allocs(canaries.iter().map(|alloc| alloc.row))
                 .in_deployment(last)

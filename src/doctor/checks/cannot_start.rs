@@ -12,7 +12,7 @@ impl Check for CannotStart {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "cannot start", past: "could not start" }),
-        ..CheckInfo::new("cannot_start", "an error of a driver, an artifact or a template", SeverityRule::Error)
+        ..CheckInfo::new("cannot_start", "an error of a driver, an artifact or a template")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

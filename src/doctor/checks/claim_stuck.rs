@@ -23,7 +23,6 @@ impl Check for ClaimStuck {
             "claim_stuck",
             "a claim on a CSI volume whose allocation has ended, after 90 seconds or ten attempts to \
                     release it",
-            SeverityRule::Error,
         )
     };
     const BEFORE_REASON: &'static str = "; ";
@@ -39,7 +38,7 @@ impl Check for ClaimStuck {
         found(move || {
             let status = cluster.state.alloc(id).map(|alloc| alloc.client_status.to_string());
             let symptom = ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases };
-            let mut diagnosis = Diagnosis::error(since, symptom).extent(claim.releases);
+            let mut diagnosis = Diagnosis::new(since, symptom).effect(Effect::Stuck).extent(claim.releases);
             diagnosis.inquiry = Inquiry::Claim(id, claim);
             diagnosis.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis

@@ -17,11 +17,7 @@ impl Check for CrashLoop {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "are crash-looping", past: "were crash-looping" }),
-        ..CheckInfo::new(
-            "crash_loop",
-            "a task that failed twice or more in a row, across restarts and reschedules",
-            SeverityRule::Error,
-        )
+        ..CheckInfo::new("crash_loop", "a task that failed twice or more in a row, across restarts and reschedules")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

@@ -34,19 +34,18 @@ impl Check for DeploymentFailed {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::Deployment,
         rank: CheckRank::Result,
-        ..CheckInfo::new(
-            "deployment_failed",
-            "a failed deployment of the current version",
-            SeverityRule::WarningIf("all wanted allocations work in its version"),
-        )
+        ..CheckInfo::new("deployment_failed", "a failed deployment of the current version")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let last = job.deployments().pop().filter(|_| job.has_failed_deployment())?;
+        let Some(last) = job.current_deployment() else { return collected(job) };
+        if last.status != "failed" {
+            return None;
+        }
         let works_anyway = job.is_whole() && job.tracked.allocs.outdated.is_empty();
         found(move || {
             let deployment = FailedDeployment::of(job, last);
-            diagnose(job, last, DeploymentFailed { deployment, works_anyway }).warning_if(works_anyway)
+            diagnose(job, last, DeploymentFailed { deployment, works_anyway }).effect_if(!works_anyway, Effect::Stuck)
         })
     }
 
@@ -62,6 +61,34 @@ impl Check for DeploymentFailed {
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.deployment.reason(wording)? + self.remark(wording.tense).unwrap_or_default())
     }
+}
+
+/// Garbage collection removes a failed deployment before its unhealthy allocations, and an older version runs on.
+fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+    let is_reported = job.open.is_deployment_held || job.open.has_outage || job.is_short();
+    if job.tracked.allocs.outdated.is_empty() || job.row.stop || is_reported {
+        return None;
+    }
+    let unhealthy =
+        job.allocs().filter(|alloc| alloc.is_healthy() == Some(false) && job.is_in_collected_deployment(*alloc));
+    let alloc = unhealthy.min_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id))?;
+    found(move || {
+        let failing = alloc.failures().next();
+        let reason = "since garbage-collected".to_owned();
+        let deployment = FailedDeployment {
+            version: job.row.version,
+            reason,
+            failure: failing.map(FailingTask::facts),
+            unhealthy: None,
+        };
+        Diagnosis::new(job.cluster.now.at_the_latest(), DeploymentFailed { deployment, works_anyway: false })
+            .effect(Effect::Stuck)
+            .with_counts()
+            .with_error(failing.map(|failing| job.error_of(failing)))
+            .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
+            .about(job, failing.map(JobInquiry::TaskFailure))
+            .in_allocs([alloc.row])
+    })
 }
 
 impl Symptom {
@@ -128,7 +155,7 @@ pub fn diagnose<'e>(job: &'e CheckedJob<'e>, failed: &'e Deployment, symptom: im
     let (cluster, failing) = (job.cluster, first_failure(job, failed));
     let is_marked = failed.description.starts_with("Deployment marked");
     let status = cluster.status_change(failed);
-    let diagnosis = Diagnosis::error(status.at, symptom)
+    let diagnosis = Diagnosis::new(status.at, symptom)
         .with_counts()
         .with_error(failing.map(|failing| job.error_of(failing)))
         .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))

@@ -8,7 +8,7 @@ pub struct DeploymentPaused {
 }
 
 impl Check for DeploymentPaused {
-    const INFO: CheckInfo = CheckInfo::new("deployment_paused", "a paused deployment", SeverityRule::Warning);
+    const INFO: CheckInfo = CheckInfo::new("deployment_paused", "a paused deployment");
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let paused = job.deployments().pop().filter(|last| last.status == "paused")?;
@@ -17,7 +17,7 @@ impl Check for DeploymentPaused {
             let object = ChangedObject::Deployment { id: paused.id.to_string() };
             let act = (!status.at.or_earlier)
                 .then(|| job.cluster.act(status.at, status.by.as_ref(), object, ActChange::Paused));
-            Diagnosis::warning(status.at, DeploymentPaused { version: paused.job_version })
+            Diagnosis::new(status.at, DeploymentPaused { version: paused.job_version })
                 .set_by(|| act)
                 .in_deployment(paused)
         })

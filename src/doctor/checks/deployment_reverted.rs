@@ -29,7 +29,7 @@ impl Check for DeploymentReverted {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::Deployment,
         rank: CheckRank::Result,
-        ..CheckInfo::new("deployment_reverted", "an automatic rollback, until it is done", SeverityRule::Warning)
+        ..CheckInfo::new("deployment_reverted", "an automatic rollback, until it is done")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -43,7 +43,7 @@ impl Check for DeploymentReverted {
         if !is_under_way || (is_reported() && !job.has_failed_deployment_in_outage()) {
             return None;
         }
-        found(move || deployment_failed::diagnose(job, failed, DeploymentReverted::of(job, failed)).warning_if(true))
+        found(move || deployment_failed::diagnose(job, failed, DeploymentReverted::of(job, failed)))
     }
 
     fn words(&self, _: Tense) -> String {

@@ -33,11 +33,7 @@ enum StallReason {
 impl Check for DeploymentStalled {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::Result,
-        ..CheckInfo::new(
-            "deployment_stalled",
-            "a running deployment in which nothing becomes healthy",
-            SeverityRule::WarningIf("it has stalled for less than 5 minutes, or health is set by hand"),
-        )
+        ..CheckInfo::new("deployment_stalled", "a running deployment in which nothing becomes healthy")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -48,14 +44,17 @@ impl Check for DeploymentStalled {
         }
         let (healthy, wanted) = Some(progress(deployment, job.cluster)).filter(|(healthy, wanted)| healthy < wanted)?;
         found(move || {
-            let (since, oldest, is_retry, is_mild) = (stall.since(), stall.oldest, stall.is_retry(), stall.is_mild());
+            let (since, oldest, is_retry) = (stall.since(), stall.oldest, stall.is_retry());
             let is_new = stall.has_just_started();
             let is_queued = oldest.is_none() && job.pending_evals().any(|eval| job.cluster.delay_of(eval).is_none());
             let (allocs, reason) = (stall.waiting.clone(), stall.reason(is_queued));
             let (version, outdated) = (deployment.job_version, job.tracked.allocs.outdated.len());
             let symptom = DeploymentStalled { version, is_retry, reason, healthy, wanted, outdated };
-            Diagnosis::error(since, symptom)
-                .warning_if(is_mild)
+            Diagnosis::new(since, symptom)
+                .effect_if(
+                    !stall.is_manual && !is_retry && !is_new,
+                    Effect::Delay { since: stall.began, expected: stall.probation },
+                )
                 .extent(usize::from(!is_new))
                 .about(job, oldest.map_or(JobInquiry::Placement, JobInquiry::Delay))
                 .at(job.place(&allocs.iter().map(|alloc| &alloc.row.node_id).collect()))
@@ -142,11 +141,6 @@ impl<'e> Stall<'e> {
     fn is_retry(&self) -> bool {
         let started = self.job.tracked.rollout.started;
         started.index > self.began.index && !self.job.cluster.has_passed(WARN_AFTER, started)
-    }
-
-    fn is_mild(&self) -> bool {
-        let limit = FAIL_AFTER.max(self.probation.saturating_add(WARN_AFTER));
-        self.is_manual || self.is_retry() || self.has_just_started() || !self.job.cluster.has_passed(limit, self.began)
     }
 
     /// Whether the time was lost before the allocation that it now waits for.

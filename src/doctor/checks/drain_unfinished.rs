@@ -25,7 +25,7 @@ impl Check for DrainUnfinished {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are draining", past: "were draining" }),
         quotes_jobs_on_node: true,
-        ..CheckInfo::new("drain_unfinished", "a drain, with the jobs that hold it up", SeverityRule::Warning)
+        ..CheckInfo::new("drain_unfinished", "a drain, with the jobs that hold it up")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -41,7 +41,7 @@ impl Check for DrainUnfinished {
             let act = nodes::drain(node);
             let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
             let since = act.as_ref().map_or_else(unknown, |act| act.at());
-            Diagnosis::warning(since, DrainUnfinished { deadline, holders }).set_by(|| act).in_allocs(left)
+            Diagnosis::new(since, DrainUnfinished { deadline, holders }).set_by(|| act).in_allocs(left)
         })
     }
 

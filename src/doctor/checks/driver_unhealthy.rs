@@ -30,11 +30,7 @@ impl Check for DriverUnhealthy {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "have a broken driver", past: "had a broken driver" }),
         blocks_others: true,
-        ..CheckInfo::new(
-            "driver_unhealthy",
-            "a driver that is unhealthy or no longer detected",
-            SeverityRule::WarningIf("the node has another, and no service or system job on it uses this one"),
-        )
+        ..CheckInfo::new("driver_unhealthy", "a driver that is unhealthy or no longer detected")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -74,8 +70,10 @@ impl Check for DriverUnhealthy {
             }));
             let text = states.to_string();
             let error = SharedError::reported(&text, &node.cluster.error(&text), &[&node.tracked.name]);
-            Diagnosis::error(since, DriverUnhealthy { drivers: states, has_none })
-                .warning_if(!has_none && !drivers.iter().any(|driver| is_in_use(node, &driver.name)))
+            let is_needed =
+                (has_none && node.takes_work()) || drivers.iter().any(|driver| is_in_use(node, &driver.name));
+            Diagnosis::new(since, DriverUnhealthy { drivers: states, has_none })
+                .effect_if(is_needed, Effect::delay(since))
                 .with_error(error)
                 .set_by(|| act)
         })

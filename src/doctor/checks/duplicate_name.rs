@@ -14,8 +14,7 @@ pub struct DuplicateName {
 }
 
 impl Check for DuplicateName {
-    const INFO: CheckInfo =
-        CheckInfo::new("duplicate_name", "two live allocations of one version with the same name", SeverityRule::Error);
+    const INFO: CheckInfo = CheckInfo::new("duplicate_name", "two live allocations of one version with the same name");
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         if job.is_on_every_node() {
@@ -52,7 +51,8 @@ impl Check for DuplicateName {
                 newer: short(&newer.row.id),
                 unused: unused.map(|number| format!("{}.{}[{number}]", job.row.key.id, newer.row.task_group)),
             };
-            Diagnosis::error(newer.tracked.placed, symptom)
+            Diagnosis::new(newer.tracked.placed, symptom)
+                .effect(Effect::Damage)
                 .about(
                     job,
                     job.cluster

@@ -3,9 +3,6 @@
 use super::support::commands::NextCommand;
 use super::*;
 
-/// So many pending evaluations are a flood, whichever jobs they are for.
-const BACKLOG: usize = 1000;
-
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum EvalFlood {
@@ -21,7 +18,6 @@ impl Check for EvalFlood {
             "eval_flood",
             "1,000 pending evaluations, or 50 of one job in a minute, apart from those of rollouts, drains \
                     and nodes that change once",
-            SeverityRule::WarningIf("it is one job"),
         )
     };
 
@@ -34,7 +30,7 @@ impl Check for EvalFlood {
         found(move || {
             let nanos = newest.since(flood.since).unwrap_or(0);
             let symptom = EvalFlood::OfJob { count: flood.count, nanos, trigger: flood.trigger.clone() };
-            Diagnosis::warning(flood.since, symptom).extent(flood.count).next_nomad(
+            Diagnosis::new(flood.since, symptom).extent(flood.count).next_nomad(
                 "job status -evals",
                 &job.row.key.namespace,
                 &job.row.key.id,
@@ -44,11 +40,10 @@ impl Check for EvalFlood {
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let scheduler = &cluster.tracker.scheduler;
-        if scheduler.pending_evals < BACKLOG {
-            return None;
-        }
+        let since = scheduler.backlog_since?;
         found(move || {
-            Diagnosis::error(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
+            Diagnosis::new(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
+                .effect(Effect::delay(since))
                 .extent(scheduler.pending_evals)
                 .set_by(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
                 .next(NextCommand::EntryTypes)

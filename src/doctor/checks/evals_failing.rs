@@ -18,11 +18,7 @@ impl Check for EvalsFailing {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "have failed evaluations", past: "had failed evaluations" }),
-        ..CheckInfo::new(
-            "evals_failing",
-            "evaluations that the scheduler gave up, mostly after rejected plans",
-            SeverityRule::WarningIf("it has lasted for less than 5 minutes, or at most two failed"),
-        )
+        ..CheckInfo::new("evals_failing", "evaluations that the scheduler gave up, mostly after rejected plans")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -34,8 +30,8 @@ impl Check for EvalsFailing {
             let error = reason
                 .as_ref()
                 .map(|reason| SharedError::reported(reason, &job.cluster.error(reason), &[&job.row.key.id]));
-            Diagnosis::error(failed.since, EvalsFailing { count: failed.count, reason })
-                .warning_if(failed.count <= TOLERATED || !job.cluster.has_passed(FAIL_AFTER, failed.since))
+            Diagnosis::new(failed.since, EvalsFailing { count: failed.count, reason })
+                .effect_if(failed.count > TOLERATED, Effect::delay(failed.since))
                 .extent(failed.count)
                 .with_error(error)
                 .in_eval(&eval.id)

@@ -2,9 +2,8 @@
 
 use super::*;
 
-/// Restarting three servers in turn can take three elections, and five servers five.
+/// Restarting three servers in turn can take three elections.
 const TO_MENTION: usize = 4;
-const TOLERATED: usize = 5;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FrequentElections {
@@ -13,11 +12,8 @@ pub struct FrequentElections {
 }
 
 impl Check for FrequentElections {
-    const INFO: CheckInfo = CheckInfo::new(
-        "frequent_elections",
-        "four leader elections, each within 5 minutes of the last",
-        SeverityRule::WarningIf("there were at most five"),
-    );
+    const INFO: CheckInfo =
+        CheckInfo::new("frequent_elections", "four leader elections, each within 5 minutes of the last");
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let elections = cluster.tracker.elections.filter(|elections| elections.count >= TO_MENTION)?;
@@ -25,8 +21,8 @@ impl Check for FrequentElections {
             return None;
         }
         found(move || {
-            Diagnosis::error(elections.first, FrequentElections { count: elections.count, nanos: elections.span() })
-                .warning_if(elections.count <= TOLERATED)
+            Diagnosis::new(elections.first, FrequentElections { count: elections.count, nanos: elections.span() })
+                .effect(Effect::Elections(elections.count))
                 .extent(elections.count)
                 .next_nomad("operator raft list-peers", "", "")
         })

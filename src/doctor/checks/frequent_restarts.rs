@@ -24,7 +24,6 @@ impl Check for FrequentRestarts {
             "frequent_restarts",
             "a task that was restarted three times without a request, each within 30 minutes of the last, with the \
              client's reason. A crash loop counts once, and a template's restart only within 90 seconds of the last",
-            SeverityRule::Warning,
         )
     };
 
@@ -48,7 +47,10 @@ impl Check for FrequentRestarts {
             };
             let restarts = JobInquiry::TemplateRestarts { alloc, task: &task.name, last: newest.series.last };
             let is_by_template = newest.has_one_reason && newest.last.reason == RestartReason::Template;
-            Diagnosis::warning(first, symptom)
+            let has_failed =
+                newest.has_one_reason && matches!(newest.last.reason, RestartReason::Crash | RestartReason::Check);
+            Diagnosis::new(first, symptom)
+                .effect_if(has_failed && !job.is_child(), Effect::failures(newest.series))
                 .extent(count)
                 .last_seen(newest.series.last)
                 .about(job, is_by_template.then_some(restarts))

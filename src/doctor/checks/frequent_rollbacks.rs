@@ -19,7 +19,6 @@ impl Check for FrequentRollbacks {
         ..CheckInfo::new(
             "frequent_rollbacks",
             "three automatic rollbacks, each within an hour of the last, until a new version is deployed successfully or the restored one is submitted again",
-            SeverityRule::Warning,
         )
     };
 
@@ -33,7 +32,7 @@ impl Check for FrequentRollbacks {
             let symptom = FrequentRollbacks { count: series.count, nanos: series.span(), version: rollbacks.version };
             let mut deployments = job.deployments().into_iter();
             let first = deployments.find(|one| one.status == "failed" && one.indexes.modify >= series.first.index);
-            Diagnosis::warning(series.first, symptom)
+            Diagnosis::new(series.first, symptom)
                 .extent(series.count)
                 .last_seen(series.last)
                 .about(job, first.map(JobInquiry::Rollout))

@@ -8,8 +8,7 @@ pub struct CheckInfo {
     /// What the check finds, for the table in `docs/doctor.md`.
     #[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
     pub finds: &'static str,
-    #[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
-    pub severity: SeverityRule,
+
     pub role: CheckRole,
     pub rank: CheckRank,
     pub plural: Option<PluralPhrase>,
@@ -23,14 +22,6 @@ pub struct CheckInfo {
     pub is_vague: bool,
     /// True if its problems are listed under the node's ID, because the node has no steady name.
     pub is_listed_by_id: bool,
-}
-
-#[cfg_attr(not(test), expect(dead_code, reason = "only the test that writes the table reads it"))]
-pub enum SeverityRule {
-    Error,
-    Warning,
-    /// The problem is an error unless this condition holds.
-    WarningIf(&'static str),
 }
 
 /// The plural phrase for an incident's headline, such as "are crash-looping".
@@ -72,11 +63,10 @@ impl CheckRole {
 }
 
 impl CheckInfo {
-    pub const fn new(name: &'static str, finds: &'static str, severity: SeverityRule) -> Self {
+    pub const fn new(name: &'static str, finds: &'static str) -> Self {
         CheckInfo {
             name,
             finds,
-            severity,
             role: CheckRole::Other,
             rank: CheckRank::Fault,
             plural: None,

@@ -6,9 +6,6 @@ use super::*;
 use crate::fsm::row::Job;
 use crate::rows::Row;
 
-/// Up to so many skipped launches may be what `prohibit_overlap` is there for.
-const TOLERATED: usize = 2;
-
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LaunchesBlocked {
     count: usize,
@@ -20,11 +17,7 @@ pub struct LaunchesBlocked {
 impl Check for LaunchesBlocked {
     const INFO: CheckInfo = CheckInfo {
         rank: CheckRank::Result,
-        ..CheckInfo::new(
-            "launches_blocked",
-            "launches that `prohibit_overlap` skipped, computed from the schedule",
-            SeverityRule::WarningIf("at most two were"),
-        )
+        ..CheckInfo::new("launches_blocked", "launches that `prohibit_overlap` skipped, computed from the schedule")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -52,9 +45,9 @@ impl Check for LaunchesBlocked {
                 .paused
                 .as_ref()
                 .filter(|_| cluster.state.allocs_of(&child.key).next().is_none());
-            let diagnosis = Diagnosis::error(since, symptom)
+            let diagnosis = Diagnosis::new(since, symptom)
                 .extent(count)
-                .warning_if(count <= TOLERATED)
+                .effect(Effect::SkippedLaunches(count))
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id);
             match pause {

@@ -15,11 +15,7 @@ pub struct LaunchesMissed {
 impl Check for LaunchesMissed {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "miss launches", past: "missed launches" }),
-        ..CheckInfo::new(
-            "launches_missed",
-            "a periodic launch that is 30 seconds late for another reason than overlap",
-            SeverityRule::WarningIf("it has lasted for less than 5 minutes"),
-        )
+        ..CheckInfo::new("launches_missed", "a periodic launch that is 30 seconds late for another reason than overlap")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -37,8 +33,8 @@ impl Check for LaunchesMissed {
         let missed = due.take_while(move |time| cluster.has_passed(TIME_TO_LAUNCH, mark(*time)));
         found(move || {
             let count = 1 + missed.take(MOST_COUNTED - 1).count();
-            Diagnosis::error(since, LaunchesMissed { count })
-                .warning_if(!cluster.has_passed(FAIL_AFTER, since))
+            Diagnosis::new(since, LaunchesMissed { count })
+                .effect(Effect::delay(since))
                 .extent(count)
                 .with_error(SharedError::exact("the leader did not launch them on schedule"))
                 .next_nomad("job status", &row.key.namespace, &row.key.id)

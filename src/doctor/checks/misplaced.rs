@@ -11,11 +11,8 @@ pub struct Misplaced {
 }
 
 impl Check for Misplaced {
-    const INFO: CheckInfo = CheckInfo::new(
-        "misplaced",
-        "an allocation on a node that its job's pool, datacenters or constraints exclude",
-        SeverityRule::Warning,
-    );
+    const INFO: CheckInfo =
+        CheckInfo::new("misplaced", "an allocation on a node that its job's pool, datacenters or constraints exclude");
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, misplaced) = (job.cluster, &job.tracked.allocs.misplaced);
@@ -29,14 +26,11 @@ impl Check for Misplaced {
         let (node, needs) = (cluster.node(&first.node_id)?, job.tracked.needs.as_ref()?.group(&first.task_group)?);
         let objection = needs.exclusion(node.tracked)?;
         found(move || {
-            Diagnosis::warning(
-                since,
-                Misplaced { count: misplaced.len(), unfit: UnfitNode::of(node.tracked, objection) },
-            )
-            .extent(misplaced.len())
-            .about(job, JobInquiry::Misplacement(first))
-            .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
-            .next_why(id)
+            Diagnosis::new(since, Misplaced { count: misplaced.len(), unfit: UnfitNode::of(node.tracked, objection) })
+                .extent(misplaced.len())
+                .about(job, JobInquiry::Misplacement(first))
+                .in_allocs(misplaced.keys().filter_map(|id| Some(&**cluster.state.alloc(id)?)))
+                .next_why(id)
         })
     }
 

@@ -14,7 +14,7 @@ pub struct MissingKey {
 impl Check for MissingKey {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "cannot be decrypted", past: "could not be decrypted" }),
-        ..CheckInfo::new("missing_key", "a variable whose root key was removed", SeverityRule::Error)
+        ..CheckInfo::new("missing_key", "a variable whose root key was removed")
     };
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -29,7 +29,7 @@ impl Check for MissingKey {
             let act = cluster.deletion(&ActTarget::RootKey(id.clone()), ChangedObject::RootKey { id });
             let since = act.as_ref().map_or(cluster.by_now(), |act| act.at());
             let error = SharedError::exact(&format!("{object} is not in the keyring"));
-            Diagnosis::error(since, MissingKey { key }).with_error(error).set_by(|| act)
+            Diagnosis::new(since, MissingKey { key }).effect(Effect::Damage).with_error(error).set_by(|| act)
         })
     }
 

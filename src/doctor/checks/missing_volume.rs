@@ -15,11 +15,7 @@ pub struct MissingVolume {
 }
 
 impl Check for MissingVolume {
-    const INFO: CheckInfo = CheckInfo::new(
-        "missing_volume",
-        "a claim on a deleted sticky host volume",
-        SeverityRule::WarningIf("some claim was deleted since; the log does not say which"),
-    );
+    const INFO: CheckInfo = CheckInfo::new("missing_volume", "a claim on a deleted sticky host volume");
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let claim = row.volume_claim()?;
@@ -45,8 +41,8 @@ impl Check for MissingVolume {
             let act = cluster.deletion(&ActTarget::Volume(volume), object);
             let (job, group) = (claim.job_id.to_string(), claim.task_group.to_string());
             let symptom = MissingVolume { volume: short(&claim.volume_id), job, group, may_be_deleted };
-            Diagnosis::error(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom)
-                .warning_if(may_be_deleted)
+            Diagnosis::new(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom)
+                .effect_if(!may_be_deleted, Effect::Damage)
                 .set_by(|| act)
                 .next_nomad("volume claim list", &key.namespace, "")
         })

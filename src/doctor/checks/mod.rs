@@ -17,7 +17,9 @@ mod evals_failing;
 mod frequent_elections;
 mod frequent_restarts;
 mod frequent_rollbacks;
+mod group_replaced;
 mod info;
+mod interrupted;
 mod launches_blocked;
 mod launches_missed;
 mod misplaced;
@@ -40,6 +42,7 @@ mod still_running;
 mod stopped_in_bulk;
 pub mod support;
 mod task_failed;
+mod tasks_ended;
 mod template_waiting;
 mod token_expired;
 mod too_few_running;
@@ -64,9 +67,10 @@ use crate::health::thresholds::*;
 use crate::types::JobKey;
 use crate::words::{Tense, counted, time_span};
 pub(crate) use eval_flood::EvalFlood;
-pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase, SeverityRule};
+pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase};
 pub(crate) use scheduler_paused::SchedulerPaused;
 use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
+use support::effect::Effect;
 use support::failures::FailureScope;
 use support::inquiry::JobInquiry;
 use support::name_list::NameList;
@@ -235,7 +239,7 @@ macro_rules! checks {
     };
 }
 
-// If an outage has several symptoms of one severity, the one that is listed first here leads.
+// If several symptoms of an outage are faults, or none is, the one that is listed first here leads.
 checks! {
     unplaceable::Unplaceable,
     run_unfinished::RunUnfinished,
@@ -247,7 +251,9 @@ checks! {
     reschedules_exhausted::ReschedulesExhausted,
     task_failed::TaskFailed,
     waiting_for_scheduler::WaitingForScheduler,
+    group_replaced::GroupReplaced,
     too_few_running::TooFewRunning,
+    interrupted::Interrupted,
     awaiting_promotion::AwaitingPromotion,
     claim_stuck::ClaimStuck,
     deployment_failed::DeploymentFailed,
@@ -279,6 +285,7 @@ checks! {
     stale_service::StaleService,
     still_running::StillRunning,
     stopped_in_bulk::StoppedInBulk,
+    tasks_ended::TasksEnded,
     token_expired::TokenExpired,
     volume_unreachable::VolumeUnreachable,
     voter_lost::VoterLost,
@@ -288,6 +295,11 @@ impl CheckId {
     /// `None` for `wrong_count`, and for a check of a later release.
     pub fn named(name: &str) -> Option<Self> {
         CheckId::ALL.iter().copied().find(|check| check.name() == name)
+    }
+
+    /// Returns true if the symptom is only that working allocations are being replaced, so that nothing needs a repair.
+    pub fn is_replacement(self) -> bool {
+        matches!(self, CheckId::Interrupted | CheckId::GroupReplaced)
     }
 
     pub fn name(self) -> &'static str {

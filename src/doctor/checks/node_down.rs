@@ -4,15 +4,12 @@ use super::*;
 use crate::doctor::cluster::acts::KnownAct;
 use crate::health::nodes::NodeTurnKind::{DrainFinished, MadeEligible};
 
-/// A node was a large part of its pool unless this many others are up.
-const FEWEST_PEERS: usize = 4;
-
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NodeDown {
     status: String,
     /// A newer node has the same name.
     has_successor: bool,
-    /// No job lacks an allocation that it lost with this node, and the pool can do without the node.
+    /// No job lacks an allocation that it lost with this node.
     is_harmless: bool,
 }
 
@@ -21,14 +18,7 @@ impl Check for NodeDown {
         rank: CheckRank::SideEffect,
         plural: Some(PluralPhrase { present: "went down", past: "went down" }),
         blocks_others: true,
-        ..CheckInfo::new(
-            "node_down",
-            "a node that is down or disconnected, unless it was drained first",
-            SeverityRule::WarningIf(
-                "a newer node has its name, or if its allocations were replaced, at least four nodes of its pool are up, and no other node failed \
-                 within a minute of it",
-            ),
-        )
+        ..CheckInfo::new("node_down", "a node that is down or disconnected, unless it was drained first")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -45,8 +35,10 @@ impl Check for NodeDown {
             };
             let has_successor = node.cluster.nodes().any(is_successor);
             let is_harmless = !has_successor && is_harmless(node);
-            Diagnosis::error(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
-                .warning_if(has_successor || is_harmless)
+            let is_missed = !has_successor && !is_harmless;
+            Diagnosis::new(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
+                .effect_if(is_missed, Effect::delay(since))
+                .extent(is_missed.into())
                 .set_by(|| act)
         })
     }
@@ -85,12 +77,6 @@ fn is_harmless(node: CheckedNode<'_>) -> bool {
             && !alloc.row.is_server_terminal()
             && alloc.row.job.as_ref().is_none_or(|job| !job.system)
     };
-    let is_simultaneous = |other: CheckedNode<'_>| {
-        other.row.status_updated_at.abs_diff(node.row.status_updated_at) <= JOINT_LOSS.as_secs().unsigned_abs()
-    };
-    let peers = cluster.nodes().filter(|other| other.tracked.pool == node.tracked.pool && !other.is_down());
-    peers.count() >= FEWEST_PEERS
-        && !cluster.nodes().any(|other| other.row.id != *id && is_simultaneous(other) && has_failed(other))
-        && !cluster.health.allocs_on(id).filter_map(|alloc| cluster.alloc(alloc)).any(is_unanswered)
+    !cluster.health.allocs_on(id).filter_map(|alloc| cluster.alloc(alloc)).any(is_unanswered)
         && cluster.health.jobs_hurt_by(id).next().is_none()
 }

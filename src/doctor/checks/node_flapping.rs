@@ -15,11 +15,7 @@ pub struct NodeFlapping {
 impl Check for NodeFlapping {
     const INFO: CheckInfo = CheckInfo {
         plural: Some(PluralPhrase { present: "are flapping", past: "were flapping" }),
-        ..CheckInfo::new(
-            "node_flapping",
-            "a node that went down three times, each within 10 minutes of the last",
-            SeverityRule::Error,
-        )
+        ..CheckInfo::new("node_flapping", "a node that went down three times, each within 10 minutes of the last")
     };
 
     fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -28,7 +24,8 @@ impl Check for NodeFlapping {
             return None;
         }
         found(move || {
-            Diagnosis::error(series.first, NodeFlapping { count: series.count, nanos: series.span() })
+            Diagnosis::new(series.first, NodeFlapping { count: series.count, nanos: series.span() })
+                .effect(Effect::failures(series))
                 .extent(series.count)
                 .set_by(move || nodes::silence(node, series.first.index))
         })

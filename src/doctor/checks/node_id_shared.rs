@@ -22,7 +22,6 @@ impl Check for NodeIdShared {
             "node_id_shared",
             "a node whose name, host name or address changed three times, back and forth, as with two clients that have \
              one ID",
-            SeverityRule::Error,
         )
     };
 
@@ -43,7 +42,9 @@ impl Check for NodeIdShared {
                 return None;
             }
             found(move || {
-                Diagnosis::error(series.first, NodeIdShared { identities, changes: series.count }).extent(series.count)
+                Diagnosis::new(series.first, NodeIdShared { identities, changes: series.count })
+                    .effect(Effect::Damage)
+                    .extent(series.count)
             })
         })
     }

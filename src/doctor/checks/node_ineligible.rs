@@ -14,7 +14,6 @@ impl Check for NodeIneligible {
         ..CheckInfo::new(
             "node_ineligible",
             "a node that is up but ineligible, also because the leader rejected its plans",
-            SeverityRule::Warning,
         )
     };
 
@@ -27,11 +26,8 @@ impl Check for NodeIneligible {
             let since = turn.map_or_else(|| node.cluster.onset(node.row.indexes.modify, 0), |turn| turn.at);
             let since =
                 if since.time.is_none() && since.index == node.cluster.now.index { node.cluster.now } else { since };
-            Diagnosis::warning(
-                since,
-                NodeIneligible { was_drained: turn.is_some_and(|turn| turn.kind != MadeIneligible) },
-            )
-            .set_by(move || nodes::ineligibility(node))
+            Diagnosis::new(since, NodeIneligible { was_drained: turn.is_some_and(|turn| turn.kind != MadeIneligible) })
+                .set_by(move || nodes::ineligibility(node))
         })
     }
 

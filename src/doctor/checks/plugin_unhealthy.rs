@@ -15,11 +15,7 @@ pub enum PluginUnhealthy {
 impl Check for PluginUnhealthy {
     const INFO: CheckInfo = CheckInfo {
         blocks_others: true,
-        ..CheckInfo::new(
-            "plugin_unhealthy",
-            "a CSI plugin that has been unhealthy for a minute",
-            SeverityRule::WarningIf("it has healthy instances left, or no volumes"),
-        )
+        ..CheckInfo::new("plugin_unhealthy", "a CSI plugin that has been unhealthy for a minute")
     };
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -45,13 +41,15 @@ impl Check for PluginUnhealthy {
             } else {
                 PluginUnhealthy::OnNodes(NameList::of(unhealthy.iter().map(|node| cluster.former_name(node))))
             };
-            let is_mild = volumes == 0 || matches!(symptom, PluginUnhealthy::OnNodes(_));
+            let blocks_volumes = volumes > 0 && !matches!(symptom, PluginUnhealthy::OnNodes(_));
             let jobs = [&plugin.controllers, &plugin.nodes].into_iter().flat_map(|half| half.infos.values());
             let job = jobs
                 .filter(|info| !info.healthy)
                 .find_map(|info| cluster.state.alloc(&info.alloc_id))
                 .map(|alloc| job_name(&alloc.job_key));
-            let mut diagnosis = Diagnosis::error(since, symptom).warning_if(is_mild).needing(ProblemObject::Job, job);
+            let mut diagnosis = Diagnosis::new(since, symptom)
+                .effect_if(blocks_volumes, Effect::Stuck)
+                .needing(ProblemObject::Job, job);
             diagnosis.evidence.nodes.extend(unhealthy.iter().map(ToString::to_string));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)
         })

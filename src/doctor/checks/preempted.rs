@@ -17,7 +17,6 @@ impl Check for Preempted {
         ..CheckInfo::new(
             "preempted",
             "preempted allocations, until their replacements run, with the job that took their place",
-            SeverityRule::WarningIf("the replacements are placed"),
         )
     };
 
@@ -30,15 +29,13 @@ impl Check for Preempted {
                 Some(winner) => job_name(&winner.job_key),
                 None => format!("allocation {}", short(&alloc.row.preempted_by)),
             }));
-            Diagnosis::error(
-                first.tracked.stopped.unwrap_or(job.cluster.by_now()),
-                Preempted { count: evicted.len(), by },
-            )
-            .extent(evicted.len())
-            .warning_if(evicted.iter().all(|alloc| job.is_replaced(*alloc)))
-            .about(job, JobInquiry::Displacement(first, job.cluster.now.index))
-            .in_allocs(evicted.iter().map(|alloc| alloc.row))
-            .next_why(&first.row.id)
+            let since = first.tracked.stopped.unwrap_or(job.cluster.by_now());
+            Diagnosis::new(since, Preempted { count: evicted.len(), by })
+                .extent(evicted.len())
+                .effect_if(job.lacks_replacements(&evicted), Effect::Unplaced { since })
+                .about(job, JobInquiry::Displacement(first, job.cluster.now.index))
+                .in_allocs(evicted.iter().map(|alloc| alloc.row))
+                .next_why(&first.row.id)
         })
     }
 

@@ -6,12 +6,12 @@ use super::*;
 pub struct RegistrationRejected;
 
 impl Check for RegistrationRejected {
-    const INFO: CheckInfo = CheckInfo::new("registration_rejected", "`RejectJobRegistration`", SeverityRule::Warning);
+    const INFO: CheckInfo = CheckInfo::new("registration_rejected", "`RejectJobRegistration`");
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let switch = cluster.tracker.scheduler.rejecting.as_ref()?;
         found(move || {
-            Diagnosis::warning(switch.at, RegistrationRejected)
+            Diagnosis::new(switch.at, RegistrationRejected)
                 .set_by(|| Some(cluster.switch(switch, "RejectJobRegistration")))
         })
     }

@@ -12,21 +12,18 @@ impl Check for ReschedulesExhausted {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         rank: CheckRank::Stage,
-        ..CheckInfo::new(
-            "reschedules_exhausted",
-            "a failed allocation that its policy does not replace",
-            SeverityRule::Error,
-        )
+        ..CheckInfo::new("reschedules_exhausted", "a failed allocation that its policy does not replace")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (alloc, attempts) = job.unsettled.iter().find_map(|alloc| Some((*alloc, attempts(job, *alloc)?)))?;
         found(move || {
             let failing = alloc.failures().next();
-            Diagnosis::error(
+            Diagnosis::new(
                 alloc.tracked.changed,
                 ReschedulesExhausted { attempts, failure: failing.map(|failing| failing.facts()) },
             )
+            .effect(Effect::Stuck)
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
             .about(job, failing.map(JobInquiry::TaskFailure))

@@ -12,11 +12,7 @@ impl Check for RunUnfinished {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "did not complete", past: "did not complete" }),
-        ..CheckInfo::new(
-            "run_unfinished",
-            "a batch job that was killed or timed out, and will not run again",
-            SeverityRule::WarningIf("it is a sysbatch job"),
-        )
+        ..CheckInfo::new("run_unfinished", "a batch job that was killed or timed out, and will not run again")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -24,8 +20,8 @@ impl Check for RunUnfinished {
         let end = job.tracked.ended.as_deref().filter(|_| !job.row.stop).filter(is_unfinished)?;
         found(move || {
             let alloc = job.cluster.alloc(&end.alloc);
-            Diagnosis::error(end.at, RunUnfinished { outcome: end.outcome.clone() })
-                .warning_if(job.is_on_every_node())
+            Diagnosis::new(end.at, RunUnfinished { outcome: end.outcome.clone() })
+                .effect_if(!job.is_on_every_node(), Effect::Stuck)
                 .about(job, kill_of(job.cluster, end))
                 .in_allocs(alloc.map(|alloc| alloc.row))
                 .next_why(&end.alloc)

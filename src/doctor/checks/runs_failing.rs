@@ -1,38 +1,50 @@
 //! The newest children of a periodic or parameterized job all failed, were killed or timed out.
 
 use super::*;
-use crate::health::runs::RunOutcome;
+use crate::acts::schedule::launches_after;
+use crate::health::runs::{FailedRuns, RunOutcome};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunsFailing {
     pub count: usize,
     /// How the last of these runs ended.
     pub outcome: RunOutcome,
+    /// A few runs have succeeded between these failures.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_successes: bool,
 }
 
 impl Check for RunsFailing {
     const INFO: CheckInfo = CheckInfo::new(
         "runs_failing",
-        "a parent whose newest children all failed, were killed or timed out",
-        SeverityRule::WarningIf("only one did"),
+        "a parent whose newest children all failed, were killed or timed out, or most of whose children do. Dispatched runs that fail at their usual rate are listed only the first time",
     );
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
-        let runs = job.tracked.runs().failing.as_ref().filter(|_| !job.row.stop && job.row.is_parent())?;
+        let runs = job.tracked.runs().failing.as_ref()?;
+        let tally = job.tracked.runs().tally;
+        let is_usual = !job.is_scheduled() && tally.fails_as_usual() && !job.open.has_failing_runs;
+        if job.row.stop || !job.row.is_parent() || is_usual {
+            return None;
+        }
         found(move || {
             let (key, last) = (&job.row.key, &runs.last);
             let failure = if let RunOutcome::Failed(failure) = &last.end.outcome { failure.as_ref() } else { None };
             let task = failure.map_or("", |failure| &failure.task);
             let message = failure.and_then(|failure| failure.trouble.message());
-            let symptom = RunsFailing { count: runs.count, outcome: last.end.outcome.clone() };
+            let symptom = RunsFailing {
+                count: runs.count,
+                outcome: last.end.outcome.clone(),
+                has_successes: tally.is_mostly_failing,
+            };
             let mut diagnosis =
-                Diagnosis::error(runs.since, symptom)
+                Diagnosis::new(runs.since, symptom)
                     .with_error(message.map(|text| {
                         SharedError::reported(text, &job.cluster.error(text), &[&key.id, &last.group, task])
                     }))
                     .with_client_error(message.map(|text| job.cluster.error(text)))
                     .extent(runs.count)
-                    .warning_if(runs.count == 1)
+                    .effect(effect(job, runs))
                     .in_child(&last.child);
             diagnosis.evidence.allocations.push(last.end.alloc.to_string());
             let inquiry = match last.end.outcome {
@@ -47,6 +59,7 @@ impl Check for RunsFailing {
     fn words(&self, _: Tense) -> String {
         let runs = if self.count == 1 { "run".to_owned() } else { format!("{} runs", self.count) };
         match &self.outcome {
+            _ if self.has_successes => "failed in most of its recent runs".to_owned(),
             RunOutcome::Failed(_) => format!("failed in its last {runs}"),
             other if self.count == 1 => format!("did not complete its last run, which {}", other.words()),
             other => format!("did not complete its last {runs}; the last one {}", other.words()),
@@ -61,4 +74,23 @@ impl Check for RunsFailing {
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(wording.failure(self.failure()?))
     }
+}
+
+fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> Effect {
+    let tally = job.tracked.runs().tally;
+    let since = runs.since;
+    if tally.is_mostly_failing {
+        return Effect::MostRunsFail;
+    }
+    if job.row.periodic.is_some() {
+        let next_launch =
+            runs.last.end.at.time.and_then(|failed| {
+                Some(launches_after(&job.spec()["Periodic"], failed).next()?.duration_since(failed))
+            });
+        return Effect::FailedLaunches { since, count: runs.count, next_launch };
+    }
+    let children = job.cluster.state.summary(&job.row.key).and_then(|summary| summary.children);
+    let running =
+        children.and_then(|counts| usize::try_from(counts.running).ok()).unwrap_or(0).min(job.tracked.runs().live);
+    Effect::FailedDispatches { since, count: tally.streak as usize, running, chance: tally.chance_of_streak() }
 }

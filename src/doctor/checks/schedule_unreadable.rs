@@ -10,7 +10,6 @@ impl Check for ScheduleUnreadable {
     const INFO: CheckInfo = CheckInfo::new(
         "schedule_unreadable",
         "a periodic job whose schedule or time zone raftscope cannot read, so that it cannot find missed launches",
-        SeverityRule::Warning,
     );
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -19,11 +18,7 @@ impl Check for ScheduleUnreadable {
         }
         found(move || {
             let key = &job.row.key;
-            Diagnosis::warning(job.tracked.submitted, ScheduleUnreadable).next_nomad(
-                "job status",
-                &key.namespace,
-                &key.id,
-            )
+            Diagnosis::new(job.tracked.submitted, ScheduleUnreadable).next_nomad("job status", &key.namespace, &key.id)
         })
     }
 

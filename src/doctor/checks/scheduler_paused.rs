@@ -10,16 +10,14 @@ pub struct SchedulerPaused {
 }
 
 impl Check for SchedulerPaused {
-    const INFO: CheckInfo = CheckInfo {
-        blocks_others: true,
-        ..CheckInfo::new("scheduler_paused", "`PauseEvalBroker`", SeverityRule::Warning)
-    };
+    const INFO: CheckInfo =
+        CheckInfo { blocks_others: true, ..CheckInfo::new("scheduler_paused", "`PauseEvalBroker`") };
 
     fn scheduler<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let pause = cluster.tracker.scheduler.paused.as_ref()?;
         found(move || {
             let pending_evals = cluster.tracker.scheduler.pending_evals;
-            Diagnosis::warning(pause.at, SchedulerPaused { pending_evals })
+            Diagnosis::new(pause.at, SchedulerPaused { pending_evals })
                 .extent(pending_evals)
                 .set_by(|| Some(cluster.switch(pause, SETTING)))
         })

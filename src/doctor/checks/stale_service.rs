@@ -14,11 +14,8 @@ pub struct StaleService {
 }
 
 impl Check for StaleService {
-    const INFO: CheckInfo = CheckInfo::new(
-        "stale_service",
-        "a service whose allocation is gone, or ended 10 seconds ago",
-        SeverityRule::WarningIf("its job was purged in the last 10 seconds"),
-    );
+    const INFO: CheckInfo =
+        CheckInfo::new("stale_service", "a service whose allocation is gone, or ended 10 seconds ago");
 
     fn row<'e>(key: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let id = &row.service()?.alloc_id;
@@ -37,9 +34,10 @@ impl Check for StaleService {
             let status = alloc.map(|alloc| alloc.client_status.to_string());
             let symptom = StaleService { address: format!("{address}:{port}"), alloc: short(id), status };
             let mut diagnosis =
-                Diagnosis::error(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
+                Diagnosis::new(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());
-            diagnosis.warning_if(purge.is_some() && !cluster.has_passed(TIME_TO_DEREGISTER, since)).set_by(move || {
+            let is_left_behind = purge.is_none() || cluster.has_passed(TIME_TO_DEREGISTER, since);
+            diagnosis.effect_if(is_left_behind, Effect::Damage).set_by(move || {
                 purge.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job), ActChange::Deleted))
             })
         })

@@ -28,7 +28,6 @@ impl Check for StillRunning {
             "still_running",
             "an allocation that runs a minute after it was told to stop, or after the rollback of its version is done; \
              a dispatched periodic job whose parent was stopped",
-            SeverityRule::Warning,
         )
     };
     const BEFORE_REASON: &'static str = "; ";
@@ -84,7 +83,7 @@ fn told_to_stop<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             nodes: NameList::of(allocs.iter().map(|alloc| cluster.host_of(alloc.row))),
             message: job.kill_message(first),
         };
-        Diagnosis::warning(since, symptom)
+        Diagnosis::new(since, symptom)
             .extent(allocs.len())
             .set_by(move || cluster.job_removal(&job.row.key).filter(|stop| stop.index <= since.index))
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
@@ -111,7 +110,7 @@ fn rolled_back<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     }
     found(move || {
         let names = NameList::of(allocs.iter().map(|alloc| short(&alloc.row.id)));
-        Diagnosis::warning(since, StillRunning::RolledBack { version: first.version(), allocs: names })
+        Diagnosis::new(since, StillRunning::RolledBack { version: first.version(), allocs: names })
             .extent(allocs.len())
             .in_allocs(allocs.iter().map(|alloc| alloc.row))
             .next_why(&first.row.id)
@@ -123,7 +122,7 @@ fn schedules<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let first = children.first().filter(|_| job.row.stop)?;
     found(move || {
         let names = NameList::of(children.iter().map(|child| child.id.to_string()));
-        Diagnosis::warning(job.tracked.submitted, StillRunning::Schedules(names))
+        Diagnosis::new(job.tracked.submitted, StillRunning::Schedules(names))
             .set_by(|| job.cluster.job_removal(&job.row.key))
             .in_child(first)
             .next_nomad("job status", &first.namespace, &first.id)

@@ -16,7 +16,6 @@ impl Check for StoppedInBulk {
             "stopped_in_bulk",
             "three or more working services or system jobs that were stopped, purged or scaled to 0 in \
              [one burst](history.md#operations). It ends for a job when the job is started again, or after four hours",
-            SeverityRule::Warning,
         )
     };
 
@@ -41,7 +40,7 @@ impl Check for StoppedInBulk {
 fn diagnose<'e>(key: &'e JobKey, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
     let stop = cluster.tracker.stops.in_burst(key).filter(|stop| !cluster.has_passed(BULK_STOP_MEMORY, stop.at))?;
     found(move || {
-        Diagnosis::warning(stop.at, StoppedInBulk { method: stop.method }).set_by(move || {
+        Diagnosis::new(stop.at, StoppedInBulk { method: stop.method }).set_by(move || {
             let change = match stop.method {
                 StopMethod::Stopped => ActChange::Stopped,
                 StopMethod::Purged => ActChange::Deleted,

@@ -15,11 +15,7 @@ impl Check for TaskFailed {
         role: CheckRole::ExplainsShortfall,
         rank: CheckRank::Stage,
         is_vague: true,
-        ..CheckInfo::new(
-            "task_failed",
-            "a failed task that no other check explains",
-            SeverityRule::WarningIf("it will be tried again"),
-        )
+        ..CheckInfo::new("task_failed", "a failed task that no other check explains")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -39,7 +35,7 @@ impl Check for TaskFailed {
         found(move || {
             let will_retry = job.will_retry(first.alloc);
             let symptom = TaskFailed { failure: first.facts(), scope: job.scope_of(first, &tasks), will_retry };
-            job.diagnose_failures(first, &tasks, symptom).warning_if(will_retry)
+            job.diagnose_failures(first, &tasks, symptom)
         })
     }
 

@@ -40,11 +40,7 @@ impl Check for TemplateWaiting {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
         plural: Some(PluralPhrase { present: "are blocked", past: "were blocked" }),
-        ..CheckInfo::new(
-            "template_waiting",
-            "a template that waits for a variable, secret or service",
-            SeverityRule::Error,
-        )
+        ..CheckInfo::new("template_waiting", "a template that waits for a variable, secret or service")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -70,7 +66,8 @@ impl Check for TemplateWaiting {
                 }));
             let error = job.reported_error(&format!("a template is missing {missing}"), alloc, &task.name);
             let error = error.about(missing.to_string());
-            Diagnosis::error(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
+            Diagnosis::new(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
+                .effect(Effect::Stuck)
                 .about(job, JobInquiry::Delay(alloc))
                 .with_client_error(Some(job.cluster.error(wait.message.unredacted())))
                 .with_error(error)

@@ -13,7 +13,6 @@ impl Check for TokenExpired {
         "token_expired",
         "an ACL token that sent requests over a minute or more, until shortly before it expired. It \
                     ends after a day, or when another token takes its name or its work",
-        SeverityRule::Warning,
     );
 
     fn token<'e>(token: &'e TrackedToken, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -24,7 +23,7 @@ impl Check for TokenExpired {
             return None;
         }
         found(move || {
-            Diagnosis::warning(
+            Diagnosis::new(
                 Mark { time: token.expires.time, ..cluster.by_now() },
                 TokenExpired { requests: uses.count, last_use: uses.last },
             )

@@ -78,7 +78,6 @@ impl Check for TooFewRunning {
             "too_few_running",
             "any difference that no other check explains, with the last task event or the evaluation that \
                     it waits for",
-            SeverityRule::WarningIf("the job has been short for less than 5 minutes"),
         )
     };
 
@@ -126,12 +125,16 @@ impl Check for TooFewRunning {
 }
 
 /// A canary can hang while the group has all that it asks for.
-fn is_needed(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
+fn is_needed<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
     let group = job.tracked.allocs.group(&alloc.row.task_group);
     match job.row.kind.as_str() {
         "service" => group.is_some_and(|group| group.short_since.is_some()),
         "system" => group.is_some_and(|group| group.lacking.contains_key(&alloc.row.node_id)),
-        _ => true,
+        // The prestart task of a batch job is a part of its work.
+        _ => {
+            alloc.tracked.phase != Some(AllocPhase::Waiting)
+                || !matches!(AllocWait::of(job, alloc), AllocWait::Prestart { .. })
+        }
     }
 }
 
@@ -153,9 +156,8 @@ fn not_started<'e>(
     let wait = AllocWait::of(job, first);
     let error = wait.error(job, first);
     let nodes = NameList::of(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
-    let is_overdue = job.cluster.has_passed(FAIL_AFTER, first.tracked.idle_since()) || job.is_overdue();
-    Diagnosis::error(since, TooFewRunning::NotStarted { wait, nodes })
-        .warning_if(!is_overdue || first.is_between_runs())
+    Diagnosis::new(since, TooFewRunning::NotStarted { wait, nodes })
+        .effect(Effect::delay(first.tracked.idle_since()))
         .about(job, JobInquiry::Delay(first))
         .with_error(error)
         .at(job.place(&all.iter().map(|alloc| &alloc.row.node_id).collect()))
@@ -190,8 +192,16 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
     let broken = objection
         .filter(|(_, objection)| matches!(objection, Objection::Driver(_)))
         .map(|(node, _)| node.tracked.name.clone());
-    let mut diagnosis = Diagnosis::error(since, TooFewRunning::NotPlaced { wait, nodes })
-        .warning_if(is_busy && !job.is_overdue())
+    // An evaluation can come a moment after the loss that it answers.
+    let effect = if !is_busy && cluster.has_passed(TIME_TO_PLACE, since) {
+        Effect::Stuck
+    } else if job.is_child() {
+        Effect::delay(since)
+    } else {
+        Effect::Nothing
+    };
+    let mut diagnosis = Diagnosis::new(since, TooFewRunning::NotPlaced { wait, nodes })
+        .effect(effect)
         .needing(ProblemObject::Node, broken)
         .needing_scheduler(pending.is_some_and(|eval| eval.status == "pending") && due.is_none());
     diagnosis.reason = objection.map(|(node, _)| node.row.id.to_string());

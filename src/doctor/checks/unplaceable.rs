@@ -3,6 +3,7 @@
 use super::support::obstacles::Obstacles;
 use super::*;
 use crate::acts::placement::{self, UnplacedGroup};
+use crate::health::resources::Resource;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Unplaceable {
@@ -18,7 +19,6 @@ impl Check for Unplaceable {
             "unplaceable",
             "a group that fits no node, with the resource, constraint or driver, or the holder of the port \
                     or volume. A reason that later acts have outdated is marked as old",
-            SeverityRule::WarningIf("a child waits for room while its siblings run"),
         )
     };
 
@@ -60,12 +60,21 @@ impl Check for Unplaceable {
             let siblings = job.row.parent().and_then(|parent| cluster.state.summary(&parent)?.children);
             let is_queued =
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
+            let since = unplaced.since;
+            let is_update = !job.tracked.allocs.outdated.is_empty();
+            let effect = if is_queued {
+                Effect::Queued { since }
+            } else if is_update && groups.iter().any(|group| fits_no_node(job, &group.name)) {
+                Effect::Stuck
+            } else {
+                Effect::Unplaced { since }
+            };
             let closest = groups.first().and_then(|group| group.obstacles.first());
             let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();
             let obstacles = Obstacles::of(job, groups, unplaced.last);
             let (error, needed, nodes) = (obstacles.error(), obstacles.needed.clone(), obstacles.lacking.clone());
-            let mut diagnosis = Diagnosis::error(unplaced.since, Unplaceable { obstacles })
-                .warning_if(is_queued)
+            let mut diagnosis = Diagnosis::new(unplaced.since, Unplaceable { obstacles })
+                .effect(effect)
                 .with_error(error.map(|error| SharedError { is_distinctive: !is_queued, ..error }))
                 .about(job, JobInquiry::Placement)
                 .for_reason(format!("{reason} since {}", unplaced.since.index))
@@ -83,4 +92,16 @@ impl Check for Unplaceable {
     fn reason(&self, wording: Wording) -> Option<String> {
         Some(self.obstacles.words(wording))
     }
+}
+
+/// Returns true if no node could take the group even if it were up, eligible and empty. More such nodes would not help.
+fn fits_no_node(job: &CheckedJob<'_>, group: &str) -> bool {
+    let needs = job.needs();
+    let Some(needs) = needs.group(group) else { return false };
+    let demand = job.cluster.stored.demand(job.row.origin, &group.into());
+    !job.cluster
+        .health
+        .nodes
+        .values()
+        .any(|node| needs.may_fit(node) && Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.capacity.of(*kind)))
 }

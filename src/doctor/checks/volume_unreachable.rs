@@ -9,11 +9,8 @@ pub struct VolumeUnreachable {
 }
 
 impl Check for VolumeUnreachable {
-    const INFO: CheckInfo = CheckInfo::new(
-        "volume_unreachable",
-        "a dynamic host volume on a node that is down or gone",
-        SeverityRule::Warning,
-    );
+    const INFO: CheckInfo =
+        CheckInfo::new("volume_unreachable", "a dynamic host volume on a node that is down or gone");
 
     fn row<'e>(_: &'e RowKey, row: &'e TableRow, cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let volume = row.host_volume()?;
@@ -26,7 +23,7 @@ impl Check for VolumeUnreachable {
             let name = cluster.former_name(&volume.node_id);
             let needed = node.map(|_| name.clone());
             let symptom = VolumeUnreachable { node: name, is_gone: node.is_none() };
-            let mut diagnosis = Diagnosis::warning(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom);
+            let mut diagnosis = Diagnosis::new(act.as_ref().map_or(cluster.by_now(), |act| act.at()), symptom);
             diagnosis.evidence.nodes.push(volume.node_id.to_string());
             diagnosis.needing(ProblemObject::Node, needed).set_by(|| act)
         })

@@ -14,15 +14,14 @@ impl Check for VoterLost {
         "voter_lost",
         "the removal of a voter that leaves an even number or only one, until there are as many as before, or an odd \
          number of at least three",
-        SeverityRule::WarningIf("more than two voters are left"),
     );
 
     fn servers<'e>(cluster: &'e ClusterView<'e>) -> Option<LazyDiagnosis<'e>> {
         let (voters, loss) = (cluster.tracker.voters.count(), cluster.tracker.voters.loss.as_ref()?);
         found(move || {
             let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters };
-            Diagnosis::error(loss.since, symptom)
-                .warning_if(voters > WITHOUT_RESERVE)
+            Diagnosis::new(loss.since, symptom)
+                .effect(Effect::VotersLeft(voters))
                 .extent(loss.addresses.len())
                 .next_nomad("operator raft list-peers", "", "")
         })

@@ -12,11 +12,7 @@ pub struct WaitingForScheduler {
 impl Check for WaitingForScheduler {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::MayExplainShortfall,
-        ..CheckInfo::new(
-            "waiting_for_scheduler",
-            "a job with an evaluation that is due while the scheduler is paused",
-            SeverityRule::WarningIf("it has waited for less than 90 seconds"),
-        )
+        ..CheckInfo::new("waiting_for_scheduler", "a job with an evaluation that is due while the scheduler is paused")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
@@ -34,8 +30,8 @@ impl Check for WaitingForScheduler {
             let since = if oldest.indexes.create > pause.at.index { job.cluster.creation_of(oldest) } else { pause.at };
             let due = job.cluster.delay_of(oldest).filter(|due| due.time > since.time);
             let since = due.map_or(since, |due| Mark { time: due.time, ..job.cluster.by_now() });
-            Diagnosis::error(since, WaitingForScheduler { trigger: oldest.triggered_by.to_string() })
-                .warning_if(!job.cluster.has_passed(WARN_AFTER, since))
+            Diagnosis::new(since, WaitingForScheduler { trigger: oldest.triggered_by.to_string() })
+                .effect_if(job.cluster.has_passed(WARN_AFTER, since), Effect::Stuck)
                 .set_by(|| Some(job.cluster.switch(pause, scheduler_paused::SETTING)))
                 .in_eval(&oldest.id)
         })

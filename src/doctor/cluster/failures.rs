@@ -12,7 +12,7 @@ use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::{FailureRun, TrackedTask};
-use crate::health::thresholds::TIME_TO_START;
+use crate::health::thresholds::{FAIL_AFTER, TIME_TO_START};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]
@@ -87,15 +87,25 @@ impl<'e> CheckedJob<'e> {
             };
             let allocs = self.unsettled.iter().filter(|_| !self.row.stop);
             let mut tasks: Vec<_> = allocs.flat_map(|alloc| alloc.failures()).filter(is_failing).collect();
-            // A parent answers for its runs once they fail.
-            let is_parents_case =
-                |parent| self.row.status == "dead" || self.cluster.health.job(&parent).runs().failing.is_some();
-            if !tasks.is_empty() && self.row.parent().is_some_and(is_parents_case) {
+            tasks.sort_by_key(|failing| failing.run.first.index);
+            if tasks.first().is_some_and(|first| self.is_reported_by_parent(*first)) {
                 tasks.clear();
             }
-            tasks.sort_by_key(|failing| failing.run.first.index);
             tasks
         })
+    }
+
+    /// A parent answers for its runs once they fail. If some usually do, only retries that go on for long are news.
+    fn is_reported_by_parent(&self, failing: FailingTask<'e>) -> bool {
+        let Some(parent) = self.row.parent() else { return false };
+        let runs = self.cluster.health.job(&parent).runs();
+        if self.row.status == "dead" {
+            return true;
+        }
+        if self.row.dispatched && runs.tally.fails_as_usual() {
+            return !self.cluster.has_passed(FAIL_AFTER, failing.run.first);
+        }
+        runs.failing.is_some()
     }
 
     /// The allocations that work at the moment, between two failures.

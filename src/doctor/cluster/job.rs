@@ -16,7 +16,7 @@ use crate::health::jobs::TrackedJob;
 use crate::health::needs::JobNeeds;
 use crate::health::outages::Recovery;
 use crate::health::recount::belongs_to;
-use crate::health::thresholds::{FAIL_AFTER, WARN_AFTER};
+
 use crate::rows::Row;
 use crate::types::Index;
 
@@ -183,21 +183,12 @@ impl<'e> CheckedJob<'e> {
         Some(&group.name)
     }
 
-    /// Whether the job has been short for so long that no normal start or rollout explains it.
-    pub fn is_overdue(&self) -> bool {
-        let is_rolling_out = || {
-            self.active_deployment().is_some() && !self.cluster.has_passed(WARN_AFTER, self.tracked.rollout.progressed)
-        };
-        self.short_since().is_some_and(|since| self.cluster.has_passed(FAIL_AFTER, since)) && !is_rolling_out()
-    }
-
     /// Whether a group of a service, or a whole system job, has nothing that works steadily.
     pub fn is_down(&self) -> bool {
         let is_up = |group: &TaskGroup| {
             let is_own = |alloc: &CheckedAlloc<'_>| alloc.row.task_group == group.name;
             let unsteady = self.unsteady().into_iter().filter(is_own).count() as i64;
             self.counts(&group.name).working > unsteady
-                || self.unsettled.iter().any(|alloc| is_own(alloc) && alloc.is_between_runs())
         };
         match self.row.kind.as_str() {
             _ if self.row.stop || self.row.is_parent() => false,
@@ -213,6 +204,13 @@ impl<'e> CheckedJob<'e> {
 
     pub fn is_replaced(&self, alloc: CheckedAlloc<'e>) -> bool {
         !alloc.row.next.is_empty() || self.slot(alloc).is_some_and(|slot| slot.placed > alloc.row.indexes.create)
+    }
+
+    /// Returns true if one of these allocations has no replacement, and the scheduler is not about to look for one.
+    pub fn lacks_replacements(&self, allocs: &[CheckedAlloc<'e>]) -> bool {
+        let is_scheduling = self.cluster.tracker.scheduler.paused.is_none()
+            && self.pending_evals().any(|eval| self.cluster.delay_of(eval).is_none());
+        !is_scheduling && allocs.iter().any(|alloc| !self.is_replaced(*alloc))
     }
 
     /// Whether the job still wants an allocation in this one's place, and no replacement has begun to run.
@@ -288,7 +286,13 @@ impl<'e> CheckedJob<'e> {
 /// What the checks need to know of a job's open problems.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct OpenProblems {
+    /// An outage is open, and is known to be more than an interruption.
     pub has_outage: bool,
+    pub has_failing_runs: bool,
+    /// A failed deployment is still a problem, although garbage collection has removed it.
+    pub is_deployment_held: bool,
+    /// The checks are asked about an outage that the current entry has ended.
+    pub is_looking_back: bool,
     /// The outage's problem says why the job is short, although garbage collection has removed the symptom.
     pub is_explained: bool,
     pub stalled_since: Option<Mark>,

@@ -62,8 +62,11 @@ pub fn has_never_worked(job: &CheckedJob<'_>) -> bool {
 fn has_no_successful_run(cluster: &ClusterView<'_>, parent: &JobKey) -> bool {
     let Some(row) = cluster.state.job(parent) else { return false };
     let counts = cluster.state.summary(parent).and_then(|summary| summary.children);
-    cluster.health.job(parent).runs().last_success.0 == 0
-        && counts.is_some_and(|counts| counts.running == 0)
+    let runs = cluster.health.job(parent).runs();
+    // The runs that are under way may yet succeed, which is unlikely once more than that have failed.
+    let failed = runs.failing.as_ref().map_or(0, |failing| failing.count as i64);
+    runs.last_success.0 == 0
+        && counts.is_some_and(|counts| counts.running == 0 || counts.running < failed)
         && (row.indexes.create > cluster.health.replayed_from.index || has_all_children(cluster, parent))
 }
 

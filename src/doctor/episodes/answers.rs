@@ -97,6 +97,7 @@ impl Episodes {
             of_target: self.of_target.clone(),
             recent: self.recent.clone(),
             collected_nodes: BTreeSet::new(),
+            unjudged: Vec::new(),
             resolved: self.resolved.clone(),
             revisions: Some(Revisions::default()),
         };

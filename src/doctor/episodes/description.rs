@@ -25,6 +25,8 @@ pub struct Description {
     pub subject: String,
     pub symptom: Symptom,
     pub severity: ProblemSeverity,
+    /// Something has gone wrong, rather than being under way.
+    pub is_fault: bool,
     pub since: Mark,
     pub last_seen: Option<Mark>,
     pub extent: usize,
@@ -62,6 +64,7 @@ impl Description {
             place: self.place.clone(),
             needs: self.needs.clone(),
             external: self.external,
+            is_fault: self.is_fault,
             next: self.next.clone(),
             ..ProblemLinks::default()
         };

@@ -40,6 +40,7 @@ pub(crate) struct Episode {
     /// `None` unless this is the problem of a job's outage.
     outages: Option<CoveredOutages>,
     was_down: bool,
+    pub was_error: bool,
     /// The children of a job share an episode, and so do the instances of a service. There can be thousands, so copies
     /// of an episode share the set.
     pub targets: Rc<BTreeSet<CheckTarget>>,
@@ -97,7 +98,7 @@ impl Stage {
     /// The stage that says most about a problem as a whole sorts first.
     fn rank(&self) -> impl Ord + use<> {
         let info = self.check().info();
-        (info.role == CheckRole::LastResort, info.is_vague, self.worst.severity, self.check())
+        (info.role == CheckRole::LastResort, info.is_vague, !self.worst.is_fault, self.check())
     }
 }
 
@@ -130,12 +131,14 @@ impl Episode {
         self.example.as_ref().or(self.targets.last())
     }
 
-    pub fn was_error(&self) -> bool {
-        self.stages.iter().any(|stage| stage.worst.severity == ProblemSeverity::Error)
+    /// Returns true if one of the current symptoms is a fault or an error.
+    pub fn is_serious(&self) -> bool {
+        self.current().any(|stage| stage.latest.is_fault || stage.latest.is_error())
     }
 
-    pub fn is_warning(&self) -> bool {
-        self.current().all(|stage| stage.latest.severity == ProblemSeverity::Warning)
+    /// Returns true if nothing more is known than that a group stopped working.
+    pub fn is_only_interrupted(&self) -> bool {
+        self.stages.iter().all(|stage| stage.check() == CheckId::Interrupted)
     }
 
     fn current(&self) -> impl Iterator<Item = &Stage> {
@@ -164,6 +167,9 @@ impl Episode {
 
     /// Takes all the symptoms that the problem has `now`. The other stages end.
     pub fn update(&mut self, found: Vec<Description>, now: Mark) {
+        if found.iter().any(|one| one.symptom.check() != CheckId::Interrupted) {
+            self.stages.retain(|stage| stage.check() != CheckId::Interrupted);
+        }
         for stage in &mut self.stages {
             if found.iter().all(|one| one.symptom.check() != stage.check()) {
                 stage.until.get_or_insert(now);
@@ -171,6 +177,7 @@ impl Episode {
         }
         for description in found {
             self.was_down |= description.is_down;
+            self.was_error |= description.is_error();
             let since = description.since;
             self.share_explanation(&description);
             let Some(stage) = self.stages.iter_mut().find(|stage| stage.check() == description.symptom.check()) else {
@@ -188,7 +195,7 @@ impl Episode {
                 continue;
             };
             let has_facts = |one: &Description| !matches!(one.symptom, Symptom::Older(_));
-            let badness = |one: &Description| (one.is_error(), one.extent, has_facts(one));
+            let badness = |one: &Description| (one.is_fault || one.is_error(), one.extent, has_facts(one));
             if badness(&description) > badness(&stage.worst) {
                 stage.worst = description.clone();
             } else if !description.has_other_reason(&stage.worst) {
@@ -203,6 +210,7 @@ impl Episode {
         let check = description.symptom.check();
         if let Some(stage) = self.stages.iter_mut().find(|stage| stage.until.is_none() && stage.check() == check) {
             description.explanation = stage.latest.explanation.clone();
+            description.severity = stage.latest.severity;
             stage.latest = description;
         }
     }
@@ -229,7 +237,7 @@ impl Episode {
 
     pub fn open_problem(&self) -> Option<Problem> {
         let mut described = Vec::from_iter(self.stages.iter().enumerate().filter(|(_, stage)| stage.until.is_none()));
-        described.sort_by_key(|(_, stage)| (stage.latest.severity, stage.check()));
+        described.sort_by_key(|(_, stage)| (!stage.latest.is_fault, stage.check()));
         let most_telling = self.stages.iter().enumerate().min_by_key(|(_, stage)| stage.rank())?;
         let (position, lead) = described.first().copied().unwrap_or(most_telling);
         let described = if described.is_empty() {
@@ -249,7 +257,8 @@ impl Episode {
                 problem.set_cause(known.explanation.cause().cloned());
             }
         }
-        if self.outages.is_some() && self.was_error() {
+        // A page must not resolve before the job has recovered.
+        if self.was_error && (self.outages.is_some() || lead.check() == CheckId::RunsFailing) {
             problem.severity = ProblemSeverity::Error;
         }
         let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.since.index);
@@ -292,7 +301,7 @@ impl Episode {
         }
         let mut problem = ended.problem(&lead.worst, described, self.fewest_running.clone());
         (problem.open, problem.until, problem.outage) = (false, Some(until), self.was_down);
-        if self.was_error() {
+        if self.was_error {
             problem.severity = ProblemSeverity::Error;
         }
         problem.links.is_in_past_tense = !matches!(lead.worst.symptom, Symptom::Older(_));

@@ -23,6 +23,8 @@ use serde::{Deserialize, Serialize};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::checks::support::effect::Effect;
+use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
@@ -32,6 +34,7 @@ use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
+use crate::doctor::severity::{JobHarm, severity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::outages::Outage;
@@ -58,6 +61,8 @@ pub(super) struct Episodes {
     recent: HashMap<RowKey, EndedEpisode>,
     /// Dead nodes that garbage collection removed.
     collected_nodes: BTreeSet<CheckTarget>,
+    #[serde(skip)]
+    unjudged: Vec<CheckTarget>,
     #[serde(skip)]
     resolved: Vec<Problem>,
     /// Only for a ledger.
@@ -125,16 +130,46 @@ impl Episodes {
             has_deployment_problem: keys.iter().any(|key| key.has_role(CheckRole::Deployment)),
             has_earlier_symptom: keys.iter().any(|key| key.has_role(CheckRole::MayExplainShortfall)),
             rollback_in_outage: last_outage.and_then(|episode| episode.start_of_stage(CheckId::DeploymentReverted)),
-            has_outage: outage.is_some(),
+            has_outage: outage.is_some() && !last_outage.is_some_and(Episode::is_only_interrupted),
+            has_failing_runs: keys.iter().any(|key| key.topic == ProblemTopic::Check(CheckId::RunsFailing)),
+            is_deployment_held: keys
+                .iter()
+                .any(|key| key.has_role(CheckRole::Deployment) && self.is_held(key, target, cluster)),
+            is_looking_back: false,
             is_explained: outage.is_some_and(|key| self.is_held(key, target, cluster)),
             stalled_since: stall.and_then(|key| self.open.get(key)).map(|episode| episode.since),
         }
     }
 
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        self.look_back(target, cluster);
+        self.note_symptoms(target, cluster, false);
+    }
+
+    /// Time passes only with entries, so the entry that ends an outage can be the first to show how long it was.
+    fn look_back(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let CheckTarget::Job(job) = target else { return };
+        let mut ended = cluster.health.job(job).availability.ended_at(cluster.now).peekable();
+        if ended.peek().is_none() || cluster.occasion != Occasion::Entry {
+            return;
+        }
+        let key = EpisodeKey { topic: ProblemTopic::Outage, object: job.clone() };
+        let is_listed = self.open.contains_key(&key)
+            || self.recent.get(job).is_some_and(|last| last.until.index == cluster.now.index);
+        if !is_listed {
+            self.note_symptoms(target, cluster, true);
+        }
+        if let Some(episode) = self.open.get_mut(&key) {
+            episode.was_error |=
+                severity(Effect::Nothing, &JobHarm::of_outages(ended), cluster) == ProblemSeverity::Error;
+        }
+    }
+
+    fn note_symptoms(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>, is_looking_back: bool) {
         let before = self.of_target.remove(target).unwrap_or_default();
         let mut found: BTreeMap<EpisodeKey, Vec<Description>> = BTreeMap::new();
-        run_checks(target, cluster, self.open_problems(target, &before, cluster), &mut |result| {
+        let open = OpenProblems { is_looking_back, ..self.open_problems(target, &before, cluster) };
+        run_checks(target, cluster, open, &mut |result| {
             let key = EpisodeKey { topic: result.topic(), object: result.object() };
             let description = self.describe_if_needed(&key, target, result);
             found.entry(key).or_default().extend(description);
@@ -285,10 +320,15 @@ impl Episodes {
         self.resolved.extract_if(later.., |old| episode.has_id(&old.id)).for_each(drop);
     }
 
-    /// Whether an error stays open although its symptom is gone, because only garbage collection removed it.
+    /// Whether a problem stays open although its symptom is gone, because only garbage collection removed it.
     fn is_held(&self, key: &EpisodeKey, target: &CheckTarget, cluster: &ClusterView<'_>) -> bool {
         let has_reason = |episode: &&Episode| episode.checks().any(|check| check.info().role != CheckRole::LastResort);
-        let Some(episode) = self.open.get(key).filter(|episode| !episode.is_warning()).filter(has_reason) else {
+        let Some(episode) = self
+            .open
+            .get(key)
+            .filter(|episode| episode.is_serious() || matches!(target, CheckTarget::Node(_)))
+            .filter(has_reason)
+        else {
             return false;
         };
         let collection = (cluster.occasion == Occasion::Collection).then_some(cluster.now);
@@ -300,7 +340,10 @@ impl Episodes {
         let collected = episode.collected.or(collection.map(|at| at.index));
         let Some(collected) = collected.filter(|_| cluster.occasion != Occasion::Restore) else { return false };
         match target {
-            CheckTarget::Node(id) => cluster.state.node(id).is_none(),
+            CheckTarget::Node(id) => {
+                cluster.state.node(id).is_none()
+                    && (episode.is_serious() || key.topic == ProblemTopic::Check(CheckId::NodeDown))
+            }
             CheckTarget::Job(job) if key.has_counts() => {
                 let row = cluster.state.job(job).filter(|job| !job.stop && job.parent_id.is_empty());
                 row.is_some_and(|row| {
@@ -319,14 +362,17 @@ impl Episodes {
         }
     }
 
-    /// The dead nodes whose severity can depend on the other nodes. Among many, only those that count as harmless do.
-    pub fn nodes_to_judge_again(&self) -> Vec<CheckTarget> {
-        const FEW: usize = 10;
-        let topic = ProblemTopic::Check(CheckId::NodeDown);
-        let first = EpisodeKey { topic, object: RowKey::new("", "") };
-        let dead = Vec::from_iter(self.open.range(first..).take_while(|(key, _)| key.topic == topic));
-        let doubtful = dead.iter().filter(|(_, episode)| dead.len() <= FEW || episode.is_warning());
-        doubtful.filter_map(|(_, episode)| episode.example.clone()).collect()
+    /// Returns the dead node that has the name of this one, because its problem says whether it has a successor.
+    pub fn dead_namesake(&self, target: &CheckTarget, cluster: &ClusterView<'_>) -> Option<CheckTarget> {
+        let CheckTarget::Node(id) = target else { return None };
+        let object = RowKey::new("", &*cluster.health.nodes.get(id)?.name);
+        let episode = self.open.get(&EpisodeKey { topic: ProblemTopic::Check(CheckId::NodeDown), object })?;
+        episode.example.clone().filter(|dead| dead != target)
+    }
+
+    /// Returns the targets that have become the described ones of a shared problem, and that have yet to be judged.
+    pub fn take_unjudged(&mut self) -> Vec<CheckTarget> {
+        std::mem::take(&mut self.unjudged)
     }
 
     /// A dead node that was collected stays a problem only while a job suffers from it.
@@ -351,6 +397,9 @@ impl Episodes {
         Rc::make_mut(&mut episode.targets).remove(target);
         episode.example.take_if(|example| example == target);
         if !episode.targets.is_empty() {
+            if episode.example.is_none() {
+                self.unjudged.extend(episode.described_target().cloned());
+            }
             return;
         }
         let Some(episode) = self.open.remove(key) else { return };

@@ -7,7 +7,7 @@ use crate::acts::{job_name, short};
 use crate::doctor::checks::support::commands::NextCommand;
 use crate::doctor::checks::support::diagnosis::{Diagnosis, LazyDiagnosis, SCHEDULER};
 use crate::doctor::checks::support::inquiry::Inquiry;
-use crate::doctor::checks::support::terms::{ProblemObject, ProblemSeverity};
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::errors::{ErrorKind, FailureReason};
 use crate::doctor::cluster::job::{CheckedJob, OpenProblems};
@@ -15,6 +15,7 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::track_record::has_never_worked;
 use crate::doctor::cluster::view::{CheckedObject, ClusterView};
 use crate::doctor::problems::identity::ProblemTopic;
+use crate::doctor::severity::{JobHarm, severity};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
 
@@ -117,7 +118,7 @@ impl<'e> CheckResult<'e> {
     pub fn describe(self) -> (Description, Inquiry<'e>) {
         let (object, object_kind) = (self.object(), self.target.kind());
         let Diagnosis {
-            severity,
+            effect,
             since,
             symptom,
             last_seen,
@@ -159,8 +160,6 @@ impl<'e> CheckResult<'e> {
             None => NextCommand::History(vec![history_of]),
         };
         let job = self.job.filter(|_| self.is_about_allocations);
-        let is_overdue = self.check.info().role != CheckRole::LastResort
-            && job.is_some_and(|job| !job.is_child() && job.is_overdue());
         if reason.is_none() && self.check.info().role != CheckRole::LastResort {
             reason = error.as_ref().map(|error| error.pattern.clone());
         }
@@ -170,14 +169,19 @@ impl<'e> CheckResult<'e> {
         let external = error_kind
             .filter(|kind| kind.reason == FailureReason::Unreachable || !never_worked)
             .and_then(ErrorKind::system);
+        let harm = match job {
+            Some(job) => JobHarm::of(job, never_worked),
+            None => JobHarm { has_never_worked: never_worked, ..JobHarm::default() },
+        };
         let description = Description {
             object,
             object_kind,
             subject,
             symptom,
-            severity: if is_overdue { ProblemSeverity::Error } else { severity },
+            severity: severity(effect, &harm, self.cluster),
+            is_fault: effect.is_fault(),
             since,
-            is_down: job.is_some_and(CheckedJob::is_down),
+            is_down: job.is_some_and(|job| job.is_down() || job.open.is_looking_back),
             never_worked,
             explanation: Arc::default(),
             evidence,

@@ -42,6 +42,12 @@ impl Schedule {
         self.rechecks.insert((time, target.clone()));
     }
 
+    pub fn recheck_soon(&mut self, target: &CheckTarget, now: Mark) {
+        if let Some(time) = now.after(LONGEST_WAIT.unsigned_abs()).time {
+            self.recheck(time, target);
+        }
+    }
+
     /// The jobs that have changed since they were last examined, and what has become due since the last entry.
     pub fn outstanding(&self, now: Mark) -> BTreeSet<CheckTarget> {
         let due = self.rechecks.iter().take_while(|(time, _)| Some(*time) <= now.time);
@@ -83,10 +89,10 @@ impl Schedule {
         let is_due = steps <= FEW
             || waiting.changes * STEPS_PER_CHANGE >= steps
             || job.submitted.index == now.index
+            || job.availability.ended_at(now).next().is_some()
             || now.elapsed(waiting.since) >= Some(LONGEST_WAIT);
         if !is_due {
-            let due = waiting.since.after(LONGEST_WAIT.unsigned_abs()).time;
-            self.rechecks.extend(due.map(|time| (time, CheckTarget::Job(key.clone()))));
+            self.recheck_soon(&CheckTarget::Job(key.clone()), waiting.since);
             self.postponed.insert(key.clone(), waiting);
         }
         !is_due

@@ -6,8 +6,9 @@ use foldhash::HashMap;
 use super::members::{CauseKey, IncidentMember};
 use super::prominence;
 use crate::doctor::checks::support::terms::ProblemObject;
-use crate::doctor::checks::{CheckId, CheckRank, CheckRole};
-use crate::health::thresholds::REPORT_DELAY;
+use crate::doctor::checks::{CheckId, CheckRank, CheckRole, Symptom};
+use crate::health::thresholds::{JOINT_EXIT, REPORT_DELAY};
+use crate::types::JobKey;
 
 /// The search considers only this many of an object's latest problems.
 const MAX_CANDIDATES: usize = 64;
@@ -25,21 +26,29 @@ pub(super) fn origins<'m>(members: &'m [IncidentMember<'m>]) -> Vec<&'m Incident
     members.iter().map(origin).collect()
 }
 
+#[derive(Default)]
 struct LeaderSearch<'m> {
     /// The problems of each object, by start.
     of_object: HashMap<(ProblemObject, String), Vec<&'m IncidentMember<'m>>>,
     /// The problem of a dead node, by the missed heartbeat that is its cause.
     dead_nodes: HashMap<CauseKey, &'m IncidentMember<'m>>,
+    /// The problems of nodes whose tasks ended together, by each job that had such a task.
+    joint_exits: HashMap<JobKey, Vec<&'m IncidentMember<'m>>>,
 }
 
 impl<'m> LeaderSearch<'m> {
     fn new(members: &'m [IncidentMember<'m>]) -> Self {
-        let mut search = LeaderSearch { of_object: HashMap::default(), dead_nodes: HashMap::default() };
+        let mut search = LeaderSearch::default();
         for member in members {
             let problem = member.problem;
             search.of_object.entry((problem.object_kind, problem.object_name())).or_default().push(member);
             if let (Some(CheckId::NodeDown), Some(cause), None) = (member.check, member.cause, member.operation) {
                 search.dead_nodes.insert(cause, member);
+            }
+            if let Some(Symptom::TasksEnded(exit)) = problem.stage_facts().next().map(|stage| &stage.symptom) {
+                for job in &exit.jobs {
+                    search.joint_exits.entry(job.clone()).or_default().push(member);
+                }
             }
         }
         for list in search.of_object.values_mut() {
@@ -54,6 +63,19 @@ impl<'m> LeaderSearch<'m> {
             .or_else(|| self.needed_object(member))
             .or_else(|| self.own_fault(member))
             .or_else(|| self.dead_node(member))
+            .or_else(|| self.joint_exit(member))
+    }
+
+    /// The node on which the job's outage began, together with those of other jobs.
+    fn joint_exit(&self, member: &IncidentMember<'_>) -> Option<&'m IncidentMember<'m>> {
+        let problem = member.problem;
+        if !problem.is_outage() || member.explanation.is_some() {
+            return None;
+        }
+        let mut nodes = self.joint_exits.get(&problem.object_key())?.iter().copied();
+        nodes.find(|node| {
+            node.problem.since.index <= problem.since.index && problem.since.is_within(JOINT_EXIT, node.problem.since)
+        })
     }
 
     /// The problems of an object that overlap with `member` in time.
@@ -134,7 +156,7 @@ fn results_from(member: &IncidentMember<'_>, other: &IncidentMember<'_>) -> bool
         _ if member.explanation.is_some() => false,
         CheckRank::SideEffect => true,
         _ if member.error().is_some() && other.error().is_some() => has_same_error(member, other),
-        CheckRank::Result => was_there && (fault.outage || fault.severity <= problem.severity),
+        CheckRank::Result => was_there && (fault.outage || fault.links.is_fault || fault.severity <= problem.severity),
         CheckRank::Fault | CheckRank::Stage => false,
     }
 }

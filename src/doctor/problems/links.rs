@@ -30,6 +30,9 @@ pub(crate) struct ProblemLinks {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) external: Option<ExternalSystem>,
     pub(crate) is_in_past_tense: bool,
+    /// Something has gone wrong, even if it has not done enough harm yet to be an error.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_fault: bool,
     /// The command that the check suggests. An older ledger has only its text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) next: Option<NextCommand>,

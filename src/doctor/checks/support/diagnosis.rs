@@ -3,10 +3,11 @@
 use std::rc::Rc;
 
 use super::commands::{NextCommand, NomadCommand};
+use super::effect::Effect;
 use super::inquiry::{Inquiry, JobInquiry};
 use super::places::Place;
 use super::shared_error::SharedError;
-use super::terms::{NeededObject, ProblemEvidence, ProblemObject, ProblemSeverity};
+use super::terms::{NeededObject, ProblemEvidence, ProblemObject};
 use crate::acts::short;
 use crate::doctor::checks::Symptom;
 use crate::doctor::cluster::acts::KnownAct;
@@ -29,7 +30,7 @@ pub(crate) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
 
 /// `since` counts only when the symptom is new.
 pub(crate) struct Diagnosis<'e> {
-    pub severity: ProblemSeverity,
+    pub effect: Effect,
     pub since: Mark,
     pub symptom: Symptom,
     /// The last event of a series. A problem that ends because no further event comes has ended with this one.
@@ -51,10 +52,10 @@ pub(crate) struct Diagnosis<'e> {
 }
 
 impl<'e> Diagnosis<'e> {
-    pub fn error(since: Mark, symptom: impl Into<Symptom>) -> Self {
+    pub fn new(since: Mark, symptom: impl Into<Symptom>) -> Self {
         let (next, evidence) = Default::default();
         Diagnosis {
-            severity: ProblemSeverity::Error,
+            effect: Effect::Nothing,
             since,
             symptom: symptom.into(),
             last_seen: None,
@@ -71,12 +72,12 @@ impl<'e> Diagnosis<'e> {
         }
     }
 
-    pub fn warning(since: Mark, symptom: impl Into<Symptom>) -> Self {
-        Diagnosis::error(since, symptom).warning_if(true)
+    pub fn effect(self, effect: Effect) -> Self {
+        Diagnosis { effect, ..self }
     }
 
-    pub fn warning_if(self, is_mild: bool) -> Self {
-        Diagnosis { severity: if is_mild { ProblemSeverity::Warning } else { self.severity }, ..self }
+    pub fn effect_if(self, applies: bool, effect: Effect) -> Self {
+        if applies { self.effect(effect) } else { self }
     }
 
     pub fn extent(self, extent: usize) -> Self {

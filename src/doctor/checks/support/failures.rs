@@ -1,11 +1,13 @@
 //! What the checks of failing tasks share: which allocations have a failure, and its error.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::Diagnosis;
+use super::effect::Effect;
 use super::inquiry::JobInquiry;
 use super::name_list::NameList;
 use super::shared_error::SharedError;
@@ -83,7 +85,7 @@ impl<'e> CheckedJob<'e> {
         }
     }
 
-    /// An error that began with the first failure of `first`, which is one of the `tasks`.
+    /// Describes a symptom that began with the first failure of `first`, which is one of the `tasks`.
     pub fn diagnose_failures(
         &'e self,
         first: FailingTask<'e>,
@@ -91,7 +93,8 @@ impl<'e> CheckedJob<'e> {
         symptom: impl Into<Symptom>,
     ) -> Diagnosis<'e> {
         let node = self.cluster.node(&first.alloc.row.node_id);
-        Diagnosis::error(first.run.first, symptom)
+        Diagnosis::new(first.run.first, symptom)
+            .effect(self.effect_of(first, tasks))
             .with_client_error(first.error(self.cluster))
             .about(self, JobInquiry::TaskFailure(first))
             .with_error(self.error_of(first))
@@ -102,6 +105,22 @@ impl<'e> CheckedJob<'e> {
             )
             .in_allocs(tasks.iter().map(|failing| failing.alloc.row))
             .next_why(&first.alloc.row.id)
+    }
+
+    fn effect_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> Effect {
+        // A run that has failed for good is counted by its parent.
+        if !self.is_child() && tasks.iter().any(|failing| !self.will_retry(failing.alloc)) {
+            return Effect::Stuck;
+        }
+        let worst = tasks
+            .iter()
+            .map(|failing| failing.run)
+            .max_by_key(|run| (run.count, Reverse(run.longest)))
+            .unwrap_or(first.run);
+        if worst.count == 1 && !worst.failure.is_at_start() {
+            return Effect::Nothing;
+        }
+        Effect::Failures { since: first.run.first, count: worst.count, longest_run: worst.longest }
     }
 
     /// The nodes on which the task has failed in a row, also in the allocations before this one.

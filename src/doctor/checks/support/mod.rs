@@ -2,6 +2,7 @@
 
 pub mod commands;
 pub mod diagnosis;
+pub mod effect;
 pub mod excerpt;
 pub mod failures;
 pub mod inquiry;

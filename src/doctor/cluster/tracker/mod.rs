@@ -162,7 +162,7 @@ impl Tracker {
                 _ => {}
             }
         }
-        self.scheduler.count(entry.net);
+        self.scheduler.count(entry.net, now);
         let changes = std::mem::take(&mut self.health.changes);
         self.touched.extend(changes.jobs.into_iter().map(CheckTarget::Job));
         self.touched.extend(changes.nodes.into_iter().map(CheckTarget::Node));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::senders::Sender;
-use crate::entry::body::details::SchedulerDetails;
+use crate::entry::body::details::{EvalDetails, SchedulerDetails};
 use crate::fsm::row::Eval;
 use crate::fsm::state::State;
 use crate::fsm::table::{TableName, global};
@@ -13,11 +13,15 @@ use crate::health::Mark;
 use crate::health::stored::StoredValues;
 use crate::replay::net::Net;
 
+/// This many pending evaluations are a backlog, whichever jobs they are for.
+const BACKLOG: usize = 1000;
+
 #[derive(Default, Serialize, Deserialize)]
 pub struct TrackedScheduler {
     pub paused: Option<SwitchedOn>,
     pub rejecting: Option<SwitchedOn>,
     pub pending_evals: usize,
+    pub backlog_since: Option<Mark>,
     is_known: bool,
 }
 
@@ -40,14 +44,20 @@ impl TrackedScheduler {
         let row = state.row(TableName::SchedulerConfig, &global(""));
         let written = Mark::at(row.map(|row| row.indexes.modify).unwrap_or_default(), 0);
         self.configure(&stored.value(row.and_then(|row| row.origin)).read(), written.at_the_latest(), None);
-        self.pending_evals = state.evals().filter(|eval| is_pending(eval)).count();
+        let mut pending = Vec::from_iter(state.evals().filter(|eval| is_pending(eval)));
+        self.pending_evals = pending.len();
+        pending.sort_by_key(|eval| eval.indexes.create);
+        self.backlog_since = pending
+            .get(BACKLOG - 1)
+            .map(|eval| Mark::at(eval.indexes.create, stored.value(eval.origin).read::<EvalDetails<'_>>().create_time));
     }
 
-    pub(super) fn count(&mut self, net: &Net<'_>) {
+    pub(super) fn count(&mut self, net: &Net<'_>, now: Mark) {
         for row in &net.evals {
             let [before, after] = [row.before, row.after].map(|eval| usize::from(eval.is_some_and(is_pending)));
             self.pending_evals = (self.pending_evals + after).saturating_sub(before);
         }
+        self.backlog_since = (self.pending_evals >= BACKLOG).then(|| self.backlog_since.unwrap_or(now));
     }
 }
 

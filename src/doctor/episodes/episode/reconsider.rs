@@ -24,7 +24,7 @@ impl Episode {
         let is_wait = check.info().role == CheckRole::LastResort;
         let Some(stage) = self.stage_like(description) else {
             // The wait for a retry or for the repair is a stage too, but what it waits for is not to blame.
-            if !is_wait || description.reason.is_some() {
+            if !is_wait || description.reason.is_some() || self.is_only_interrupted() {
                 description.explanation = Arc::new(CauseExplanation::find(inquiry, description.since, cluster));
             }
             return;

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{CoveredOutages, Episode, Stage};
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
+use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::episodes::description::Description;
@@ -62,6 +63,7 @@ impl Stage {
             subject: subject.to_owned(),
             symptom: stage.symptom.clone(),
             severity: recorded.severity,
+            is_fault: recorded.links.is_fault || recorded.severity == ProblemSeverity::Error,
             since: stage.since,
             last_seen: None,
             extent: 0,
@@ -103,6 +105,7 @@ impl Episode {
             fewest_running: None,
             outages: is_outage.then(CoveredOutages::default),
             was_down: false,
+            was_error: false,
             targets: Rc::new(BTreeSet::from([target.clone()])),
             example: Some(target),
             first_subject: subject.to_owned(),
@@ -149,10 +152,7 @@ impl Episode {
                 own.worst.explanation = own.latest.explanation.clone();
             }
             match self.stages.iter_mut().find(|own| own.check() == known.check()) {
-                Some(own) => {
-                    own.since = known.since;
-                    own.worst.severity = own.worst.severity.min(recorded.severity);
-                }
+                Some(own) => own.since = known.since,
                 None => self.stages.push(known),
             }
         }
@@ -170,6 +170,7 @@ impl Episode {
         }
         self.stages.sort_by_key(|stage| stage.since.index);
         self.was_down |= recorded.outage;
+        self.was_error |= recorded.severity == ProblemSeverity::Error;
         self.fewest_running = Supply::worse(facts.supply.clone(), self.fewest_running.take());
         if let Some(covered) = &mut self.outages {
             covered.recorded = covered.recorded.or(recorded.links.lowest);

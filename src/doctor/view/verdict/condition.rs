@@ -32,6 +32,9 @@ impl HealthStanding {
     /// The condition of the job in a report that has its problems. `None` if a problem could hide in missing evidence.
     pub(super) fn condition(&self, report: &DoctorReport) -> Option<JobCondition> {
         let own = report.problems.iter().filter(|problem| problem.open && problem.object_kind == ProblemObject::Job);
+        let own = own.filter(|problem| {
+            problem.is_open_error() || !CheckId::named(&problem.check).is_some_and(CheckId::is_replacement)
+        });
         let (older, current): (Vec<_>, Vec<_>) = own.partition(|problem| self.may_repair(problem));
         Some(match (self, current.into_iter().map(Problem::is_open_error).max()) {
             (HealthStanding::Idle(idle), has_error)

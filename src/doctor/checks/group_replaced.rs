@@ -1,0 +1,31 @@
+//! A new version has renamed a group. To Nomad that is a new group, so it stops the old one without a rolling update.
+
+use super::*;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct GroupReplaced {
+    old: String,
+    new: String,
+}
+
+impl Check for GroupReplaced {
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::ExplainsShortfall,
+        ..CheckInfo::new("group_replaced", "a job that had nothing working for 10 seconds because a group was renamed")
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        let outage = interrupted::outages_to_list(job).find(|outage| outage.replaced_group.is_some())?;
+        let symptom =
+            GroupReplaced { old: outage.replaced_group.as_deref()?.to_owned(), new: outage.group.to_string() };
+        found(move || Diagnosis::new(outage.since, symptom).about(job, JobInquiry::Replacement(outage.since.index)))
+    }
+
+    fn words(&self, _: Tense) -> String {
+        format!("had its group {} renamed to {}", self.old, self.new)
+    }
+
+    fn reason(&self, _: Wording) -> Option<String> {
+        Some("Nomad treats that as a new group, so it stopped all old allocations at once".to_owned())
+    }
+}

@@ -1,0 +1,78 @@
+//! A group that had been working has nothing working, although nothing has failed.
+//!
+//! Such an outage is mostly a replacement that is under way. As soon as another check has more to say, its symptom
+//! takes the place of this one.
+
+use super::support::waits::AllocWait;
+use super::*;
+use crate::health::availability::GroupOutage;
+use crate::health::outages::{Loss, LossKind};
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Interrupted {
+    /// What took the last working allocation, if the evidence shows that.
+    loss: Option<LossKind>,
+    wait: Option<AllocWait>,
+}
+
+impl Check for Interrupted {
+    const INFO: CheckInfo = CheckInfo {
+        role: CheckRole::LastResort,
+        rank: CheckRank::Stage,
+        plural: Some(PluralPhrase { present: "were interrupted", past: "were interrupted" }),
+        is_vague: true,
+        ..CheckInfo::new(
+            "interrupted",
+            "a group that had been working, and then had nothing working for 10 seconds, if no other check says why",
+        )
+    };
+
+    fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
+        if job.is_explained.get() || job.open.has_outage {
+            return None;
+        }
+        let outage = outages_to_list(job).min_by_key(|outage| outage.since.index)?;
+        found(move || {
+            let lost = job.allocs().filter(|alloc| alloc.tracked.interrupted == Some(outage.since));
+            let lost = lost.min_by_key(|alloc| &alloc.row.id);
+            let starting = job.starting().find(|alloc| alloc.row.task_group == outage.group);
+            let symptom = Interrupted {
+                loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked.is_drained).kind),
+                wait: starting.map(|alloc| AllocWait::of(job, alloc)),
+            };
+            let inquiry = lost.map(|alloc| match job.cluster.alloc(&alloc.row.next) {
+                Some(next) if symptom.loss == Some(LossKind::Update) && next.version() > alloc.version() => {
+                    JobInquiry::Replacement(outage.since.index)
+                }
+                _ => JobInquiry::Displacement(alloc, outage.since.index),
+            });
+            Diagnosis::new(outage.since, symptom)
+                .about(job, inquiry)
+                .in_allocs(lost.into_iter().chain(starting).map(|alloc| alloc.row))
+        })
+    }
+
+    fn words(&self, _: Tense) -> String {
+        match self.loss {
+            Some(LossKind::Drain) => "was interrupted by a drain",
+            Some(LossKind::Update) => "was interrupted by an update",
+            Some(LossKind::Request) => "was interrupted by the stop of an allocation",
+            Some(LossKind::Restart) => "was interrupted by a restart",
+            _ => "was interrupted",
+        }
+        .to_owned()
+    }
+
+    fn reason(&self, wording: Wording) -> Option<String> {
+        self.wait.as_ref().map(|wait| wait.words(wording))
+    }
+}
+
+/// Returns the outages of groups that have lasted long enough to be listed, and from which the job has not recovered.
+pub fn outages_to_list<'e>(job: &'e CheckedJob<'e>) -> impl Iterator<Item = &'e GroupOutage> {
+    job.tracked.availability.outages().filter(|outage| {
+        let Some(until) = outage.until else { return job.cluster.has_passed(SHORTEST_OUTAGE, outage.since) };
+        let is_still_short = job.short_since().is_some_and(|since| since.index < until.index);
+        outage.was_long() && (is_still_short || (job.open.is_looking_back && until == job.cluster.now))
+    })
+}

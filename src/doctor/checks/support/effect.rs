@@ -1,0 +1,70 @@
+//! What a symptom does, as far as its check can see. The severity is derived from that in `severity/`.
+
+use jiff::SignedDuration;
+
+use crate::health::Mark;
+use crate::health::series::EventSeries;
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Effect {
+    /// The symptom holds up no work, or Nomad is about to remove it.
+    Nothing,
+    /// Something that normally ends by itself takes long. The job's own settings account for the time `expected`.
+    Delay {
+        since: Mark,
+        expected: SignedDuration,
+    },
+    /// A run waits for the room that other runs of its job hold.
+    Queued {
+        since: Mark,
+    },
+    /// An allocation waits for a node that can take it.
+    Unplaced {
+        since: Mark,
+    },
+    /// A task or a node has failed, and gets another attempt. `longest_run` is its longest time between two failures.
+    Failures {
+        since: Mark,
+        count: usize,
+        longest_run: SignedDuration,
+    },
+    /// Work does not go on until somebody changes something.
+    Stuck,
+    /// Launches of a periodic job were skipped.
+    SkippedLaunches(usize),
+    /// The last runs of a periodic job have failed. `next_launch` is the time from the last failure to the next launch.
+    FailedLaunches {
+        since: Mark,
+        count: usize,
+        next_launch: Option<SignedDuration>,
+    },
+    /// The last dispatched runs to end have failed, while others are `running`. `chance` is how likely that is at the
+    /// job's usual rate of failures.
+    FailedDispatches {
+        since: Mark,
+        count: usize,
+        running: usize,
+        chance: f64,
+    },
+    /// Most runs of a job fail, although some succeed.
+    MostRunsFail,
+    Elections(usize),
+    VotersLeft(usize),
+    /// Data cannot be read, or Nomad's state contradicts itself.
+    Damage,
+}
+
+impl Effect {
+    pub fn delay(since: Mark) -> Self {
+        Effect::Delay { since, expected: SignedDuration::ZERO }
+    }
+
+    pub fn failures(series: EventSeries) -> Self {
+        Effect::Failures { since: series.first, count: series.count, longest_run: series.longest_gap }
+    }
+
+    /// Returns true if something has gone wrong, rather than being under way. Such a symptom leads its problem.
+    pub fn is_fault(self) -> bool {
+        !matches!(self, Effect::Nothing | Effect::Delay { .. } | Effect::Queued { .. })
+    }
+}

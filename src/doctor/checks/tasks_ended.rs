@@ -1,0 +1,53 @@
+//! Most tasks of a node ended together although nobody asked for it, as when its Docker daemon restarts.
+
+use super::*;
+use crate::acts::job_name;
+use crate::health::joint_exits::JointExit;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct TasksEnded {
+    allocs: usize,
+    pub jobs: Vec<JobKey>,
+}
+
+impl Check for TasksEnded {
+    const INFO: CheckInfo = CheckInfo {
+        plural: Some(PluralPhrase { present: "had their tasks end together", past: "had their tasks end together" }),
+        ..CheckInfo::new(
+            "tasks_ended",
+            "a node on which most working allocations, of at least three jobs, ended unexpectedly within 15 seconds, \
+             unless those jobs did so on other nodes too. It is listed for 5 minutes",
+        )
+    };
+
+    fn node<'e>(node: CheckedNode<'e>) -> Option<LazyDiagnosis<'e>> {
+        let cluster = node.cluster;
+        let exit = cluster.health.joint_exits.get(&node.row.id).filter(|exit| exit.is_widespread())?;
+        // Other nodes need a moment to report that the same jobs have failed there too.
+        if !cluster.has_passed(FIRST_ATTEMPT, exit.first) || cluster.has_passed(FAIL_AFTER, exit.last) {
+            return None;
+        }
+        if cluster.health.joint_exits.iter().any(|(id, other)| *id != node.row.id && is_same_event(exit, other)) {
+            return None;
+        }
+        found(move || {
+            let symptom = TasksEnded { allocs: exit.allocs.len(), jobs: exit.jobs.iter().cloned().collect() };
+            let mut diagnosis = Diagnosis::new(exit.first, symptom).extent(exit.allocs.len()).last_seen(exit.last);
+            diagnosis.evidence.allocations.extend(exit.allocs.iter().map(ToString::to_string));
+            diagnosis
+        })
+    }
+
+    fn words(&self, _: Tense) -> String {
+        format!("had the tasks of {} end together", counted(self.allocs, "allocation"))
+    }
+
+    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
+        Some(format!("they {} to {}", tense.pick("belong", "belonged"), NameList::of(self.jobs.iter().map(job_name))))
+    }
+}
+
+/// Jobs that fail on several nodes at once show a fault of something that they need, and not of those nodes.
+fn is_same_event(own: &JointExit, other: &JointExit) -> bool {
+    own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT) && !own.jobs.is_disjoint(&other.jobs)
+}

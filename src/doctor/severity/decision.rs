@@ -1,0 +1,90 @@
+//! The one function that decides when a symptom is an error. "Severity" in `docs/doctor.md` states its rules.
+
+#[cfg(test)]
+mod tests;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::harm::{JobHarm, RunProgress};
+use crate::doctor::checks::support::effect::Effect;
+use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
+use crate::health::Mark;
+use crate::health::run_tally::UNUSUAL_CHANCE;
+use crate::health::thresholds::{FAIL_AFTER, QUICK_CRASH, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, WARN_AFTER};
+
+/// Something that goes wrong more often than this keeps going wrong.
+const TOLERATED_REPEATS: usize = 2;
+/// Restarting five servers in turn can take five elections.
+const TOLERATED_ELECTIONS: usize = 5;
+/// A job with a thousand runs a day has a streak of failures this unlikely about three times a year.
+const ALARMING_CHANCE: f64 = 0.000_01;
+
+/// When somebody should act, unless the symptom changes first. The most urgent sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    Now,
+    At(Timestamp),
+    Never,
+}
+
+impl Urgency {
+    fn after(wait: SignedDuration, since: Mark) -> Self {
+        since.after(wait.unsigned_abs()).time.map_or(Urgency::Never, Urgency::At)
+    }
+
+    fn now_if(is_urgent: bool) -> Self {
+        if is_urgent { Urgency::Now } else { Urgency::Never }
+    }
+}
+
+pub fn urgency(effect: Effect, harm: &JobHarm) -> Urgency {
+    let of_outage = harm.all_down_since.map(|since| Urgency::after(TOLERATED_OUTAGE, since));
+    let of_shortfall = harm.short_since.map(|since| Urgency::after(FAIL_AFTER, since));
+    of_outage.into_iter().chain(of_shortfall).fold(of_effect(effect, harm), Urgency::min)
+}
+
+fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
+    match effect {
+        Effect::Nothing => Urgency::Never,
+        Effect::Stuck | Effect::Damage | Effect::MostRunsFail => Urgency::Now,
+        Effect::Unplaced { .. } | Effect::Failures { .. } if harm.has_never_worked => Urgency::Now,
+        Effect::Queued { since } | Effect::Unplaced { since } | Effect::Failures { since, .. }
+            if let Some(progress) = harm.other_runs =>
+        {
+            of_one_run(since, progress)
+        }
+        // Nothing shows how long the runs in front of it should take.
+        Effect::Queued { .. } => Urgency::Never,
+        // A log without times cannot show that a wait is short.
+        Effect::Unplaced { since } if harm.has_unplanned_loss || since.time.is_none() => Urgency::Now,
+        Effect::Unplaced { since } => Urgency::after(FAIL_AFTER, since),
+        Effect::Delay { since, expected } => Urgency::after(FAIL_AFTER.max(expected.saturating_add(WARN_AFTER)), since),
+        Effect::Failures { count, longest_run, .. } => {
+            Urgency::now_if(count > TOLERATED_REPEATS || (count > 1 && longest_run < QUICK_CRASH))
+        }
+        Effect::SkippedLaunches(count) => Urgency::now_if(count > TOLERATED_REPEATS),
+        Effect::FailedLaunches { count: 2.., .. } => Urgency::Now,
+        Effect::FailedLaunches { next_launch: Some(wait), .. } if wait <= TOLERATED_LAUNCH_WAIT => Urgency::Never,
+        Effect::FailedLaunches { since, .. } => Urgency::after(FAIL_AFTER, since),
+        Effect::FailedDispatches { since, count, running, chance } => {
+            // Failures often end sooner than successes, so the runs that are under way count as successes.
+            if count <= running.max(1) {
+                Urgency::Never
+            } else if harm.has_never_worked || chance < ALARMING_CHANCE {
+                Urgency::Now
+            } else if chance < UNUSUAL_CHANCE {
+                Urgency::after(FAIL_AFTER, since)
+            } else {
+                Urgency::Never
+            }
+        }
+        Effect::Elections(count) => Urgency::now_if(count > TOLERATED_ELECTIONS),
+        Effect::VotersLeft(voters) => Urgency::now_if(voters <= WITHOUT_RESERVE),
+    }
+}
+
+/// The trouble of one run matters once its job has got no work done for longer than its runs take.
+fn of_one_run(since: Mark, progress: RunProgress) -> Urgency {
+    let wait = FAIL_AFTER.max(progress.longest_run.saturating_mul(2));
+    Urgency::after(wait, since).max(Urgency::after(wait, progress.last_success))
+}

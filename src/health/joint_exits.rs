@@ -1,0 +1,65 @@
+//! The working allocations of a node whose tasks ended together although nobody asked for it, as when Docker restarts.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::counts::AllocPhase;
+use super::thresholds::JOINT_EXIT;
+use super::{HealthRecord, Mark};
+use crate::acts::tasks::TaskWait;
+use crate::fsm::id::Id;
+use crate::fsm::row::Alloc;
+use crate::fsm::state::State;
+use crate::types::JobKey;
+
+/// The tasks of fewer jobs than this can end together by chance.
+const FEWEST_JOBS: usize = 3;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct JointExit {
+    pub first: Mark,
+    pub last: Mark,
+    pub allocs: BTreeSet<Id>,
+    pub jobs: BTreeSet<JobKey>,
+    /// How many allocations of services and system jobs went on working on the node.
+    survivors: usize,
+}
+
+impl JointExit {
+    /// Returns true if it took several jobs, and most of what worked on the node.
+    pub fn is_widespread(&self) -> bool {
+        self.jobs.len() >= FEWEST_JOBS && self.allocs.len() > self.survivors
+    }
+}
+
+impl HealthRecord {
+    /// Notes that an allocation of a service or a system job has stopped working.
+    pub(super) fn note_exit(&mut self, row: &Alloc, state: &State) {
+        let now = self.now;
+        let is_surprise = self.alloc(&row.id).tasks.iter().any(|task| match &task.run {
+            Some(run) => now.is_within(JOINT_EXIT, run.first) && run.follows_steady_run(),
+            None => matches!(task.pending, Some(TaskWait::Restart { is_routine: true, .. })),
+        });
+        if !is_surprise || row.is_server_terminal() || now.time.is_none() {
+            return;
+        }
+        let working = self.allocs_on(&row.node_id).filter(|id| self.alloc(id).phase == Some(AllocPhase::Working));
+        let survivors =
+            working.filter_map(|id| state.alloc(id)).filter(|other| self.job(&other.job_key).needs.is_some()).count();
+        let earlier = self.joint_exits.remove(&row.node_id).filter(|exit| now.is_within(JOINT_EXIT, exit.first));
+        let mut exit = earlier.unwrap_or(JointExit {
+            first: now,
+            last: now,
+            allocs: BTreeSet::new(),
+            jobs: BTreeSet::new(),
+            survivors,
+        });
+        exit.last = now;
+        exit.survivors = survivors;
+        exit.allocs.insert(row.id.clone());
+        exit.jobs.insert(row.job_key.clone());
+        self.joint_exits.insert(row.node_id.clone(), exit);
+        self.changes.nodes.push(row.node_id.clone());
+    }
+}

@@ -1,0 +1,106 @@
+//! How often the runs of a periodic or parameterized job fail, in the order in which they end.
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::Index;
+
+/// The usual rate of failures follows about this many runs.
+const REMEMBERED_RUNS: u32 = 400;
+/// Most runs fail if more than this many of the last 32 did.
+const MOST_RECENT_RUNS: u32 = 22;
+/// A job whose runs mostly failed has recovered after this many successes in a row.
+const SUCCESSES_TO_RECOVER: u32 = 6;
+/// Failures in a row are unusual if the usual rate makes them less likely than this.
+pub const UNUSUAL_CHANCE: f64 = 0.001;
+
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct RunTally {
+    /// The runs that have failed since the last success.
+    pub streak: u32,
+    /// Most of the recent runs failed, although some succeeded between them.
+    pub is_mostly_failing: bool,
+    /// The runs up to the last success, and the failures among them.
+    ended: u32,
+    failed: u32,
+    /// Each recent run has a bit that is set if it failed. The newest run has the lowest bit.
+    recent: u32,
+    last_counted: Index,
+}
+
+impl RunTally {
+    pub const EMPTY: Self =
+        RunTally { streak: 0, is_mostly_failing: false, ended: 0, failed: 0, recent: 0, last_counted: Index(0) };
+
+    /// Counts the run that the entry `launch` began, unless it was the last to be counted.
+    pub(super) fn count(&mut self, launch: Index, has_failed: bool) {
+        if std::mem::replace(&mut self.last_counted, launch) == launch && has_failed == (self.streak > 0) {
+            return;
+        }
+        self.recent = self.recent << 1 | u32::from(has_failed);
+        if has_failed {
+            self.streak = self.streak.saturating_add(1);
+            let streaks = (self.recent & !(self.recent >> 1)).count_ones();
+            self.is_mostly_failing |= streaks > 2 && self.recent.count_ones() > MOST_RECENT_RUNS;
+            return;
+        }
+        // The failures of an outage must not make the next outage look usual.
+        if !self.is_mostly_failing {
+            let usual = if self.chance_of_streak() < UNUSUAL_CHANCE { 1 } else { self.streak };
+            self.failed += usual;
+            self.ended += usual + 1;
+        }
+        self.streak = 0;
+        self.is_mostly_failing &= self.recent.trailing_zeros() < SUCCESSES_TO_RECOVER;
+        if self.ended > REMEMBERED_RUNS {
+            self.ended /= 2;
+            self.failed /= 2;
+        }
+    }
+
+    /// Returns how likely the current streak is at the usual rate. A few successes say little, so the estimate starts
+    /// from two failures in six runs. It is never usual that most runs fail.
+    pub fn chance_of_streak(self) -> f64 {
+        let rate = f64::from(self.failed + 2) / f64::from(self.ended + 6);
+        rate.min(0.5).powf(self.streak.into())
+    }
+
+    /// Returns true if runs have failed before, and the newest failures are no worse than those.
+    pub fn fails_as_usual(self) -> bool {
+        self.failed > 0 && !self.is_mostly_failing && self.chance_of_streak() >= UNUSUAL_CHANCE
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Counts a failure for each `x`, and a success for each other letter.
+    fn tally(runs: &str) -> RunTally {
+        let mut tally = RunTally::EMPTY;
+        for (launch, run) in (1..).zip(runs.chars()) {
+            tally.count(Index(launch), run == 'x');
+        }
+        tally
+    }
+
+    #[test]
+    fn a_streak_is_measured_against_the_usual_rate() {
+        assert!(tally(&("x....".repeat(20) + "xxx")).fails_as_usual());
+        assert!(!tally(&("x....".repeat(20) + "xxxxx")).fails_as_usual());
+        assert!(!tally(&format!("x{}xxx", ".".repeat(99))).fails_as_usual());
+    }
+
+    #[test]
+    fn an_outage_does_not_become_the_usual_rate() {
+        let runs = format!("{0}{1}{0}xxx", ".".repeat(40), "x".repeat(200));
+        assert!(!tally(&runs).fails_as_usual());
+    }
+
+    #[test]
+    fn rare_successes_do_not_hide_that_most_runs_fail() {
+        let runs = "xxx.".repeat(10);
+        assert!(tally(&runs).is_mostly_failing);
+        assert!(!tally(&(runs + ".....")).is_mostly_failing);
+        assert!(!tally(&("x".repeat(40) + ".")).is_mostly_failing);
+    }
+}
