@@ -1,6 +1,6 @@
 //! The metrics of the cluster: incidents, problems, jobs and elections.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::Observation;
 use super::families::{Families, Series, unix_seconds};
@@ -23,17 +23,23 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
         Series::new(incidents.iter().filter(is_of(severity)).count() as f64).label("severity", severity.name())
     });
     families.gauges("open_incidents", "Open incidents, whatever the limit on series.", totals);
-    let dropped = [("incident", incidents.len()), ("problem", problems.len()), ("job", jobs.len())];
+    let needed = needed_for_alerts(&incidents[..incidents.len().min(limit)]);
+    let dropped =
+        [("incident", incidents.len()), ("problem", problems.len()), ("job", jobs.len()), ("namespace", needed.len())];
     let dropped = dropped.map(|(kind, all)| Series::new(all.saturating_sub(limit) as f64).label("kind", kind));
     families.gauges(
         "dropped_objects",
-        "Incidents, problems and jobs that --metrics-limit leaves without series.",
+        "Incidents, problems, jobs and namespaces of incidents that --metrics-limit leaves without series.",
         dropped,
     );
     let wrong_counts = problems.iter().filter(|problem| problem.check == Problem::WRONG_COUNT).count();
     families.gauge("wrong_counts", "Jobs whose summary is wrong now.", wrong_counts as f64);
     incidents.truncate(limit);
-    problems.truncate(limit);
+    if problems.len() > limit {
+        let kept: HashSet<_> = needed.iter().take(limit).map(|problem| &problem.id).collect();
+        problems.sort_by_key(|problem| !kept.contains(&problem.id));
+        problems.truncate(limit);
+    }
     jobs.truncate(limit);
     add_incidents(families, &incidents, report);
     add_problems(families, &problems);
@@ -43,6 +49,25 @@ pub(super) fn add(families: &mut Families, observation: &Observation, limit: usi
         families.gauge("raft_term", "The term of the last entry. Each election raises it.", replayed.term.0 as f64);
         families.gauge("recent_elections", "Leader elections in the last hour.", replayed.elections as f64);
     }
+}
+
+/// One error for each incident and namespace, so that a large outage in one namespace cannot use up the limit and hide
+/// the alert of another. Every incident has its first error in the list before any has its second.
+fn needed_for_alerts<'r>(incidents: &[Incident<'r>]) -> Vec<&'r Problem> {
+    let mut first = Vec::new();
+    let mut further = Vec::new();
+    for incident in incidents {
+        let mut namespaces = HashSet::new();
+        let mut errors = incident
+            .problems
+            .iter()
+            .copied()
+            .filter(|problem| problem.is_open_error() && namespaces.insert(problem.namespace.clone()));
+        first.extend(errors.next());
+        further.extend(errors);
+    }
+    first.extend(further);
+    first
 }
 
 /// A filter can hide the problem that makes the whole incident an error.
@@ -58,7 +83,7 @@ fn add_incidents(families: &mut Families, incidents: &[Incident<'_>], report: &D
         let first = incident.problems.first();
         let text = first.filter(|_| !incident.is_whole && incident.problems.len() == 1).map(|problem| &*problem.text);
         let mut names = Vec::from_iter(incident.problems.iter().map(|problem| problem.object_name()));
-        let mut seen = std::collections::HashSet::new();
+        let mut seen = HashSet::new();
         names.retain(|name| seen.insert(name.clone()));
         // The rules of 0.3.0 print `cause` as the cause, so a suspect and its sender stay out of the released labels.
         let proven = incident.cause.filter(|cause| cause.is_proven());
@@ -124,6 +149,7 @@ fn add_errors(families: &mut Families, problems: &[&Problem], incidents: &[Incid
                 .label("error", error)
                 .label("incident", &problem.incident)
                 .label("page", page)
+                .text("namespace", problem.namespace.as_deref().unwrap_or_default())
                 .label("predates_cause", if problem.predates_cause() { "true" } else { "" })
         });
     }

@@ -147,11 +147,34 @@ fn the_first_index_is_the_end_of_the_last_gap() {
 #[test]
 fn the_limit_keeps_what_is_most_urgent_and_counts_the_rest() {
     let metrics = Metrics::of(&["--metrics-limit", "3", &fixture(FLEET)]);
-    assert!(metrics.0.values().all(|samples| samples.len() <= 3), "{metrics:#?}");
-    let dropped = [("incident".into(), 2.0), ("job".into(), 152.0), ("problem".into(), 39.0)];
+    assert!(metrics.0.iter().all(|(name, samples)| samples.len() <= 3 || name == "dropped_objects"), "{metrics:#?}");
+    let dropped =
+        [("incident".into(), 2.0), ("job".into(), 152.0), ("namespace".into(), 0.0), ("problem".into(), 39.0)];
     assert_eq!(metrics.by("dropped_objects", "kind"), dropped.into());
     assert!(metrics.samples("job_working_allocations").iter().all(|job| job.value == 0.0));
     assert_eq!(metrics.by("open_incidents", "severity")["error"], 5.0);
+}
+
+#[test]
+fn errors_have_the_namespaces_of_their_problems_and_the_limit_keeps_one_for_each() {
+    let path = fixture("incidents/fleet-60/raft.tar.zst");
+    let jq = r#".problems[] | select(.severity == "error") | "\(.incident) \(.namespace // "-")""#;
+    let listed = run_to(1, &["doctor", "-r", "--jq", jq, &path]).stdout;
+    let expected = BTreeSet::from_iter(listed.lines().map(str::to_owned));
+
+    let enough = Metrics::of(&["--metrics-limit", &expected.len().to_string(), &path]);
+    let exported = enough.samples("error_start_index").iter().map(|Sample { labels, .. }| {
+        format!("{} {}", labels["incident"], labels.get("namespace").map_or("-", String::as_str))
+    });
+    assert_eq!(BTreeSet::from_iter(exported), expected);
+    assert_eq!(enough.by("dropped_objects", "kind")["namespace"], 0.0);
+
+    // One incident has errors of jobs, and errors of nodes, which have no namespace.
+    let incidents = enough.by("error_start_index", "incident").len();
+    assert!(incidents < expected.len());
+    let too_few = Metrics::of(&["--metrics-limit", &incidents.to_string(), &path]);
+    assert_eq!(too_few.by("error_start_index", "incident").len(), incidents);
+    assert_eq!(too_few.by("dropped_objects", "kind")["namespace"], (expected.len() - incidents) as f64);
 }
 
 #[test]
