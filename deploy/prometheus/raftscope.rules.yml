@@ -1,9 +1,10 @@
 # Alerts from raftscope's metrics. Add this file to `rule_files`; it needs Prometheus 2.42 or newer.
-# Test changes with: promtool test rules raftscope.test.yml
+# Test changes with: promtool test rules raftscope.test.yml namespaces.test.yml
 #
 # Targets with different gaps know one outage by different starts and IDs, and can group its jobs differently. They
 # agree on what is broken, which `raftscope_error_start_index` gives as `error`. The recording rules therefore put
-# each error on a page, and remember that until the error ends. A page fires for as long as it has an error.
+# each error on a page, and remember that until the error ends. A page has one alert for each namespace in which it has
+# an error, and one without a namespace if it has an error of a node or of the servers.
 # Each rule reads the results of the rules above it, so keep them in one group and in this order.
 groups:
   - name: raftscope
@@ -77,14 +78,19 @@ groups:
 
       # The page for the new errors of each incident. It is the first of these that exists:
       # 1. the page that most of the incident's errors have, apart from older outages that it has taken in;
-      # 2. an alert with the incident's ID, which earlier rules have opened;
-      # 3. the page that raftscope names after the broken object, unless another incident has that page;
-      # 4. the incident's ID.
+      # 2. the page that the incident itself has;
+      # 3. an alert with the incident's ID, which earlier rules have opened;
+      # 4. the page that raftscope names after the broken object, unless another incident has that page;
+      # 5. the incident's ID.
       - record: cluster:raftscope_incident_pages
         expr: |
           topk by (cluster_id, incident) (1,
             count by (cluster_id, incident, page) (
-              cluster:raftscope_reported_errors{predates_cause=""}
+              cluster:raftscope_reported_errors{predates_cause="", page!=""}
+              * on (cluster_id, error) group_left (page) cluster:raftscope_earlier_pages
+            )
+            or on (cluster_id, incident) group by (cluster_id, incident, page) (
+              cluster:raftscope_reported_errors{page=""}
               * on (cluster_id, error) group_left (page) cluster:raftscope_earlier_pages
             )
             or on (cluster_id, incident) label_replace(
@@ -119,6 +125,72 @@ groups:
             and on (cluster_id) last_over_time(raftscope_last_index[1d])
           )
 
+      # The Nomad namespace of each error, and, in the series without `error`, the namespaces in which each incident has
+      # errors. If a target has a `namespace` label of its own, Prometheus has renamed Nomad's to `exported_namespace`.
+      - record: instance:raftscope_namespaces
+        expr: |
+          group by (job, instance, cluster_id, incident, error, namespace) (
+            (raftscope_error_start_index or raftscope_problem_start_timestamp_seconds{severity="error"})
+            unless on (job, instance, cluster_id, namespace) raftscope_first_index
+            or label_replace(
+              (raftscope_error_start_index or raftscope_problem_start_timestamp_seconds{severity="error"})
+              and on (job, instance, cluster_id, namespace) raftscope_first_index,
+              "namespace", "$1", "exported_namespace", "(.*)"
+            )
+          )
+
+      # The namespace under which each error alerts. It is the first of these that exists:
+      # 1. the one that the error had at the last evaluation, even if that is none, so that no alert changes its labels;
+      # 2. the one that any target reports;
+      # 3. the only namespace of the error's incident, because raftscope 0.4.0 reports none for an error;
+      # 4. none.
+      - record: cluster:raftscope_error_namespaces
+        expr: |
+          topk by (cluster_id, error) (1,
+            group by (cluster_id, error, namespace) (
+              cluster:raftscope_error_namespaces
+              or on (cluster_id, error) instance:raftscope_namespaces{error!="", namespace!=""}
+              or on (cluster_id, error) (
+                instance:raftscope_namespaces{error!="", namespace=""}
+                * on (job, instance, cluster_id, incident) group_left (namespace) (
+                  instance:raftscope_namespaces{error=""}
+                  and ignoring (namespace) count without (namespace) (instance:raftscope_namespaces{error=""}) == 1
+                )
+              )
+              or on (cluster_id, error) instance:raftscope_namespaces{error!=""}
+            )
+          )
+          and on (cluster_id, error) cluster:raftscope_error_pages
+
+      # The namespaces of each incident of the reference, with the page that the incident has under its own ID.
+      - record: cluster:raftscope_incident_namespaces
+        expr: |
+          label_replace(instance:raftscope_namespaces{error=""}, "error", "$1", "incident", "(.+)")
+          * on (cluster_id, error) group_left (page) cluster:raftscope_error_pages
+          and on (job, instance, cluster_id) cluster:raftscope_reference
+
+      # The alerts of each page. Their namespaces are the first of these that exist:
+      # 1. the namespaces of the page's errors;
+      # 2. the namespaces of its incident, as for the second fault of a job, whose error is on the page of the first.
+      #    An incident with errors on other pages only keeps its alerts, because those pages have told the other teams;
+      # 3. if the incident's namespaces are unknown, those of the last evaluation, or else none.
+      - record: cluster:raftscope_page_namespaces
+        expr: |
+          group by (cluster_id, page, namespace) (
+            cluster:raftscope_error_pages * on (cluster_id, error) group_left (namespace) cluster:raftscope_error_namespaces
+            or on (cluster_id, page) (
+              cluster:raftscope_incident_namespaces unless on (job, instance, cluster_id, incident) raftscope_error_start_index
+              or cluster:raftscope_incident_namespaces and on (cluster_id, page, namespace) cluster:raftscope_page_namespaces
+            )
+            or on (cluster_id, page) (
+              (
+                cluster:raftscope_page_namespaces and on (cluster_id, page) cluster:raftscope_error_pages
+                or on (cluster_id, page) cluster:raftscope_error_pages and on (cluster_id, error) cluster:raftscope_lasting_errors
+              )
+              unless on (cluster_id, page) cluster:raftscope_incident_namespaces
+            )
+          )
+
       # The incident whose text each page shows, from the current target that has gone longest without a gap.
       - record: cluster:raftscope_page_sources
         expr: |
@@ -129,16 +201,35 @@ groups:
             * on (job, instance, cluster_id) group_left instance:raftscope_current
           )
 
+      # The incident whose text each alert shows. If a page has several incidents, a team reads one that hits its own jobs.
+      - record: cluster:raftscope_alert_sources
+        expr: |
+          bottomk by (cluster_id, page, namespace) (1,
+            group by (job, instance, cluster_id, incident, page, namespace) (
+              group by (job, instance, cluster_id, incident, error) (cluster:raftscope_lasting_errors)
+              * on (cluster_id, error) group_left (page) cluster:raftscope_error_pages
+              * on (cluster_id, error) group_left (namespace) cluster:raftscope_error_namespaces
+            )
+            * on (job, instance, cluster_id) group_left instance:raftscope_current
+          )
+          or on (cluster_id, page, namespace) (
+            cluster:raftscope_page_namespaces
+            * on (cluster_id, page) group_left (job, instance, incident) cluster:raftscope_page_sources
+          )
+
       # Alertmanager's routes group by `incident`, so that label holds the ID of the page.
       - alert: NomadIncident
-        expr: group by (cluster_id, incident) (label_replace(cluster:raftscope_error_pages, "incident", "$1", "page", "(.+)"))
+        expr: |
+          group by (cluster_id, incident, namespace) (
+            label_replace(cluster:raftscope_page_namespaces, "incident", "$1", "page", "(.+)")
+          )
         for: 30s
         keep_firing_for: 30s
         labels:
           severity: critical
         annotations:
           summary: >-
-            {{ $source := printf "cluster:raftscope_page_sources{cluster_id=%q, page=%q}" $labels.cluster_id $labels.incident -}}
+            {{ $source := printf "cluster:raftscope_alert_sources{cluster_id=%q, page=%q, namespace=%q}" $labels.cluster_id $labels.incident $labels.namespace -}}
             {{ with print "raftscope_incident_info and on (job, instance, cluster_id, incident) " $source | query -}}
             {{ or (. | first | label "headline") (. | first | label "text") }}
             {{- else -}}
@@ -146,7 +237,7 @@ groups:
             {{- end }}
           # raftscope 0.3.0 exports no headline, reason or explanation, and does not say whether its cause is proven.
           description: >-
-            {{ $source := printf "cluster:raftscope_page_sources{cluster_id=%q, page=%q}" $labels.cluster_id $labels.incident -}}
+            {{ $source := printf "cluster:raftscope_alert_sources{cluster_id=%q, page=%q, namespace=%q}" $labels.cluster_id $labels.incident $labels.namespace -}}
             {{ with print "raftscope_incident_info and on (job, instance, cluster_id, incident) " $source | query -}}
             {{ $info := . | first -}}
             {{ with label "reason" $info }}{{ . }}. {{ end -}}
@@ -201,10 +292,10 @@ groups:
           description: The log of another server still grows. This server is down or cut off, or its log cannot be read.
 
       - alert: RaftscopeIncidentsDropped
-        expr: max by (cluster_id) (raftscope_dropped_objects{kind="incident"}) > 0
+        expr: max by (cluster_id) (sum without (kind) (raftscope_dropped_objects{kind=~"incident|namespace"})) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} open incidents have no series, and so no alert"
+          summary: "{{ $value }} open incidents or namespaces of incidents have no series, and so no alert"
           description: Run raftscope doctor to see them, or raise --metrics-limit.

@@ -158,6 +158,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'raftscope_dropped_objects{job="raftscope", instance="a", cluster_id="c", kind="incident"}', values: "7x5" }
+      - { series: 'raftscope_dropped_objects{job="raftscope", instance="a", cluster_id="c", kind="namespace"}', values: "2x5" }
       - { series: 'raftscope_dropped_objects{job="raftscope", instance="a", cluster_id="c", kind="job"}', values: "50x5" }
     alert_rule_test:
       - eval_time: 2m
@@ -165,7 +166,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, cluster_id: c }
             exp_annotations:
-              summary: 7 open incidents have no series, and so no alert
+              summary: 9 open incidents or namespaces of incidents have no series, and so no alert
               description: Run raftscope doctor to see them, or raise --metrics-limit.
 
   # Each of the following tests lists the pages, and the minutes for which each has fired. A page that fires without a

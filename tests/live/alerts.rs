@@ -25,6 +25,7 @@ fn the_rules_pass_their_tests() {
     let lines = [
         "promtool check config prometheus.yml",
         "promtool test rules raftscope.test.yml",
+        "promtool test rules namespaces.test.yml",
         "amtool check-config alertmanager.yml",
     ];
     for (tool, args) in lines.iter().filter_map(|line| line.split_once(' ')) {
@@ -32,10 +33,34 @@ fn the_rules_pass_their_tests() {
     }
 }
 
+#[test]
+#[ignore = "needs amtool"]
+fn the_documented_route_keeps_only_dev_from_the_pager() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let config = root.join("deploy/prometheus/alertmanager.yml");
+    let shipped = std::fs::read_to_string(&config).unwrap();
+    let manual = std::fs::read_to_string(root.join("docs/alerts.md")).unwrap();
+    let documented = manual.split("```").find_map(|block| block.strip_prefix("yaml\n")).unwrap();
+    let mut shipped_lines = shipped.lines();
+    for line in documented.lines() {
+        assert!(shipped_lines.any(|shipped| shipped == line), "alertmanager.yml lacks {line}");
+    }
+    for (labels, receiver) in [
+        ("alertname=NomadIncident namespace=dev", "chat"),
+        ("alertname=NomadIncident namespace=devices", "pager"),
+        ("alertname=NomadIncident", "pager"),
+        ("alertname=NomadServerBehind namespace=dev", "pager"),
+    ] {
+        let mut amtool = Command::new(monitoring::tool("amtool"));
+        amtool.args(["config", "routes", "test", "--config.file"]).arg(&config).args(labels.split(' '));
+        assert_eq!(String::from_utf8(stdout_of(&mut amtool)).unwrap().trim(), receiver, "{labels}");
+    }
+}
+
 /// The metrics of a single run become the input of a rule test, as if each of three servers had reported them.
 #[test]
 #[ignore = "needs promtool"]
-fn the_five_incidents_of_a_hundred_nodes_are_five_alerts_also_under_the_released_rules() {
+fn the_five_incidents_of_a_hundred_nodes_are_five_pages_also_under_the_released_rules() {
     let (root, dir) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_raftscope"));
     let metrics = stdout_of(
@@ -53,15 +78,25 @@ fn the_five_incidents_of_a_hundred_nodes_are_five_alerts_also_under_the_released
     }
     // Since 0.4.0, alerts have the IDs of pages, and those of 0.3.0 have the IDs of incidents.
     let pages = r#"label_replace(raftscope_error_start_index, "incident", "$1", "page", "(.+)")"#;
-    for (rules, ids) in [
-        ("deploy/prometheus/raftscope.rules.yml", pages),
-        ("fixtures/released/174e3611.rules.yml", pages),
-        ("fixtures/released/3885597.rules.yml", "raftscope_incident_info"),
+    for (rules, ids, labels) in [
+        ("deploy/prometheus/raftscope.rules.yml", pages, "incident, namespace"),
+        ("fixtures/released/174e3611.rules.yml", pages, "incident"),
+        ("fixtures/released/3885597.rules.yml", "raftscope_incident_info", "incident"),
     ] {
-        let counts =
-            ["count(ALERTS)".to_owned(), format!("count(ALERTS{{alertstate=\"firing\"}} and on (incident) {ids})")];
-        let counts = counts
-            .map(|expr| json!({ "expr": expr, "eval_time": "3m", "exp_samples": [{ "labels": "{}", "value": 5 }] }));
+        let expected = format!("group by ({labels}) ({ids})");
+        let counts = [
+            ("count(group by (incident) (ALERTS))".to_owned(), 5),
+            (format!("count(ALERTS) - count({expected})"), 0),
+            (
+                format!(
+                    "count(ALERTS) - count({expected} and on (incident, namespace) ALERTS{{alertstate=\"firing\"}})"
+                ),
+                0,
+            ),
+        ];
+        let counts = counts.map(|(expr, count)| {
+            json!({ "expr": expr, "eval_time": "3m", "exp_samples": [{ "labels": "{}", "value": count }] })
+        });
         let test = json!({
             "rule_files": [root.join(rules)],
             "tests": [{ "interval": "1m", "input_series": series, "promql_expr_test": counts }],

@@ -46,6 +46,11 @@ pub fn on_node(node: &str, mut job: Value) -> Value {
     job
 }
 
+pub fn in_namespace(namespace: &str, mut job: Value) -> Value {
+    job["Namespace"] = namespace.into();
+    job
+}
+
 fn seconds(count: u64) -> u64 {
     count * 1_000_000_000
 }

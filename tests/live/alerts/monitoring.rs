@@ -119,12 +119,20 @@ impl Monitoring {
         alerts.filter(|alert| alert["labels"]["alertname"] == name).cloned().collect()
     }
 
+    /// The receiver of each notification about this namespace so far.
+    pub fn receivers(&self, namespace: &str) -> Vec<String> {
+        let notifications = self.notifications.lock().unwrap();
+        let own = notifications.iter().filter(|notification| notification["groupLabels"]["namespace"] == namespace);
+        own.map(|notification| text(notification, "receiver").to_owned()).collect()
+    }
+
     /// One line for each notification about an incident.
     pub fn transcript(&self) -> String {
         let line = |alert: &Value| {
             let (status, id) = (text(alert, "status"), text(&alert["labels"], "incident"));
             let time = text(alert, if status == "firing" { "startsAt" } else { "endsAt" });
-            format!("{time} {status} {id} {}\n", text(&alert["annotations"], "summary"))
+            let namespace = alert["labels"]["namespace"].as_str().unwrap_or("-");
+            format!("{time} {status} {id} {namespace} {}\n", text(&alert["annotations"], "summary"))
         };
         self.alerts("NomadIncident").iter().map(line).collect()
     }

@@ -1,6 +1,5 @@
-//! Six incidents send six pages, whatever happens to the three recorders that report them.
+//! Six incidents send one page to each namespace that they hit, whatever happens to the three recorders.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::process::Command;
 use std::time::Duration;
@@ -23,8 +22,8 @@ const INCIDENTS: [(&str, &str); 6] = [
     ("backfill", "backfill"),
     ("birch", "search"),
 ];
-/// These jobs fit only the node `birch`.
-const PINNED: [&str; 3] = ["cart", "mail", "search"];
+/// The namespaces and IDs of the jobs that fit only the node `birch`.
+const PINNED: [(&str, &str); 3] = [("dev", "cart"), ("default", "mail"), ("default", "search")];
 
 /// Three servers, each with a recorder that Prometheus scrapes.
 struct Site {
@@ -120,12 +119,21 @@ impl Site {
         alerts
     }
 
-    /// Waits for a page with this word in its summary.
+    /// Waits for a page of this namespace with this word in its summary.
     #[track_caller]
-    fn page(&self, word: &str) -> Value {
-        let has_word = |alert: &Value| text(&alert["annotations"], "summary").contains(word);
-        eventually(|| self.pages("firing").into_iter().find(has_word))
-            .unwrap_or_else(|| panic!("no page for {word}:\n{}", self.monitoring.transcript()))
+    fn page(&self, namespace: &str, word: &str) -> Value {
+        let is_wanted = |alert: &Value| {
+            alert["labels"]["namespace"] == namespace && text(&alert["annotations"], "summary").contains(word)
+        };
+        eventually(|| self.pages("firing").into_iter().find(is_wanted))
+            .unwrap_or_else(|| panic!("no page for {word} in {namespace}:\n{}", self.monitoring.transcript()))
+    }
+
+    /// When the alert with exactly the labels of this page resolved.
+    #[track_caller]
+    fn end_of(&self, page: &Value) -> Timestamp {
+        let resolved = self.pages("resolved").into_iter().find(|alert| alert["labels"] == page["labels"]);
+        text(&resolved.expect("the page has not resolved"), "endsAt").parse().unwrap()
     }
 
     /// When Nomad placed the first allocation of this job, or of one of its runs, after a moment.
@@ -138,8 +146,9 @@ impl Site {
 }
 
 fn do_healthy_work(site: &Site, ash: &str) {
-    for job in PINNED {
-        site.submit(jobs::on_node("birch", jobs::job(job, "service", SERVES)));
+    site.api("POST", "namespace/dev", json!({ "Name": "dev" }));
+    for (namespace, job) in PINNED {
+        site.submit(jobs::in_namespace(namespace, jobs::on_node("birch", jobs::job(job, "service", SERVES))));
     }
     for (version, script) in (0..).zip([SERVES, "sleep 3601"]) {
         site.submit(jobs::deployed("pay", script));
@@ -155,9 +164,9 @@ fn break_four_jobs(site: &Site) {
     site.submit(jobs::on_node("ash", jobs::job("ledger", "service", "sleep 5; exit 3")));
     site.submit(jobs::on_node("ash", jobs::periodic("nightly", "exit 9")));
     site.submit(jobs::on_node("ash", jobs::job("migrate", "batch", "exit 5")));
-    let words = site.page("pay")["annotations"].to_string();
+    let words = site.page("default", "pay")["annotations"].to_string();
     ["exit code 42", "release-bot"].iter().for_each(|word| assert!(words.contains(word), "{word}: {words}"));
-    ["ledger", "nightly", "migrate"].iter().for_each(|job| _ = site.page(job));
+    ["ledger", "nightly", "migrate"].iter().for_each(|job| _ = site.page("default", job));
     site.wait_for_deployment("pay", 2, "failed");
     site.ports.iter().for_each(|port| site.monitoring.check_metrics(*port, &["hush-", text(&site.token, "SecretID")]));
 }
@@ -177,7 +186,8 @@ fn break_more_during_a_gap(site: &mut Site, birch: &str) {
     site.cluster.kill(0);
     site.submit(jobs::on_node("ash", jobs::job("backfill", "batch", "exit 6")));
     site.drain(birch);
-    ["backfill", "birch"].iter().for_each(|word| _ = site.page(word));
+    ["backfill", "birch"].iter().for_each(|word| _ = site.page("default", word));
+    site.page("dev", "birch");
     site.collect("backfill");
     site.compact();
     site.cluster.spawn(0);
@@ -186,16 +196,19 @@ fn break_more_during_a_gap(site: &mut Site, birch: &str) {
 }
 
 /// Leaves the recorder with the gap alone, and then none, each for longer than an alert needs to resolve.
-fn lose_the_recorders(site: &mut Site) {
+/// Returns the time at which it stopped the only job of `dev`.
+fn lose_the_recorders(site: &mut Site) -> Timestamp {
     (site.recorders[1], site.recorders[2]) = (None, None);
     site.monitoring.wait_for(&format!("count({})", site.series("cluster:raftscope_reference", 0)), 1.0);
-    site.api("DELETE", &format!("job/{}", PINNED[0]), Value::Null);
+    let stopped = Timestamp::now();
+    site.api("DELETE", "job/cart?namespace=dev", Value::Null);
     for server in [2, 0] {
         let is_missed = |alert: &Value| alert["labels"]["instance"] == site.instance(server);
         eventually(|| site.monitoring.alerts("RaftscopeSilent").into_iter().find(is_missed)).expect("nobody notices");
         site.recorders[0] = None;
     }
     (0..3).for_each(|server| site.start_recorder(server));
+    stopped
 }
 
 fn repair(site: &Site, birch: &str) {
@@ -215,7 +228,8 @@ fn each_incident_pages_once_and_resolves_after_its_end() {
     break_four_jobs(&site);
     restart_each_recorder(&mut site);
     break_more_during_a_gap(&mut site, &birch);
-    lose_the_recorders(&mut site);
+    let dev_stopped = lose_the_recorders(&mut site);
+    site.monitoring.wait_for("absent(ALERTS{namespace=\"dev\"})", 1.0);
     let repaired = Timestamp::now();
     repair(&site, &birch);
     site.monitoring.wait_for("absent(ALERTS{alertname=\"NomadIncident\"})", 1.0);
@@ -227,13 +241,19 @@ fn each_incident_pages_once_and_resolves_after_its_end() {
         stdout_of(Command::new("cp").arg("-r").arg(site.cluster.dir()).arg(std::path::Path::new(&dir).join("pages")));
     }
     let (firing, resolved) = (site.pages("firing"), site.pages("resolved"));
-    assert_eq!((firing.len(), resolved.len()), (INCIDENTS.len(), INCIDENTS.len()), "{transcript}");
-    let end_of = |alert: &Value| text(alert, "endsAt").parse::<Timestamp>().unwrap();
-    let ends = BTreeMap::from_iter(resolved.iter().map(|alert| (text(&alert["labels"], "incident"), end_of(alert))));
+    assert_eq!((firing.len(), resolved.len()), (INCIDENTS.len() + 1, INCIDENTS.len() + 1), "{transcript}");
+    assert_eq!(site.monitoring.receivers("default"), ["pager"; 2 * INCIDENTS.len()], "{transcript}");
+    assert_eq!(site.monitoring.receivers("dev"), ["chat"; 2], "{transcript}");
+    let dev = site.page("dev", "birch");
+    assert_eq!(dev["labels"]["incident"], site.page("default", "birch")["labels"]["incident"], "{transcript}");
+    assert!(site.end_of(&dev) > dev_stopped, "dev resolved too early:\n{transcript}");
     for (word, job) in INCIDENTS {
-        let page = site.page(word);
+        let page = site.page("default", word);
         let id = text(&page["labels"], "incident");
-        assert!(ends[id] > site.first_placement(job, repaired).expect(job), "{word} resolved too early:\n{transcript}");
+        assert!(
+            site.end_of(&page) > site.first_placement(job, repaired).expect(job),
+            "{word} resolved too early:\n{transcript}"
+        );
         for line in
             (0..3).flat_map(|server| ["doctor", "why"].map(|command| format!("{command} {id} ledger{server}.db")))
         {
