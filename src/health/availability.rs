@@ -94,11 +94,12 @@ impl Availability {
         }
     }
 
-    /// Notes the groups that are down in a snapshot, of a job that is known to have lost a working allocation.
-    pub(super) fn load(&mut self, job: &Job, groups: &[GroupTally]) {
+    /// Notes the groups that are down in a snapshot, if they are known to have lost a working allocation.
+    pub(super) fn load(&mut self, job: &Job, groups: &[GroupTally], has_lost_one: impl Fn(&str) -> bool) {
         for (group, wanted) in wanted_groups(job, groups) {
             if let Some(downtime) = group.downtime
                 && self.groups.iter().all(|known| known.name != group.name)
+                && has_lost_one(&group.name)
             {
                 let outage = GroupOutage::begin(group, wanted, downtime.from, None);
                 self.groups.push(GroupAvailability { name: group.name.clone(), outage: Some(outage) });

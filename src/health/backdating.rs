@@ -105,9 +105,15 @@ impl HealthRecord {
             let live = own().filter(|row| !row.is_terminal()).filter_map(|row| self.allocs.get(&row.id));
             bound(mark, &mut live.flat_map(|alloc| &alloc.tasks).filter_map(|task| task.running_since));
         }
-        if first_loss.is_some() {
-            tracked.availability.load(job, &tracked.allocs.groups);
-        }
+        tracked.availability.load(job, &tracked.allocs.groups, |group| {
+            // What ended before the current version says nothing, because the job may have been stopped in between.
+            own().filter(|row| *row.task_group == *group).any(|row| {
+                self.allocs.get(&row.id).is_some_and(|alloc| {
+                    alloc.may_have_worked(row, now)
+                        && (alloc.interrupted.is_some() || !alloc.phase.is_some_and(AllocPhase::is_starting))
+                }) && loss(row).is_some_and(|at| at.index > submitted.index)
+            })
+        });
         let short_since = tracked.allocs.short_since().filter(|_| !is_start_hidden).unwrap_or(now.at_the_latest());
         let JobAllocs { groups, outage, .. } = &mut tracked.allocs;
         if let Some(outage) = outage.as_mut().filter(|outage| outage.since == now) {

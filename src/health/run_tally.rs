@@ -11,7 +11,7 @@ const MOST_RECENT_RUNS: u32 = 22;
 /// A job whose runs mostly failed has recovered after this many successes in a row.
 const SUCCESSES_TO_RECOVER: u32 = 6;
 /// Failures in a row are unusual if the usual rate makes them less likely than this.
-pub const UNUSUAL_CHANCE: f64 = 0.001;
+const UNUSUAL_CHANCE: f64 = 0.001;
 
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct RunTally {
@@ -66,7 +66,8 @@ impl RunTally {
 
     /// Returns true if runs have failed before, and the newest failures are no worse than those.
     pub fn fails_as_usual(self) -> bool {
-        self.failed > 0 && !self.is_mostly_failing && self.chance_of_streak() >= UNUSUAL_CHANCE
+        let do_most_succeed = 2 * self.failed <= self.ended + 2;
+        self.failed > 0 && do_most_succeed && !self.is_mostly_failing && self.chance_of_streak() >= UNUSUAL_CHANCE
     }
 }
 

@@ -92,5 +92,11 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> Effect {
     let children = job.cluster.state.summary(&job.row.key).and_then(|summary| summary.children);
     let running =
         children.and_then(|counts| usize::try_from(counts.running).ok()).unwrap_or(0).min(job.tracked.runs().live);
-    Effect::FailedDispatches { since, count: tally.streak as usize, running, chance: tally.chance_of_streak() }
+    Effect::FailedDispatches {
+        since,
+        count: tally.streak as usize,
+        running,
+        chance: tally.chance_of_streak(),
+        is_usual: tally.fails_as_usual(),
+    }
 }

@@ -193,7 +193,7 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         .filter(|(_, objection)| matches!(objection, Objection::Driver(_)))
         .map(|(node, _)| node.tracked.name.clone());
     // An evaluation can come a moment after the loss that it answers.
-    let effect = if !is_busy && cluster.has_passed(TIME_TO_PLACE, since) {
+    let effect = if !is_busy && job.short_since().is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {
         Effect::Stuck
     } else if job.is_child() {
         Effect::delay(since)

@@ -3,6 +3,7 @@
 use super::support::obstacles::Obstacles;
 use super::*;
 use crate::acts::placement::{self, UnplacedGroup};
+use crate::health::needs::Objection;
 use crate::health::resources::Resource;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -61,10 +62,9 @@ impl Check for Unplaceable {
             let is_queued =
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
             let since = unplaced.since;
-            let is_update = !job.tracked.allocs.outdated.is_empty();
             let effect = if is_queued {
                 Effect::Queued { since }
-            } else if is_update && groups.iter().any(|group| fits_no_node(job, &group.name)) {
+            } else if groups.iter().any(|group| is_hopeless(job, &group.name)) {
                 Effect::Stuck
             } else {
                 Effect::Unplaced { since }
@@ -94,14 +94,26 @@ impl Check for Unplaceable {
     }
 }
 
-/// Returns true if no node could take the group even if it were up, eligible and empty. More such nodes would not help.
-fn fits_no_node(job: &CheckedJob<'_>, group: &str) -> bool {
+/// Returns true if new nodes cannot be expected to help, because no known node could take the group even if it were up,
+/// eligible and empty. An autoscaler can have removed all nodes of a kind, so that alone does not count.
+fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
+    let cluster = job.cluster;
+    let parent = job.row.parent().and_then(|parent| cluster.state.job(&parent));
+    if parent.is_some_and(|parent| cluster.health.job(&parent.key).runs().last_success > parent.job_modify_index) {
+        return false;
+    }
     let needs = job.needs();
     let Some(needs) = needs.group(group) else { return false };
-    let demand = job.cluster.stored.demand(job.row.origin, &group.into());
-    !job.cluster
-        .health
-        .nodes
-        .values()
-        .any(|node| needs.may_fit(node) && Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.capacity.of(*kind)))
+    let is_pool_empty =
+        cluster.known_nodes().all(|node| matches!(needs.exclusion(node.tracked), Some(Objection::Pool)));
+    let has_run_elsewhere =
+        !job.tracked.allocs.outdated.is_empty() || job.tracked.availability.current_outages().next().is_some();
+    if is_pool_empty && !has_run_elsewhere {
+        return false;
+    }
+    let demand = cluster.stored.demand(job.row.origin, &group.into());
+    !cluster.known_nodes().any(|node| {
+        needs.may_fit(node.tracked)
+            && Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.tracked.capacity.of(*kind))
+    })
 }

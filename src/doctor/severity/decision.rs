@@ -9,7 +9,6 @@ use super::harm::{JobHarm, RunProgress};
 use crate::doctor::checks::support::effect::Effect;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::health::Mark;
-use crate::health::run_tally::UNUSUAL_CHANCE;
 use crate::health::thresholds::{FAIL_AFTER, QUICK_CRASH, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, WARN_AFTER};
 
 /// Something that goes wrong more often than this keeps going wrong.
@@ -57,6 +56,8 @@ fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
         Effect::Queued { .. } => Urgency::Never,
         // A log without times cannot show that a wait is short.
         Effect::Unplaced { since } if harm.has_unplanned_loss || since.time.is_none() => Urgency::Now,
+        // A replacement that has no node is not under way, so a group that is down gets less time.
+        Effect::Unplaced { since } if harm.is_down => Urgency::after(WARN_AFTER, since),
         Effect::Unplaced { since } => Urgency::after(FAIL_AFTER, since),
         Effect::Delay { since, expected } => Urgency::after(FAIL_AFTER.max(expected.saturating_add(WARN_AFTER)), since),
         Effect::Failures { count, longest_run, .. } => {
@@ -66,13 +67,13 @@ fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
         Effect::FailedLaunches { count: 2.., .. } => Urgency::Now,
         Effect::FailedLaunches { next_launch: Some(wait), .. } if wait <= TOLERATED_LAUNCH_WAIT => Urgency::Never,
         Effect::FailedLaunches { since, .. } => Urgency::after(FAIL_AFTER, since),
-        Effect::FailedDispatches { since, count, running, chance } => {
+        Effect::FailedDispatches { since, count, running, chance, is_usual } => {
             // Failures often end sooner than successes, so the runs that are under way count as successes.
             if count <= running.max(1) {
                 Urgency::Never
             } else if harm.has_never_worked || chance < ALARMING_CHANCE {
                 Urgency::Now
-            } else if chance < UNUSUAL_CHANCE {
+            } else if !is_usual && count > TOLERATED_REPEATS {
                 Urgency::after(FAIL_AFTER, since)
             } else {
                 Urgency::Never

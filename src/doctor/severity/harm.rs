@@ -14,6 +14,8 @@ pub struct JobHarm {
     pub has_unplanned_loss: bool,
     /// Since when the job has lacked allocations. Each step of a rolling replacement starts this time anew.
     pub short_since: Option<Mark>,
+    /// A group that had been working has nothing working.
+    pub is_down: bool,
     /// Since when a group that had been working, and that wants several allocations, has had nothing working.
     pub all_down_since: Option<Mark>,
     /// Set for a run of a periodic or parameterized job, if another run has succeeded.
@@ -51,6 +53,7 @@ impl JobHarm {
         outages.sort_by_key(|outage| outage.since.time);
         JobHarm {
             short_since: outages.first().map(|outage| outage.since),
+            is_down: !outages.is_empty(),
             all_down_since: outages.iter().find(|outage| outage.wanted > 1).map(|outage| outage.since),
             ..JobHarm::default()
         }

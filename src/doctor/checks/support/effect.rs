@@ -45,6 +45,7 @@ pub enum Effect {
         count: usize,
         running: usize,
         chance: f64,
+        is_usual: bool,
     },
     /// Most runs of a job fail, although some succeed.
     MostRunsFail,

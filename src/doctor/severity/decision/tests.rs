@@ -17,6 +17,7 @@ fn crashes(count: usize, seconds_between: i64) -> Effect {
 fn only_a_planned_shortfall_may_wait_for_nodes() {
     let unplaced = Effect::Unplaced { since: at(0) };
     assert_eq!(urgency(unplaced, &JobHarm::default()), due(300));
+    assert_eq!(urgency(unplaced, &JobHarm { is_down: true, ..JobHarm::default() }), due(90));
     assert_eq!(urgency(unplaced, &JobHarm { has_unplanned_loss: true, ..JobHarm::default() }), Urgency::Now);
     assert_eq!(urgency(unplaced, &JobHarm { has_never_worked: true, ..JobHarm::default() }), Urgency::Now);
 }
@@ -61,7 +62,13 @@ fn a_failed_launch_waits_only_for_a_launch_that_comes_soon() {
 
 #[test]
 fn failed_dispatches_must_be_unlikely_and_outnumber_the_running_ones() {
-    let failed = |running, chance| Effect::FailedDispatches { since: at(0), count: 8, running, chance };
+    let failed = |running, chance: f64| Effect::FailedDispatches {
+        since: at(0),
+        count: 8,
+        running,
+        chance,
+        is_usual: chance > 0.001,
+    };
     assert_eq!(urgency(failed(0, 0.01), &JobHarm::default()), Urgency::Never);
     assert_eq!(urgency(failed(0, 0.0001), &JobHarm::default()), due(300));
     assert_eq!(urgency(failed(0, 0.000_001), &JobHarm::default()), Urgency::Now);
