@@ -64,12 +64,12 @@ impl TrackedAlloc {
         self.interrupted.unwrap_or(self.placed)
     }
 
-    /// When its tasks will have run long enough to count as steady; `None` if none of them has failed.
+    /// When its essential tasks will have run long enough to count as steady; `None` if none of them has failed.
     /// A client can still call a task running when it has exited again. Such a task counts from `recovered`.
-    pub(super) fn steady_from(&self, recovered: Mark) -> Option<Mark> {
+    pub(super) fn steady_from(&self, recovered: Mark, is_essential: impl Fn(&str) -> bool) -> Option<Mark> {
         let of_task =
             |task: &TrackedTask| Some(task.running_since.unwrap_or(recovered).after(task.probation(self.version)?));
-        self.tasks.iter().filter_map(of_task).max_by_key(|steady| steady.time)
+        self.tasks.iter().filter(|task| is_essential(&task.name)).filter_map(of_task).max_by_key(|steady| steady.time)
     }
 
     /// Since when the allocation, and those that it replaces, have not worked steadily.

@@ -22,7 +22,7 @@ use crate::types::Index;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AllocPhase {
     Pending,
-    /// Nomad calls it running, but one of its tasks has yet to start.
+    /// Nomad calls it running, but a prestart task, a main task or a sidecar has yet to start.
     Waiting,
     Working,
     /// Its node is disconnected.

@@ -48,8 +48,18 @@ pub struct TaskNeeds {
 pub enum TaskStage {
     /// The main tasks start when it has finished.
     Prestart,
+    /// Sidecars count as main tasks.
     Main,
+    /// It runs once, beside the main tasks.
+    Poststart,
     Poststop,
+}
+
+impl TaskStage {
+    /// Returns true if an allocation does not work while a task of this stage waits or fails.
+    pub fn is_essential(self) -> bool {
+        matches!(self, TaskStage::Prestart | TaskStage::Main)
+    }
 }
 
 #[derive(Debug)]
@@ -71,6 +81,11 @@ pub enum Objection<'n> {
 }
 
 impl JobNeeds {
+    /// Returns true if the allocations of a group are known to work without this task.
+    pub fn works_without(&self, group: &str, task: &str) -> bool {
+        self.group(group).and_then(|group| group.stage(task)).is_some_and(|stage| !stage.is_essential())
+    }
+
     pub fn of(job: &JobDetails<'_>) -> Self {
         JobNeeds {
             groups: job.groups.iter().map(|group| GroupNeeds::of(job, group)).collect(),
@@ -112,6 +127,7 @@ impl GroupNeeds {
             driver: task.driver.to_string(),
             stage: match &*task.lifecycle.hook {
                 "prestart" if !task.lifecycle.is_sidecar => TaskStage::Prestart,
+                "poststart" if !task.lifecycle.is_sidecar => TaskStage::Poststart,
                 "poststop" => TaskStage::Poststop,
                 _ => TaskStage::Main,
             },

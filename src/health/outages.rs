@@ -223,11 +223,14 @@ impl HealthRecord {
     /// How long after `at` the job has enough allocations that have run steadily since they last failed.
     fn probation(&self, job: &Job, at: Mark, state: &State) -> SignedDuration {
         let allocs = &self.job(&job.key).allocs;
+        let needs = self.job(&job.key).needs.as_deref();
         let of_group = allocs.groups.iter().zip(job.groups.iter()).filter(|_| !job.stop).filter_map(|(group, spec)| {
             let own =
                 allocs.unsettled.iter().filter(|id| state.alloc(id).is_some_and(|row| row.task_group == group.name));
             let working = own.map(|id| self.alloc(id)).filter(|alloc| alloc.phase == Some(AllocPhase::Working));
-            let mut waits = Vec::from_iter(working.filter_map(|alloc| alloc.steady_from(at)?.elapsed(at)));
+            let is_essential = |task: &str| needs.is_none_or(|needs| !needs.works_without(&group.name, task));
+            let mut waits =
+                Vec::from_iter(working.filter_map(|alloc| alloc.steady_from(at, is_essential)?.elapsed(at)));
             waits.sort_unstable();
             let spare = if job.kind == "system" { 0 } else { group.count.working - spec.count };
             waits.into_iter().nth_back(usize::try_from(spare).unwrap_or(0))

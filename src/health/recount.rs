@@ -36,7 +36,7 @@ fn phase(row: &Alloc, tracked: &TrackedAlloc, needs: impl FnOnce() -> Rc<JobNeed
         AllocPhase::Working if pending.peek().is_some() => {
             let needs = needs();
             let stage = |task: &str| needs.group(&row.task_group)?.stage(task);
-            let is_waiting = pending.any(|task| stage(&task.name).is_some_and(|stage| stage != TaskStage::Poststop));
+            let is_waiting = pending.any(|task| stage(&task.name).is_some_and(TaskStage::is_essential));
             if is_waiting { AllocPhase::Waiting } else { AllocPhase::Working }
         }
         phase => phase,

@@ -105,7 +105,7 @@ impl<'p> JobImpact<'p> {
             rows.extend(is_folded.then(|| self.shared_row(&Vec::from_iter(folded.iter().map(|(_, job)| job)))));
         }
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
-        let mut notes = "An allocation works while it runs and all its tasks have started.".to_owned();
+        let mut notes = "An allocation works while it runs and its main tasks and sidecars have started.".to_owned();
         if self.jobs.iter().any(|(_, job)| job.lowest().is_none()) {
             notes += " Where a job has no count, the table names its problem.";
         }

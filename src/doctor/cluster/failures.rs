@@ -108,9 +108,13 @@ impl<'e> CheckedJob<'e> {
         runs.failing.is_some()
     }
 
-    /// The allocations that work at the moment, between two failures.
+    /// The allocations that work at the moment, between two failures of a task that they need.
     pub fn unsteady(&self) -> Vec<CheckedAlloc<'e>> {
-        let allocs = self.failing_tasks().iter().map(|failing| failing.alloc);
+        let needs = self.tracked.needs.as_deref();
+        let is_essential = |failing: &&FailingTask<'_>| {
+            needs.is_none_or(|needs| !needs.works_without(&failing.alloc.row.task_group, &failing.task.name))
+        };
+        let allocs = self.failing_tasks().iter().filter(is_essential).map(|failing| failing.alloc);
         let mut allocs = Vec::from_iter(allocs.filter(|alloc| alloc.tracked.phase == Some(AllocPhase::Working)));
         allocs.sort_by_key(|alloc| &alloc.row.id);
         allocs.dedup_by_key(|alloc| &alloc.row.id);
