@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::capacity::{Capacity, LowestCapacity};
 use super::counts::AllocPhase;
-use super::supply::{Supply, SupplyMeasure};
+use super::supply::Supply;
 use super::thresholds::UNRELATED_FAILURES;
 use super::{HealthRecord, Mark};
 use crate::fsm::id::Id;
@@ -26,7 +26,7 @@ pub struct Outage {
     /// True if the outage began because a working allocation was lost, rather than because the job asked for more.
     pub began_with_loss: bool,
     pub lowest: LowestCapacity,
-    /// The worst count of running allocations, as Nomad's API would give it.
+    /// The worst count, which can be that of a single group.
     pub fewest_running: Option<Supply>,
     /// `None` while too few allocations work.
     pub recovery: Option<Recovery>,
@@ -139,15 +139,14 @@ impl HealthRecord {
         let Some(allocs) = self.jobs.get_mut(&job.key).map(|tracked| &mut tracked.allocs) else { return };
         let (loss, capacity) = (allocs.loss.take(), Capacity::of(job, &allocs.groups));
         let has_restarted = std::mem::take(&mut allocs.has_restarted);
-        let (Some(capacity), Some(fewest)) =
-            (capacity.filter(|capacity| capacity.is_short()), Supply::of(job, allocs, SupplyMeasure::Working))
+        let (Some(capacity), Some(fewest)) = (capacity.filter(|capacity| capacity.is_short()), Supply::of(job, allocs))
         else {
             allocs.whole_since = capacity.map(|_| allocs.whole_since.filter(|_| !has_restarted).unwrap_or(now));
             self.changes.nodes.append(&mut allocs.lost_on);
             return self.recover(job, state);
         };
         allocs.whole_since = None;
-        let running = Supply::of(job, allocs, SupplyMeasure::Running);
+        let running = Some(fewest.clone());
         let mut news = Vec::new();
         let outage = match &mut allocs.outage {
             Some(outage) if !outage.is_over(now) => {
@@ -189,7 +188,7 @@ impl HealthRecord {
         if is_crash_loop
             && allocs.outage.as_ref().is_none_or(|outage| outage.is_over(now))
             && let (Some(whole_since), Some(capacity), Some(supply)) =
-                (allocs.whole_since, Capacity::of(job, &allocs.groups), Supply::of(job, allocs, SupplyMeasure::Working))
+                (allocs.whole_since, Capacity::of(job, &allocs.groups), Supply::of(job, allocs))
         {
             let mut outage = Outage::begin(whole_since, capacity, supply, None);
             outage.shortfall.until = Some(whole_since);

@@ -1,4 +1,4 @@
-//! How much of a service or a system job runs or works, in the form in which sentences give it.
+//! How much of a service or a system job works, in the form in which sentences give it.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,6 +8,7 @@ use crate::words::{Tense, counted};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Supply {
+    /// The allocations that work. Ledgers store the number under this name.
     pub running: i64,
     pub wanted: i64,
     /// Set if the numbers are those of one group among several.
@@ -21,31 +22,19 @@ pub struct Supply {
     pub counts_working: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum SupplyMeasure {
-    /// Counts the allocations that Nomad's API calls running, without those that were told to stop.
-    Running,
-    /// Counts only the running allocations whose tasks have all started.
-    Working,
-}
-
 impl Supply {
     /// `None` for a job that has no number to keep up.
-    pub fn of(job: &Job, allocs: &JobAllocs, measure: SupplyMeasure) -> Option<Self> {
+    pub fn of(job: &Job, allocs: &JobAllocs) -> Option<Self> {
         let is_by_node = job.kind == "system";
         if job.stop || job.is_parent() || !(is_by_node || job.kind == "service") {
             return None;
         }
         let of_group = |group: &GroupTally, count: i64| {
-            let is_absent = |node: &&_| allocs.slot_on(group, node).is_none_or(|slot| slot.count.running == 0);
+            let has_running = |node| allocs.slot_on(group, node).is_some_and(|slot| slot.count.running > 0);
             let wanted = if is_by_node { group.nodes.len() as i64 } else { count };
-            let running = match (measure, is_by_node) {
-                (SupplyMeasure::Running, true) => wanted - group.lacking.keys().filter(is_absent).count() as i64,
-                (SupplyMeasure::Working, true) => wanted - group.lacking.len() as i64,
-                (SupplyMeasure::Running, false) => group.count.running,
-                (SupplyMeasure::Working, false) => group.count.working,
-            };
-            let counts_working = !is_by_node && running < group.count.running;
+            let running = if is_by_node { wanted - group.lacking.len() as i64 } else { group.count.working };
+            let counts_working =
+                if is_by_node { group.lacking.keys().any(has_running) } else { running < group.count.running };
             let group = (job.groups.len() > 1).then(|| group.name.to_string());
             Supply { running, wanted, group, is_by_node, counts_working }
         };
@@ -79,13 +68,15 @@ impl Supply {
         }
     }
 
-    /// `2 of 3 running`, `runs on 3 of 4 nodes`.
+    /// `2 of 3 running`, `runs on 3 of 4 nodes`. The verb is "work" if Nomad calls more allocations running.
     pub fn words(&self, tense: Tense) -> String {
         let Supply { running, wanted, .. } = self;
         let group = self.group.as_ref().map(|group| format!(" in group {group}")).unwrap_or_default();
-        match self.is_by_node {
-            true => format!("{} on {running} of {}{group}", tense.pick("runs", "ran"), counted(wanted, "node")),
-            false => format!("{running} of {wanted} running{group}"),
+        if self.is_by_node {
+            let verb = if self.counts_working { tense.pick("works", "worked") } else { tense.pick("runs", "ran") };
+            return format!("{verb} on {running} of {}{group}", counted(wanted, "node"));
         }
+        let state = if self.counts_working { "working" } else { "running" };
+        format!("{running} of {wanted} {state}{group}")
     }
 }

@@ -38,7 +38,7 @@ use crate::doctor::severity::{JobHarm, severity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::outages::Outage;
-use crate::health::supply::{Supply, SupplyMeasure};
+use crate::health::supply::Supply;
 use crate::health::thresholds::{COLLECTED_JOB_MEMORY, UNRELATED_FAILURES};
 use crate::types::Index;
 pub(crate) use adoption::RecordedProblems;
@@ -266,7 +266,7 @@ impl Episodes {
         let CheckTarget::Job(job) = target else { return };
         for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.has_counts()) {
             let (Some(episode), Some(row)) = (self.open.get_mut(key), cluster.state.job(job)) else { continue };
-            let supply = Supply::of(row, &cluster.health.job(job).allocs, SupplyMeasure::Running);
+            let supply = Supply::of(row, &cluster.health.job(job).allocs);
             episode.count(supply, outage_of(target, cluster), cluster);
         }
     }

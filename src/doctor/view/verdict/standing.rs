@@ -16,7 +16,7 @@ use crate::fsm::row::Job;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::capacity::Capacity;
-use crate::health::supply::{Supply, SupplyMeasure};
+use crate::health::supply::Supply;
 use crate::types::{Index, JobKey};
 
 pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
@@ -107,7 +107,7 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
 
 fn of_long_running_job(row: &Job, capacity: Capacity, cluster: &ClusterView<'_>) -> HealthStanding {
     let tracked = cluster.health.job(&row.key);
-    let supply = Supply::of(row, &tracked.allocs, SupplyMeasure::Running);
+    let supply = Supply::of(row, &tracked.allocs);
     // A new version has no deployment until the scheduler has seen it. Without deployments, an evaluation waits for each
     // step of a rolling update.
     let is_unanswered = || {
