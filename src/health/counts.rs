@@ -11,7 +11,7 @@ use super::Mark;
 use super::allocs::TrackedAlloc;
 use super::needs::{GroupNeeds, Objection};
 use super::nodes::TrackedNode;
-use super::outages::{Loss, Outage};
+use super::outages::{Loss, Outage, PastOutage};
 use super::restart_history::RestartTally;
 use super::runs::FailedTaskFacts;
 use super::tasks::TrackedTask;
@@ -73,6 +73,9 @@ pub struct JobAllocs {
     pub first_failure: Option<Box<DeploymentFailure>>,
     /// The current or last outage.
     pub outage: Option<Box<Outage>>,
+    /// The recent outages before the last one, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub past_outages: Vec<PastOutage>,
     /// Since when everything that the job wants has worked without a restart; `None` while something does not work.
     pub whole_since: Option<Mark>,
     /// The live allocations with a task that was restarted again and again without a request.

@@ -36,6 +36,15 @@ pub struct Outage {
     doubted_version: Option<u64>,
 }
 
+/// An outage that is over. A later crash can show that it was part of a crash loop.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PastOutage {
+    pub since: Mark,
+    pub until: Mark,
+    pub lowest: LowestCapacity,
+    pub fewest_running: Option<Supply>,
+}
+
 /// Everything that the job wants has worked since `at`.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Recovery {
@@ -125,6 +134,11 @@ impl Outage {
         self.recovery.is_some_and(|recovery| !now.is_within(recovery.probation, recovery.at))
     }
 
+    fn into_past(self) -> Option<PastOutage> {
+        let Outage { since, lowest, fewest_running, recovery, .. } = self;
+        Some(PastOutage { since, until: recovery?.at, lowest, fewest_running })
+    }
+
     /// Moves the start of an outage that a snapshot shows to the earliest time that the evidence supports.
     pub(super) fn backdate(&mut self, since: Mark, lowest_since: Mark) {
         (self.since, self.began_with_loss) = (since, false);
@@ -167,6 +181,8 @@ impl HealthRecord {
                 outage
             }
             over => {
+                allocs.past_outages.extend(over.take().and_then(|outage| outage.into_past()));
+                allocs.past_outages.retain(|past| now.is_within(UNRELATED_FAILURES, past.until));
                 let outage = over.insert(Box::new(Outage::begin(now, capacity, fewest, loss)));
                 news.push(outage.shortfall.clone());
                 outage

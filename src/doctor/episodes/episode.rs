@@ -19,7 +19,7 @@ use crate::doctor::problems::problem::Problem;
 use crate::doctor::problems::running_counts::RunningCounts;
 use crate::health::Mark;
 use crate::health::capacity::LowestCapacity;
-use crate::health::outages::Outage;
+use crate::health::outages::{Outage, PastOutage};
 use crate::health::supply::Supply;
 use crate::health::thresholds::FIRST_ATTEMPT;
 use crate::types::Index;
@@ -74,6 +74,9 @@ struct CoveredOutages {
     earlier: Option<LowestCapacity>,
     current: Option<LowestCapacity>,
     current_start: Index,
+    /// The outages that began up to this entry have been counted.
+    #[serde(default)]
+    counted_until: Index,
     /// When everything last began to work, unless a symptom has outlasted that outage.
     recovered: Option<Mark>,
     /// The start of the last outage that a symptom has outlasted.
@@ -215,8 +218,14 @@ impl Episode {
         }
     }
 
-    /// Notes how much of the job runs, and how its last outage stands.
-    pub fn count(&mut self, supply: Option<Supply>, outage: Option<&Outage>, cluster: &ClusterView<'_>) {
+    /// Notes how much of the job runs, and how its outages stand.
+    pub fn count(
+        &mut self,
+        supply: Option<Supply>,
+        outage: Option<&Outage>,
+        past: &[PastOutage],
+        cluster: &ClusterView<'_>,
+    ) {
         self.fewest_running = Supply::worse(self.fewest_running.take(), supply.clone());
         self.supply = supply;
         let has_symptom = self.checks().any(|check| check.info().role != CheckRole::Deployment);
@@ -224,6 +233,13 @@ impl Episode {
         let Some((covered, outage)) = self.outages.as_mut().zip(outage.filter(overlaps)) else { return };
         if std::mem::replace(&mut covered.current_start, outage.since.index) != outage.since.index {
             covered.earlier = covered.lowest().map(|lowest| lowest.ended(outage.since));
+        }
+        // A slow crash loop is recognised late, and other allocations can have failed since it began.
+        let counted_until = std::mem::replace(&mut covered.counted_until, cluster.now.index);
+        for missed in past.iter().filter(|past| past.since.index > counted_until && past.until.index > self.since.index)
+        {
+            covered.earlier = Some(covered.earlier.map_or(missed.lowest, |earlier| earlier.and_then(missed.lowest)));
+            self.fewest_running = Supply::worse(self.fewest_running.take(), missed.fewest_running.clone());
         }
         let is_outlasted =
             outage.is_over(cluster.now) && (has_symptom || covered.outlasted == Some(outage.since.index));

@@ -193,7 +193,7 @@ impl Episodes {
                     now.push(key.clone());
                     continue;
                 }
-                episode.count(None, outage_of(target, cluster), cluster);
+                episode.count(None, outage_of(target, cluster), &[], cluster);
             }
             self.close(key, target, cluster.by_now());
         }
@@ -267,7 +267,7 @@ impl Episodes {
         for key in self.of_target.get(target).into_iter().flatten().filter(|key| key.has_counts()) {
             let (Some(episode), Some(row)) = (self.open.get_mut(key), cluster.state.job(job)) else { continue };
             let supply = Supply::of(row, &cluster.health.job(job).allocs);
-            episode.count(supply, outage_of(target, cluster), cluster);
+            episode.count(supply, outage_of(target, cluster), &cluster.health.job(job).allocs.past_outages, cluster);
         }
     }
 
