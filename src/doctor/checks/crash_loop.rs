@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::doctor::cluster::failures::FailingTask;
+use crate::health::tasks::TrackedTask;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct CrashLoop {
@@ -11,6 +12,18 @@ pub struct CrashLoop {
     restarts: u64,
     /// The failures in a row, in this allocation and those before it.
     failures: usize,
+}
+
+impl CrashLoop {
+    /// Takes the number of failures from the task, if it has had more of those that began at `since`.
+    pub fn recount(&mut self, task: &TrackedTask, since: Mark) {
+        if let Some(run) = &task.run
+            && run.first == since
+            && *task.name == *self.failure.task
+        {
+            self.failures = self.failures.max(run.count);
+        }
+    }
 }
 
 impl Check for CrashLoop {

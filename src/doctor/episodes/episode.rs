@@ -208,6 +208,20 @@ impl Episode {
         }
     }
 
+    /// Counts the failure that ends a crash loop. The check no longer finds the loop then, because no retry follows.
+    pub fn count_last_failure(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
+        let CheckTarget::Job(job) = target else { return };
+        if self.example.as_ref() != Some(target) {
+            return;
+        }
+        for Stage { worst, .. } in self.stages.iter_mut().filter(|stage| stage.until.is_none()) {
+            let Symptom::CrashLoop(crash_loop) = &mut worst.symptom else { continue };
+            for task in cluster.state.allocs_of(job).flat_map(|alloc| &cluster.health.alloc(&alloc.id).tasks) {
+                crash_loop.recount(task, worst.since);
+            }
+        }
+    }
+
     /// Takes a newer description of a current symptom, without judging the problem anew.
     pub fn reword(&mut self, mut description: Description) {
         let check = description.symptom.check();

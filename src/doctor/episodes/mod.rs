@@ -174,6 +174,13 @@ impl Episodes {
             let description = self.describe_if_needed(&key, target, result);
             found.entry(key).or_default().extend(description);
         });
+        if found.values().flatten().all(|one| one.symptom.check() != CheckId::CrashLoop) {
+            for key in &before {
+                if let Some(episode) = self.open.get_mut(key) {
+                    episode.count_last_failure(target, cluster);
+                }
+            }
+        }
         let mut now = Vec::from_iter(found.keys().cloned());
         for key in before.iter().filter(|key| !found.contains_key(key)) {
             let is_held = self.is_held(key, target, cluster);

@@ -63,9 +63,11 @@ impl FailureScope {
 impl<'e> CheckedJob<'e> {
     /// Says which allocations have the failure of `first`, which is one of the `tasks`.
     pub fn scope_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> FailureScope {
-        // A replacement that works so far has only inherited its failures.
+        // A replacement that works so far has only inherited its failures, but a loop goes on until it runs steadily.
         let is_affected = |failing: &&FailingTask<'_>| {
-            failing.task.has_failed_here || failing.alloc.tracked.phase != Some(AllocPhase::Working)
+            failing.task.has_failed_here
+                || failing.run.count > 1
+                || failing.alloc.tracked.phase != Some(AllocPhase::Working)
         };
         let allocs =
             BTreeSet::from_iter(tasks.iter().filter(is_affected).map(|failing| &failing.alloc.row.id)).len() as i64;
