@@ -10,7 +10,6 @@ use crate::acts::{
     Act, Action, AllocAction, Effect, JobPart, Scope, Stamp, Target, TargetKind, TaskRestart, TaskTrouble,
 };
 use crate::fsm::id::Id;
-use crate::types::Index;
 use crate::words::{self, Event};
 
 /// Fewer repeats keep their own lines, with their times and indexes.
@@ -118,14 +117,14 @@ fn common_report(act: &Act) -> Option<String> {
     let Action::Alloc(JobPart { job: Some(_), .. }, action) = &act.action else { return None };
     let mut action = match action {
         AllocAction::TaskRestart(_) | AllocAction::Unhealthy(_) | AllocAction::Ended { .. } => action.clone(),
+        AllocAction::TaskTrouble(trouble) if trouble.is_last_repeat => action.clone(),
         _ => return None,
     };
     match &mut action {
         AllocAction::TaskRestart(TaskRestart { after: Some(write), .. }) => write.index = 0,
         // The message of a failed start can have IDs and times in it.
-        AllocAction::TaskRestart(TaskRestart { trouble: Some(Trouble::NotStarted { message, .. }), .. }) => {
-            *message = None
-        }
+        AllocAction::TaskRestart(TaskRestart { trouble: Some(Trouble::NotStarted { message, .. }), .. })
+        | AllocAction::TaskTrouble(TaskTrouble { what: Trouble::NotStarted { message, .. }, .. }) => *message = None,
         AllocAction::Ended { nanos, .. } => *nanos = None,
         _ => {}
     }
@@ -142,25 +141,28 @@ fn put_kills_first(acts: &mut [Act]) {
     }
 }
 
-/// Leaves out a failure if the line of a restart in the same entry says the same.
-fn without_restated_failures(mut acts: Vec<Act>) -> Vec<Act> {
-    let mut restated: HashMap<(Index, Id), Vec<TaskTrouble>> = HashMap::new();
-    for act in &acts {
-        if let Action::Alloc(alloc, AllocAction::TaskRestart(restart)) = &act.action
-            && let (Some(RestartReason::Crash), Some(what)) = (restart.reason, &restart.trouble)
-            && act.effect == Effect::Applied
-        {
-            let trouble = TaskTrouble { task: restart.task.clone(), what: what.clone() };
-            restated.entry((act.at.index, alloc.id.clone())).or_default().push(trouble);
+/// Leaves out a failure if the line of its restart says the same. A client can report the restart in a later entry.
+fn without_restated_failures(acts: Vec<Act>) -> Vec<Act> {
+    let mut unanswered: HashMap<(&Id, &str), Vec<(usize, &Trouble)>> = HashMap::new();
+    let mut restated = HashSet::new();
+    for (line, act) in acts.iter().enumerate() {
+        match &act.action {
+            _ if act.is_gap() => unanswered.clear(),
+            Action::Alloc(alloc, AllocAction::TaskTrouble(trouble)) => {
+                unanswered.entry((&alloc.id, &trouble.task)).or_default().push((line, &trouble.what));
+            }
+            Action::Alloc(alloc, AllocAction::TaskRestart(restart))
+                if restart.reason == Some(RestartReason::Crash) && act.effect == Effect::Applied =>
+            {
+                let failures = unanswered.entry((&alloc.id, &restart.task)).or_default();
+                if let Some(position) = failures.iter().position(|(_, what)| Some(*what) == restart.trouble.as_ref()) {
+                    restated.insert(failures.remove(position).0);
+                }
+            }
+            _ => {}
         }
     }
-    acts.retain(|act| match &act.action {
-        Action::Alloc(alloc, AllocAction::TaskTrouble(trouble)) => {
-            !restated.get(&(act.at.index, alloc.id.clone())).is_some_and(|all| all.contains(trouble))
-        }
-        _ => true,
-    });
-    acts
+    acts.into_iter().enumerate().filter(|(line, _)| !restated.contains(line)).map(|(_, act)| act).collect()
 }
 
 fn repeats(act: &Act, last: &Act) -> bool {
@@ -196,6 +198,7 @@ mod tests {
     use crate::acts::{ClusterAction, EvalAction, JobAction, JobTarget, job_key};
     use crate::fsm::id::Word;
     use crate::replay::clock::EntryTime;
+    use crate::types::Index;
 
     fn at(second: u64, action: Action) -> Act {
         let time = EntryTime::of_nanos(i64::try_from(1_800_000_000 + second).unwrap() * 1_000_000_000);

@@ -12,8 +12,9 @@ impl Trouble {
     }
 }
 
-pub(super) fn task_trouble(TaskTrouble { task, what }: &TaskTrouble) -> String {
-    format!("task {task} {}", trouble(what))
+pub(super) fn task_trouble(TaskTrouble { task, what, is_last_repeat }: &TaskTrouble) -> String {
+    let outlook = if *is_last_repeat { "; it is not restarted again" } else { "" };
+    format!("task {task} {}{outlook}", trouble(what))
 }
 
 pub(super) fn task_restart(TaskRestart { task, reason, trouble: failure, after }: &TaskRestart) -> String {

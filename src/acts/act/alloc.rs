@@ -42,6 +42,9 @@ pub(crate) struct TaskMessage {
 pub(crate) struct TaskTrouble {
     pub task: String,
     pub what: Trouble,
+    /// The failure repeats an earlier one, and the client has no restart left for it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_last_repeat: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

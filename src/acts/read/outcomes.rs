@@ -79,8 +79,28 @@ impl ActReader<'_> {
         match action {
             Action::Job(..) => self.add_run_end(&alloc, Sender::Client, action),
             Action::Alloc(_, AllocAction::TimedOut) => self.add(Sender::Client, action),
-            _ if is_repeated || !context.is_some_and(|context| context.is_batch) => {}
+            _ if is_repeated => {}
+            _ if !context.is_some_and(|context| context.is_batch) => self.last_failures(&alloc, &tasks, earlier.job),
             _ => self.closing_acts.push(Act::new(self.at, Sender::Client, action)),
+        }
+    }
+
+    /// Adds the failures that ended a service's allocation, if they have no act yet. A repeated failure is otherwise
+    /// listed only with its restart. These acts come last, because the IDs of an entry's acts follow from their order.
+    fn last_failures(&mut self, alloc: &JobPart, tasks: &AllocTasks<'_>, job: Option<Origin>) {
+        for (name, task) in &tasks.tasks.0 {
+            if task.events.iter().all(|event| event.kind != "Not Restarting") {
+                continue;
+            }
+            let troubles = Vec::from_iter(TaskReader::default().read(task).into_iter().filter(is_trouble));
+            if let [.., previous, last] = &troubles[..]
+                && self.is_in_log(previous.time)
+                && repeats(last, previous)
+                && let Some(trouble) = self.trouble(name, &last.step, job)
+            {
+                let action = AllocAction::TaskTrouble(TaskTrouble { is_last_repeat: true, ..trouble });
+                self.closing_acts.push(Act::new(self.at, Sender::Client, Action::Alloc(alloc.clone(), action)));
+            }
         }
     }
 
@@ -158,7 +178,6 @@ impl ActReader<'_> {
         before: Option<&TaskState<'_>>,
         earlier: EarlierReport,
     ) -> Vec<TaskTrouble> {
-        let is_trouble = |news: &TaskNews| matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_));
         let mut reader = TaskReader::default();
         // A failure from before the log has no line, so it cannot stand for later ones.
         let is_in_log = |news: &TaskNews| self.is_in_log(news.time);
@@ -167,13 +186,12 @@ impl ActReader<'_> {
         let is_first_report = earlier.tasks.is_none() && earlier.job.is_none();
         let mut lines = Vec::new();
         for news in reader.read(task).into_iter().filter(is_trouble) {
-            const HOUR: i64 = 3_600_000_000_000;
-            let recent = last.take().filter(|last| news.time.saturating_sub(last.time) < HOUR);
-            match (&news.step, recent.map(|last| last.step)) {
-                _ if is_first_report && !is_in_log(&news) => continue,
-                (TaskStep::Failed(failure), Some(TaskStep::Failed(last))) if failure.is_like(&last) => {}
-                (step, Some(last)) if *step == last => {}
-                (step, _) => lines.extend(self.trouble(name, step, earlier.job)),
+            let is_repeat = last.take().is_some_and(|last| repeats(&news, &last));
+            if is_first_report && !is_in_log(&news) {
+                continue;
+            }
+            if !is_repeat {
+                lines.extend(self.trouble(name, &news.step, earlier.job));
             }
             last = Some(news);
         }
@@ -181,7 +199,11 @@ impl ActReader<'_> {
     }
 
     pub(super) fn trouble(&self, task: &str, step: &TaskStep, job: Option<Origin>) -> Option<TaskTrouble> {
-        Some(TaskTrouble { task: task.to_owned(), what: Trouble::of_step(step, || self.job_row(job))? })
+        Some(TaskTrouble {
+            task: task.to_owned(),
+            what: Trouble::of_step(step, || self.job_row(job))?,
+            is_last_repeat: false,
+        })
     }
 
     fn ending(&self, work: &EndedWork<'_>) -> RunEnding {
@@ -215,6 +237,20 @@ impl ActReader<'_> {
             RunEnding::Completed
         }
     }
+}
+
+fn is_trouble(news: &TaskNews) -> bool {
+    matches!(news.step, TaskStep::Failed(_) | TaskStep::Waiting(_))
+}
+
+/// Returns true if a task has the same trouble again within an hour.
+fn repeats(news: &TaskNews, previous: &TaskNews) -> bool {
+    const HOUR: i64 = 3_600_000_000_000;
+    let is_same = match (&news.step, &previous.step) {
+        (TaskStep::Failed(failure), TaskStep::Failed(earlier)) => failure.is_like(earlier),
+        (step, earlier) => step == earlier,
+    };
+    is_same && news.time.saturating_sub(previous.time) < HOUR
 }
 
 /// False for the first report about an allocation among entries without a state. It can repeat events from before the log.
