@@ -84,10 +84,14 @@ impl<'p> JobImpact<'p> {
     /// The sentence for the summary, after a space. It is empty if no job was affected.
     pub fn totals(&self) -> String {
         let affected = format!(" {} had a problem", counted(self.jobs.len(), "job"));
+        let is_bound = self.jobs.iter().any(|(_, job)| job.may_have_been_lower());
         match (self.jobs.len(), self.jobs.iter().filter(|(_, job)| job.was_down()).count()) {
             (0, _) => String::new(),
             (_, 0) => format!("{affected}."),
             (1, _) => format!("{affected}, and at its worst it had no working allocation."),
+            (_, down) if is_bound => {
+                format!("{affected}, and at least {down} of them had no working allocation at some time.")
+            }
             (_, down) => format!("{affected}, and at their worst {down} of them had no working allocation."),
         }
     }
@@ -120,8 +124,9 @@ impl<'p> JobImpact<'p> {
 
     fn shared_row(&self, jobs: &[&AffectedJob<'_>]) -> [String; 7] {
         let fewest = match jobs.iter().filter(|job| job.was_down()).count() {
-            0 if jobs.iter().all(|job| job.lowest().is_some_and(|lowest| !lowest.is_partial)) => "1 or more".to_owned(),
+            0 if jobs.iter().all(|job| job.lowest().is_some() && !job.may_have_been_lower()) => "1 or more".to_owned(),
             0 => String::new(),
+            down if jobs.iter().any(|job| job.may_have_been_lower()) => format!("0 in at least {down} of them"),
             down => format!("0 in {down} of them"),
         };
         let lengths = Vec::from_iter(jobs.iter().map(|job| job.length(self.clock.today)));
@@ -156,6 +161,12 @@ impl AffectedJob<'_> {
 
     fn was_down(&self) -> bool {
         self.lowest().is_some_and(|lowest| lowest.capacity.working == 0)
+    }
+
+    /// Returns true if fewer allocations may have worked at a time that the evidence does not show.
+    fn may_have_been_lower(&self) -> bool {
+        let mut counts = self.problems.iter().filter_map(|problem| problem.links.lowest);
+        !self.was_down() && counts.any(|lowest| lowest.is_partial)
     }
 
     /// `None` while a problem is open.
@@ -211,7 +222,8 @@ impl AffectedJob<'_> {
         let now = clock.today;
         let [fewest, length] = match self.lowest() {
             Some(lowest) => {
-                let count = format!("{} of {}", lowest.capacity.working, lowest.capacity.wanted);
+                let bound = if self.may_have_been_lower() { "at most " } else { "" };
+                let count = format!("{bound}{} of {}", lowest.capacity.working, lowest.capacity.wanted);
                 [count, self.length_at(lowest, now).words()]
             }
             None => {

@@ -119,7 +119,8 @@ impl Problem {
     /// A crash loop can have everything running at this moment, so its headline says how bad it has been.
     fn worst_count(&self) -> Option<String> {
         let lowest = self.shortfall.filter(|lowest| self.open && lowest.working < lowest.wanted)?;
-        Some(format!("; at worst {} of {} working", lowest.working, lowest.wanted))
+        let bound = if lowest.partial && lowest.working > 0 { "at times only" } else { "at worst" };
+        Some(format!("; {bound} {} of {} working", lowest.working, lowest.wanted))
     }
 
     /// A job is down only if none of its groups has anything running.
