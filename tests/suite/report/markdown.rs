@@ -19,13 +19,13 @@ fn markdown(args: &[&str]) -> String {
 
 /// The text under a heading, up to the next of its level.
 #[track_caller]
-fn section<'m>(markdown: &'m str, heading: &str) -> &'m str {
+pub fn section<'m>(markdown: &'m str, heading: &str) -> &'m str {
     let (_, rest) = markdown.split_once(&format!("\n## {heading}\n")).unwrap_or_else(|| panic!("{markdown}"));
     rest.split("\n## ").next().unwrap()
 }
 
 /// The cells of a table's rows.
-fn rows(markdown: &str) -> Vec<Vec<String>> {
+pub fn rows(markdown: &str) -> Vec<Vec<String>> {
     let (mut rows, mut row, mut cell) = (Vec::new(), Vec::new(), String::new());
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
         match event {

@@ -2,5 +2,5 @@
 
 #[cfg(unix)]
 mod browser;
-mod markdown;
+pub mod markdown;
 pub mod page;

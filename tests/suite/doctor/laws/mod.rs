@@ -7,5 +7,6 @@ mod hindsight;
 mod innocent_acts;
 mod less_evidence;
 mod names;
+mod outputs;
 mod predictions;
 mod support;

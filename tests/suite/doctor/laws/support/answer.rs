@@ -46,6 +46,16 @@ pub struct Problem {
     pub outside_log: Option<String>,
     pub repair: Option<Tagged>,
     pub incident: String,
+    pub shortfall: Option<Shortfall>,
+}
+
+#[derive(Clone, Copy, Debug, Deserialize)]
+pub struct Shortfall {
+    pub working: i64,
+    pub wanted: i64,
+    pub seconds: Option<u32>,
+    #[serde(default)]
+    pub partial: bool,
 }
 
 #[derive(Deserialize)]
@@ -98,6 +108,13 @@ pub struct Proof {
 
 fn program() -> PathBuf {
     std::env::var_os("RAFTSCOPE_PROGRAM").unwrap_or_else(|| env!("CARGO_BIN_EXE_raftscope").into()).into()
+}
+
+/// Returns what another command of the program prints for the evidence.
+pub fn ask(arguments: &[&str], path: &Path) -> String {
+    let output = run_build(&program(), arguments.iter().copied().chain(path.to_str()));
+    assert!(matches!(output.code, 0 | 1 | 3), "{}: {}", output.line, output.stderr);
+    output.stdout
 }
 
 /// The command line that shows an answer to a person.

@@ -3,6 +3,7 @@
 pub mod answer;
 pub mod copy;
 pub mod insertion;
+pub mod ledger_tables;
 pub mod outcomes;
 pub mod packed;
 pub mod recording;

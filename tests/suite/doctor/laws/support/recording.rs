@@ -35,6 +35,10 @@ impl Effort {
         }
     }
 
+    fn largest_log(self) -> u64 {
+        self.budget() / 5
+    }
+
     /// The bytes of log that one law may try. A limit on time would make the sample depend on the machine.
     fn budget(self) -> u64 {
         match self {
@@ -49,7 +53,7 @@ pub fn chosen_folder() -> Option<PathBuf> {
     std::env::var_os("RAFTSCOPE_RECORDINGS").map(|folder| fs::canonicalize(folder).unwrap())
 }
 
-/// A complete log in which `doctor` finds a problem.
+/// A log for which `doctor` has a complete answer.
 pub struct Recording {
     pub path: &'static Path,
     /// The last folder and the file name, which stay the same when the folder moves.
@@ -74,23 +78,38 @@ static SHUFFLED_LOGS: LazyLock<Vec<FoundLog>> = LazyLock::new(|| {
     paths.into_iter().map(|path| FoundLog { path, answer: OnceLock::new() }).collect()
 });
 
-/// Returns as many recordings as the effort allows, among those that have what a law needs.
+/// Returns as many recordings as the effort allows, among those that have a problem and what a law needs.
 pub fn recordings(effort: Effort, is_useful: impl Fn(&Recording) -> bool) -> Vec<Recording> {
     let mut left = effort.budget();
     let mut chosen = Vec::new();
-    for FoundLog { path, answer } in SHUFFLED_LOGS.iter() {
-        let size = estimated_size(path);
-        if size > left.min(effort.budget() / 5) {
+    for log in SHUFFLED_LOGS.iter() {
+        let size = estimated_size(&log.path);
+        if size > left.min(effort.largest_log()) {
             continue;
         }
-        let Some(answer) = answer.get_or_init(|| Answer::try_ask(path, None)) else { continue };
-        let recording = Recording { path, name: name_of(path), answer };
-        if answer.complete && !answer.problems.is_empty() && is_useful(&recording) {
+        let Some(recording) = log.recording() else { continue };
+        if !recording.answer.problems.is_empty() && is_useful(&recording) {
             left -= size;
             chosen.push(recording);
         }
     }
     chosen
+}
+
+/// Returns the recordings for a law that asks few questions. A full run leaves out only the largest.
+pub fn all_recordings(effort: Effort) -> Vec<Recording> {
+    if effort == Effort::Sample {
+        return recordings(effort, |_| true);
+    }
+    let logs = SHUFFLED_LOGS.iter().filter(|log| estimated_size(&log.path) <= effort.largest_log());
+    logs.filter_map(FoundLog::recording).collect()
+}
+
+impl FoundLog {
+    fn recording(&'static self) -> Option<Recording> {
+        let answer = self.answer.get_or_init(|| Answer::try_ask(&self.path, None)).as_ref()?;
+        answer.complete.then(|| Recording { path: &self.path, name: name_of(&self.path), answer })
+    }
 }
 
 impl Recording {

@@ -1,0 +1,150 @@
+//! The shortfalls and the problems in the tables of a ledger.
+
+use std::path::Path;
+
+use jiff::Timestamp;
+use rusqlite::{Connection, Row};
+use serde::Deserialize;
+
+use super::answer::{Problem, Subject, ask};
+
+pub struct LedgerTables {
+    pub shortfalls: Vec<ShortfallRow>,
+    pub problems: Vec<ProblemRow>,
+}
+
+/// A line of `history`, with the exact numbers from which its sentence is made.
+#[derive(Debug)]
+pub struct ShortfallRow {
+    pub job: Subject,
+    pub first: u64,
+    pub last: u64,
+    pub time: Option<Timestamp>,
+    pub text: String,
+    pub facts: ShortfallFacts,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct ShortfallFacts {
+    pub group: Option<String>,
+    pub least: Count,
+    #[serde(default)]
+    has_varied: bool,
+    pub times: u32,
+    course: Course,
+    /// A job that only waits for its first allocations has lost none, so its line has no cause.
+    pub cause: Option<serde_json::Value>,
+}
+
+#[derive(Debug, Deserialize)]
+pub struct Count {
+    pub running: i64,
+    pub wanted: i64,
+}
+
+#[derive(Debug, Deserialize)]
+struct Course {
+    lasted: Option<Length>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Length {
+    nanos: Option<f64>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ProblemRow {
+    object: String,
+    check: String,
+    severity: String,
+    since: u64,
+    until: Option<u64>,
+    cause: Option<u64>,
+}
+
+fn index(row: &Row<'_>, column: &str) -> Option<u64> {
+    row.get_unwrap::<_, Option<i64>>(column).map(i64::unsigned_abs)
+}
+
+fn select<T>(ledger: &Connection, query: &str, read: fn(&Row<'_>) -> T) -> Vec<T> {
+    ledger.prepare(query).unwrap().query_map([], |row| Ok(read(row))).unwrap().map(Result::unwrap).collect()
+}
+
+impl LedgerTables {
+    pub fn record(log: &Path) -> Self {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("ledger.db");
+        ask(&["audit", "--db", path.to_str().unwrap()], log);
+        let ledger = Connection::open(path).unwrap();
+        let shortfalls = "SELECT *, facts -> 'details' AS details FROM event WHERE kind = 'shortfall'";
+        LedgerTables {
+            shortfalls: select(&ledger, shortfalls, ShortfallRow::read),
+            problems: select(&ledger, "SELECT * FROM problem", ProblemRow::read),
+        }
+    }
+}
+
+impl ShortfallRow {
+    fn read(row: &Row<'_>) -> Self {
+        let text = |column: &str| row.get_unwrap::<_, String>(column);
+        ShortfallRow {
+            job: Subject::job(&text("namespace"), &text("job")),
+            first: index(row, "idx").unwrap(),
+            last: index(row, "until_idx").unwrap() - 1,
+            time: row.get_unwrap::<_, Option<String>>("time").map(|time| time.parse().unwrap()),
+            text: text("text"),
+            facts: serde_json::from_str(&text("details")).unwrap(),
+        }
+    }
+
+    /// Returns the length of the line, if it is known. An open line lasts until `end`.
+    pub fn seconds(&self, end: Option<Timestamp>) -> Option<f64> {
+        if let Some(length) = &self.facts.course.lasted {
+            return Some(length.nanos? / 1e9);
+        }
+        // The line of a drain has the time of the request, which can be long before the first loss.
+        let is_drain = self.facts.cause.as_ref().is_some_and(|cause| cause.get("drain").is_some());
+        if is_drain || self.facts.times > 1 {
+            return None;
+        }
+        Some(end?.duration_since(self.time?).as_secs_f64())
+    }
+
+    /// Returns true if the job had the lowest count for the whole length of the line.
+    pub fn has_one_count(&self) -> bool {
+        let ShortfallFacts { least, has_varied, times, .. } = &self.facts;
+        !has_varied || (*times > 1 && least.running + 1 == least.wanted)
+    }
+
+    pub fn overlaps(&self, problem: &Problem) -> bool {
+        self.job == problem.subject && self.first < problem.lead.end() && problem.lead.since.index <= self.last
+    }
+
+    pub fn is_within(&self, problem: &Problem) -> bool {
+        problem.lead.since.index <= self.first && self.last <= problem.lead.end()
+    }
+}
+
+impl ProblemRow {
+    fn read(row: &Row<'_>) -> Self {
+        ProblemRow {
+            object: row.get_unwrap("object"),
+            check: row.get_unwrap("check_name"),
+            severity: row.get_unwrap("severity"),
+            since: index(row, "idx").unwrap(),
+            until: index(row, "until_idx"),
+            cause: index(row, "cause_idx"),
+        }
+    }
+
+    pub fn of(Problem { subject, lead, severity, .. }: &Problem) -> Self {
+        ProblemRow {
+            object: subject.object.clone(),
+            check: lead.check.clone(),
+            severity: severity.clone(),
+            since: lead.since.index,
+            until: lead.until.map(|until| until.index),
+            cause: lead.cause.as_ref().map(|cause| cause.index),
+        }
+    }
+}
