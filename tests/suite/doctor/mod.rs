@@ -6,6 +6,7 @@ mod causes;
 mod checks;
 mod collected_jobs;
 mod command;
+mod counts;
 mod coverage;
 mod fleets;
 mod grouping;

@@ -1,0 +1,49 @@
+//! The numbers of working allocations, of failures and of seconds are those that the task events give.
+
+use super::*;
+
+const DOCKER: &str = "incidents/docker-deploys/later.tar.xz";
+/// Nothing has been repaired yet. The two instances of `thumbs` have run out of memory four and three times.
+const BEFORE_REPAIRS: &str = "--until=1067";
+
+#[test]
+fn a_prestart_task_that_runs_is_not_a_working_service() {
+    says(&problems("incidents/frozen-server/raft.tar.xz", &["stuck"])[0], "0 of 1 working");
+}
+
+#[test]
+fn a_poststart_task_that_retries_is_no_outage() {
+    let failed = problem("repairs/harmful.tar.xz", "task_failed warm");
+    assert!(failed["outage"] == false && failed["shortfall"].is_null(), "{failed}");
+}
+
+#[test]
+fn a_slow_crash_loop_has_all_its_outages_and_instances() {
+    let crash_loop = &problems(DOCKER, &["thumbs", BEFORE_REPAIRS])[0];
+    // By the clients' clocks, the seven outages took 147 seconds.
+    assert!(crash_loop["shortfall"]["seconds"].as_u64().unwrap().abs_diff(147) <= 1, "{crash_loop}");
+    assert!(!crash_loop["text"].as_str().unwrap().contains("in 1 of 2 allocations"), "{crash_loop}");
+}
+
+#[test]
+fn the_failure_that_ends_a_crash_loop_counts() {
+    says(&problem(DOCKER, "crash_loop dump"), "8 failures in a row");
+}
+
+#[test]
+fn a_history_has_each_exit_once() {
+    let table = run(&["history", "thumbs", BEFORE_REPAIRS, &fixture(DOCKER)]).stdout;
+    let exits = Vec::from_iter(table.lines().filter(|line| line.contains("ran out of memory")));
+    // Entry 976 reports an exit, and entry 978 reports its restart.
+    let [restarted, first, second] = exits[..] else { panic!("{table}") };
+    assert!(restarted.contains("it restarts (5 times"), "{table}");
+    assert!([first, second].iter().all(|line| line.contains("it is not restarted again")), "{table}");
+}
+
+#[test]
+fn the_worst_count_of_a_backup_is_a_bound() {
+    let report = run(&["report", "--format=markdown", &fixture("incidents/late-arrival/final.snap")]).stdout;
+    for words in ["at least 8 of them had no", "| prod/search | at most 2 of 7 |", "| prod/gateway | 0 of 3 |"] {
+        assert!(report.contains(words), "no {words:?} in {report}");
+    }
+}
