@@ -18,6 +18,7 @@ pub struct Availability {
 #[derive(Debug, Serialize, Deserialize)]
 struct GroupAvailability {
     name: Arc<str>,
+    wanted: i64,
     /// The current or last outage.
     outage: Option<Box<GroupOutage>>,
 }
@@ -73,19 +74,22 @@ impl Availability {
 
     /// Notes the outages that begin or end with the current counts.
     pub(super) fn follow(&mut self, job: &Job, groups: &[GroupTally], now: Mark) {
-        let removed = self.groups.iter().find(|known| groups.iter().all(|group| group.name != known.name));
-        let removed = removed.map(|known| known.name.clone());
+        let is_removed = |known: &mut GroupAvailability| groups.iter().all(|group| group.name != known.name);
+        let removed = Vec::from_iter(self.groups.extract_if(.., is_removed));
         let is_job_down = groups.iter().all(|group| group.count.working == 0);
         self.groups.retain(|known| wanted_groups(job, groups).any(|(group, _)| group.name == known.name));
         for (group, wanted) in wanted_groups(job, groups) {
             let works = group.count.working > 0;
             let Some(known) = self.groups.iter_mut().find(|known| known.name == group.name) else {
-                if works || (is_job_down && removed.is_some()) {
-                    let outage = (!works).then(|| GroupOutage::begin(group, wanted, now, removed.clone()));
-                    self.groups.push(GroupAvailability { name: group.name.clone(), outage });
+                // A new group takes the place of a removed one if it has the same count, or if nothing else is left.
+                let old = removed.iter().find(|old| !works && (is_job_down || old.wanted == wanted));
+                if works || old.is_some() {
+                    let outage = old.map(|old| GroupOutage::begin(group, wanted, now, Some(old.name.clone())));
+                    self.groups.push(GroupAvailability { name: group.name.clone(), wanted, outage });
                 }
                 continue;
             };
+            known.wanted = wanted;
             match known.outage.as_mut().filter(|outage| outage.until.is_none()) {
                 Some(outage) if works => outage.until = Some(now),
                 None if !works => known.outage = Some(GroupOutage::begin(group, wanted, now, None)),
@@ -102,7 +106,7 @@ impl Availability {
                 && has_lost_one(&group.name)
             {
                 let outage = GroupOutage::begin(group, wanted, downtime.from, None);
-                self.groups.push(GroupAvailability { name: group.name.clone(), outage: Some(outage) });
+                self.groups.push(GroupAvailability { name: group.name.clone(), wanted, outage: Some(outage) });
             }
         }
     }

@@ -11,7 +11,7 @@ use crate::entry::body::details::ConstraintDetails;
 
 #[derive(Debug)]
 pub struct Constraint {
-    left: String,
+    pub left: String,
     operator: String,
     right: String,
     pattern: Option<Regex>,

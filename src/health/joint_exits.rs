@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::counts::AllocPhase;
-use super::thresholds::JOINT_EXIT;
+use super::thresholds::{FAIL_AFTER, JOINT_EXIT};
 use super::{HealthRecord, Mark};
 use crate::acts::tasks::TaskWait;
 use crate::fsm::id::Id;
@@ -42,6 +42,12 @@ impl HealthRecord {
             None => matches!(task.pending, Some(TaskWait::Restart { is_routine: true, .. })),
         });
         if !is_surprise || row.is_server_terminal() || now.time.is_none() {
+            return;
+        }
+        let is_still_listed = |exit: &JointExit| {
+            exit.is_widespread() && !now.is_within(JOINT_EXIT, exit.first) && now.is_within(FAIL_AFTER, exit.last)
+        };
+        if self.joint_exits.get(&row.node_id).is_some_and(is_still_listed) {
             return;
         }
         let working = self.allocs_on(&row.node_id).filter(|id| self.alloc(id).phase == Some(AllocPhase::Working));

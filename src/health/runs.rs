@@ -248,7 +248,7 @@ impl HealthRecord {
             runs.last_failed = Some(run.clone());
         }
         match &mut runs.failing {
-            _ if launch < runs.last_success => {}
+            _ if launch < runs.last_success && !runs.tally.is_mostly_failing => {}
             Some(failing) => {
                 failing.count += usize::from(failing.last.launch != launch);
                 if failing.last.launch <= launch {

@@ -37,6 +37,8 @@ pub const FAIL_AFTER: SignedDuration = minutes(5);
 pub const SHORTEST_OUTAGE: SignedDuration = seconds(10);
 /// A group that wants several allocations is an error once it has had nothing working for this long.
 pub const TOLERATED_OUTAGE: SignedDuration = seconds(30);
+/// A value that a template needs may come this long after its job, as when a pipeline deploys both.
+pub const TIME_TO_PROVIDE: SignedDuration = seconds(30);
 /// Two crashes are a loop if the task ran for less than this between them.
 pub const QUICK_CRASH: SignedDuration = minutes(1);
 /// A scheduled run that has failed can wait for the next launch if that comes within this time.

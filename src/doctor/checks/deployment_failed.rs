@@ -66,7 +66,7 @@ impl Check for DeploymentFailed {
 /// Garbage collection removes a failed deployment before its unhealthy allocations, and an older version runs on.
 fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
     let is_reported = job.open.is_deployment_held || job.open.has_outage || job.is_short();
-    if job.tracked.allocs.outdated.is_empty() || job.row.stop || is_reported {
+    if job.tracked.allocs.outdated.is_empty() || job.row.stop || job.row.stable || !job.is_service() || is_reported {
         return None;
     }
     let unhealthy =

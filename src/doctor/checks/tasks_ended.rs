@@ -49,5 +49,6 @@ impl Check for TasksEnded {
 
 /// Jobs that fail on several nodes at once show a fault of something that they need, and not of those nodes.
 fn is_same_event(own: &JointExit, other: &JointExit) -> bool {
-    own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT) && !own.jobs.is_disjoint(&other.jobs)
+    own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
+        && own.jobs.intersection(&other.jobs).count() > 1
 }

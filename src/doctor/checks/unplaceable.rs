@@ -104,11 +104,10 @@ fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
     }
     let needs = job.needs();
     let Some(needs) = needs.group(group) else { return false };
-    let is_pool_empty =
-        cluster.known_nodes().all(|node| matches!(needs.exclusion(node.tracked), Some(Objection::Pool)));
+    let is_kind_absent = cluster.known_nodes().all(|node| needs.exclusion(node.tracked).is_some_and(is_kind_of_node));
     let has_run_elsewhere =
         !job.tracked.allocs.outdated.is_empty() || job.tracked.availability.current_outages().next().is_some();
-    if is_pool_empty && !has_run_elsewhere {
+    if is_kind_absent && !has_run_elsewhere {
         return false;
     }
     let demand = cluster.stored.demand(job.row.origin, &group.into());
@@ -116,4 +115,13 @@ fn is_hopeless(job: &CheckedJob<'_>, group: &str) -> bool {
         needs.may_fit(node.tracked)
             && Resource::ALL.iter().all(|kind| demand.of(*kind) <= node.tracked.capacity.of(*kind))
     })
+}
+
+/// Returns true if the objection is about one of the properties by which an autoscaler tells its nodes apart.
+fn is_kind_of_node(objection: Objection<'_>) -> bool {
+    match objection {
+        Objection::Pool | Objection::Datacenter => true,
+        Objection::Constraint(constraint) => constraint.left == "${node.class}",
+        _ => false,
+    }
 }

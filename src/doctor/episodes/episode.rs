@@ -288,7 +288,9 @@ impl Episode {
             }
         }
         // A page must not resolve before the job has recovered.
-        if self.was_error && (self.outages.is_some() || lead.check() == CheckId::RunsFailing) {
+        if self.was_error
+            && (self.outages.is_some() || matches!(lead.check(), CheckId::RunsFailing | CheckId::FrequentRestarts))
+        {
             problem.severity = ProblemSeverity::Error;
         }
         let (are_runs, start) = (!problem.evidence.jobs.is_empty(), lead.latest.since.index);

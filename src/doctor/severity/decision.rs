@@ -9,7 +9,9 @@ use super::harm::{JobHarm, RunProgress};
 use crate::doctor::checks::support::effect::Effect;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::health::Mark;
-use crate::health::thresholds::{FAIL_AFTER, QUICK_CRASH, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, WARN_AFTER};
+use crate::health::thresholds::{
+    FAIL_AFTER, QUICK_CRASH, TIME_TO_PROVIDE, TOLERATED_LAUNCH_WAIT, TOLERATED_OUTAGE, WARN_AFTER,
+};
 
 /// Something that goes wrong more often than this keeps going wrong.
 const TOLERATED_REPEATS: usize = 2;
@@ -46,11 +48,16 @@ fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
     match effect {
         Effect::Nothing => Urgency::Never,
         Effect::Stuck | Effect::Damage | Effect::MostRunsFail => Urgency::Now,
-        Effect::Unplaced { .. } | Effect::Failures { .. } if harm.has_never_worked => Urgency::Now,
-        Effect::Queued { since } | Effect::Unplaced { since } | Effect::Failures { since, .. }
-            if let Some(progress) = harm.other_runs =>
-        {
-            of_one_run(since, progress)
+        Effect::Unplaced { .. } | Effect::Blocked { .. } | Effect::Failures { .. } if harm.has_never_worked => {
+            Urgency::Now
+        }
+        Effect::Blocked { since } => Urgency::after(TIME_TO_PROVIDE, since),
+        // The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.
+        Effect::Queued { since } | Effect::Failures { since, .. } if let Some(others) = harm.other_runs => {
+            others.without_success_for(FAIL_AFTER.max(others.longest_run.saturating_mul(2)), since)
+        }
+        Effect::Unplaced { since } | Effect::Delay { since, .. } if let Some(others) = harm.other_runs => {
+            others.without_success_for(FAIL_AFTER, since)
         }
         // Nothing shows how long the runs in front of it should take.
         Effect::Queued { .. } => Urgency::Never,
@@ -84,8 +91,8 @@ fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
     }
 }
 
-/// The trouble of one run matters once its job has got no work done for longer than its runs take.
-fn of_one_run(since: Mark, progress: RunProgress) -> Urgency {
-    let wait = FAIL_AFTER.max(progress.longest_run.saturating_mul(2));
-    Urgency::after(wait, since).max(Urgency::after(wait, progress.last_success))
+impl RunProgress {
+    fn without_success_for(self, wait: SignedDuration, since: Mark) -> Urgency {
+        Urgency::after(wait, since).max(Urgency::after(wait, self.last_success))
+    }
 }

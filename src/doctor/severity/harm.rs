@@ -6,7 +6,7 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::Mark;
 use crate::health::availability::GroupOutage;
 
-/// The default is the harm of a symptom that is not about the work of a job.
+/// How much of its work a job has lost, and since when. The default is the harm of any other object.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct JobHarm {
     pub has_never_worked: bool,
@@ -39,9 +39,10 @@ impl JobHarm {
         }
         let outages = JobHarm::of_outages(job.tracked.availability.current_outages());
         let is_long_running = job.tracked.needs.is_some();
+        let has_unplanned_loss = is_long_running && job.unsettled.iter().any(|alloc| is_unplanned_loss(job, *alloc));
         JobHarm {
             has_never_worked,
-            has_unplanned_loss: is_long_running && job.unsettled.iter().any(|alloc| is_unplanned_loss(job, *alloc)),
+            has_unplanned_loss,
             short_since: outages.short_since.into_iter().chain(short_without_progress(job)).min_by_key(|at| at.time),
             ..outages
         }
@@ -68,11 +69,11 @@ fn is_unplanned_loss<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool 
 
 fn short_without_progress(job: &CheckedJob<'_>) -> Option<Mark> {
     let since = job.short_since()?;
-    if job.unplaced_group().is_some() && job.tracked.unplaced.as_ref().is_some_and(|last| !last.is_superseded) {
-        return Some(since);
-    }
     let of_deployment = job.active_deployment().map(|_| job.tracked.rollout.progressed);
     let migrating = job.starting().filter(|alloc| job.cluster.health.alloc(&alloc.row.previous).is_drained);
     let of_drain = migrating.map(|alloc| alloc.tracked.placed).next();
-    of_deployment.into_iter().chain(of_drain).chain([since]).max_by_key(|at| at.time)
+    let progress = of_deployment.into_iter().chain(of_drain).chain([since]).max_by_key(|at| at.time);
+    // A rollout does nothing for an allocation that was lost beside it.
+    let lost = job.unsettled.iter().filter(|alloc| is_unplanned_loss(job, **alloc));
+    lost.map(|alloc| alloc.tracked.changed.max_by_entry(since)).chain(progress).min_by_key(|at| at.time)
 }

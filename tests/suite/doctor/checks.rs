@@ -1,7 +1,8 @@
 //! Each check fires, ends, and leaves a healthy look-alike alone.
 
 use super::{
-    DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, POST_MORTEM, VAULT_NIGHT, VERDICTS, names, problem, problems, says,
+    DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, VAULT_NIGHT, VERDICTS, names,
+    problem, problems, says,
 };
 use crate::support::commands::{fixture, run_to};
 
@@ -94,6 +95,8 @@ checks! {
     still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
     stopped_in_bulk in BULK_STOPS: "restarted" at 160 until 183, not "pair-a" at 177,
     schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
+    group_replaced in RENAMED_GROUP: "web" at 31 until 24, not "web" at 15,
+    interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
 }
 
 /// The only recording of it has no state from before or after the stall.

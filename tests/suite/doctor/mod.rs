@@ -21,6 +21,7 @@ mod nights;
 mod outages;
 mod reasoning;
 mod repairs;
+mod severity;
 mod stops;
 mod subjects;
 mod verdicts;
@@ -36,6 +37,8 @@ const LONG_NIGHT: &str = "incidents/long-night/server.tar.gz";
 const DEPENDENCIES: &str = "incidents/dependencies/server.tar.xz";
 const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
 const VERDICTS: &str = "incidents/verdicts/server.tar.xz";
+const ORDINARY_DAY: &str = "incidents/ordinary-day/raft.tar.xz";
+const RENAMED_GROUP: &str = "reports/group-renamed/raft.tar.xz";
 const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
 
 /// The document for complete evidence. The exit code must fit it.

@@ -22,6 +22,10 @@ pub enum Effect {
     Unplaced {
         since: Mark,
     },
+    /// A task waits for a value that somebody else has to provide.
+    Blocked {
+        since: Mark,
+    },
     /// A task or a node has failed, and gets another attempt. `longest_run` is its longest time between two failures.
     Failures {
         since: Mark,

@@ -114,6 +114,10 @@ impl<'e> CheckedJob<'e> {
         if !self.is_child() && tasks.iter().any(|failing| !self.will_retry(failing.alloc)) {
             return Effect::Stuck;
         }
+        let needs = self.needs();
+        if tasks.iter().all(|failing| needs.works_without(&failing.alloc.row.task_group, &failing.task.name)) {
+            return Effect::delay(first.run.first);
+        }
         let worst = tasks
             .iter()
             .map(|failing| failing.run)

@@ -1,0 +1,66 @@
+//! An ordinary day has no error, and every outage is listed.
+
+use super::*;
+
+const HARMFUL: &str = "repairs/harmful.tar.xz";
+
+fn severities(evidence: &str, options: &[&str]) -> Vec<Value> {
+    problems(evidence, options).iter().map(|problem| problem["severity"].clone()).collect()
+}
+
+#[test]
+fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
+    let all = problems(ORDINARY_DAY, &["--all"]);
+    let errors = Vec::from_iter(all.iter().filter(|problem| problem["severity"] == "error").cloned());
+    assert!(errors.iter().all(|error| error["never_worked"] == true), "{:?}", names(&errors));
+    assert_eq!(errors.iter().filter(|error| error["open"] == true).count(), 4);
+    assert_eq!(names(&all).iter().filter(|name| *name == "runs_failing build").count(), 1);
+}
+
+#[test]
+fn each_replacement_of_a_single_allocation_is_listed() {
+    let mut outages = problems(ORDINARY_DAY, &["--all", "bi-server"]);
+    outages.retain(|problem| problem["object"] == "bi-server");
+    let [lost, updated, drained] = &outages[..] else { panic!("{:?}", names(&outages)) };
+    says(lost, "lost 1 allocation");
+    says(updated, "interrupted by an update");
+    says(drained, "interrupted by a drain");
+    assert!(outages.iter().all(|outage| outage["shortfall"]["seconds"] == 52));
+}
+
+#[test]
+fn a_renamed_group_is_an_error_with_its_cause_and_no_revert() {
+    let outage = &problems(RENAMED_GROUP, &["--until=31"])[0];
+    says(outage, "0 of 3");
+    assert!(outage["severity"] == "error" && outage["cause"]["index"] == 25 && outage["repair"].is_null(), "{outage}");
+    assert_eq!(problem(RENAMED_GROUP, "group_replaced web")["seconds"], 81);
+}
+
+#[test]
+fn two_crashes_minutes_apart_are_a_warning() {
+    assert_eq!(severities(HARMFUL, &["--until=850", "twice"]), ["warning"]);
+}
+
+#[test]
+fn the_long_prestart_task_of_a_batch_job_is_its_work() {
+    for job in ["nightly", "export"] {
+        assert_eq!(names(&problems(HARMFUL, &["--until=473", job])), [""; 0]);
+    }
+}
+
+#[test]
+fn a_later_exit_with_0_does_not_hide_a_failure() {
+    says(&problem("reports/upgrade-three-times/raft.tar.gz", "cannot_start ledger"), "Permission denied");
+}
+
+#[test]
+fn a_backup_shows_a_failed_deployment_after_its_collection() {
+    assert_eq!(report("reports/failed-deployment-collected/backup.snap", &["ledger"])["condition"], "error");
+}
+
+#[test]
+fn a_group_that_no_node_can_ever_take_does_not_wait_for_nodes() {
+    for job in ["alpha", "export"] {
+        assert_eq!(severities("incidents/unchecked-proofs/raft.tar.xz", &[job]), ["error"]);
+    }
+}
