@@ -22,6 +22,8 @@ pub struct JointExit {
     pub last: Mark,
     pub allocs: BTreeSet<Id>,
     pub jobs: BTreeSet<JobKey>,
+    /// A task has failed, rather than exited with 0.
+    pub has_failure: bool,
     /// How many allocations of services and system jobs went on working on the node.
     survivors: usize,
 }
@@ -59,9 +61,11 @@ impl HealthRecord {
             last: now,
             allocs: BTreeSet::new(),
             jobs: BTreeSet::new(),
+            has_failure: false,
             survivors,
         });
         exit.last = now;
+        exit.has_failure |= self.alloc(&row.id).tasks.iter().any(|task| task.run.is_some());
         exit.survivors = survivors;
         exit.allocs.insert(row.id.clone());
         exit.jobs.insert(row.job_key.clone());

@@ -6,8 +6,6 @@ use crate::types::Index;
 
 /// The usual rate of failures follows about this many runs.
 const REMEMBERED_RUNS: u32 = 400;
-/// Most runs fail if more than this many of the last 32 did.
-const MOST_RECENT_RUNS: u32 = 22;
 /// A job whose runs mostly failed has recovered after this many successes in a row.
 const SUCCESSES_TO_RECOVER: u32 = 6;
 /// Failures in a row are unusual if the usual rate makes them less likely than this.
@@ -40,7 +38,7 @@ impl RunTally {
         if has_failed {
             self.streak = self.streak.saturating_add(1);
             let streaks = (self.recent & !(self.recent >> 1)).count_ones();
-            self.is_mostly_failing |= streaks > 2 && self.recent.count_ones() > MOST_RECENT_RUNS;
+            self.is_mostly_failing |= streaks > 2 && self.have_most_failed();
             return;
         }
         // The failures of an outage must not make the next outage look usual.
@@ -57,6 +55,17 @@ impl RunTally {
         }
     }
 
+    fn failures_in_last(self, runs: u32) -> u32 {
+        (self.recent << (u32::BITS - runs)).count_ones()
+    }
+
+    /// Three quarters of 16 runs are enough if few failed before them. Otherwise, it takes two thirds of 32.
+    fn have_most_failed(self) -> bool {
+        let newer = self.failures_in_last(16);
+        let older = self.failures_in_last(32) - newer;
+        (newer >= 12 && older <= 3) || newer + older >= 22
+    }
+
     /// Returns how likely the current streak is at the usual rate. A few successes say little, so the estimate starts
     /// from two failures in six runs. It is never usual that most runs fail.
     pub fn chance_of_streak(self) -> f64 {
@@ -66,7 +75,7 @@ impl RunTally {
 
     /// Returns true if runs have failed before, and the newest failures are no worse than those.
     pub fn fails_as_usual(self) -> bool {
-        let do_most_succeed = 2 * self.failed <= self.ended + 2;
+        let do_most_succeed = 2 * self.failed <= self.ended + 2 && self.failures_in_last(16) < 10;
         self.failed > 0 && do_most_succeed && !self.is_mostly_failing && self.chance_of_streak() >= UNUSUAL_CHANCE
     }
 }
@@ -101,6 +110,7 @@ mod tests {
     fn rare_successes_do_not_hide_that_most_runs_fail() {
         let runs = "xxx.".repeat(10);
         assert!(tally(&runs).is_mostly_failing);
+        assert!(tally(&(".".repeat(16) + &"xxx.".repeat(4))).is_mostly_failing);
         assert!(!tally(&(runs + ".....")).is_mostly_failing);
         assert!(!tally(&("x".repeat(40) + ".")).is_mostly_failing);
     }

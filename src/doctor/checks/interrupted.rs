@@ -35,6 +35,15 @@ impl Check for Interrupted {
         found(move || {
             let lost = job.allocs().filter(|alloc| alloc.tracked.interrupted == Some(outage.since));
             let lost = lost.min_by_key(|alloc| &alloc.row.id);
+            // An allocation that works again no longer shows when it was interrupted.
+            let is_back = |alloc: &CheckedAlloc<'_>| {
+                alloc.row.task_group == outage.group
+                    && alloc.row.indexes.create < outage.since.index
+                    && alloc.tracked.tasks.iter().any(|task| {
+                        task.restarts > 0 && task.running_since.is_some() && task.running_since == outage.until
+                    })
+            };
+            let lost = lost.or_else(|| job.allocs().filter(is_back).min_by_key(|alloc| &alloc.row.id));
             let starting = job.starting().find(|alloc| alloc.row.task_group == outage.group);
             let symptom = Interrupted {
                 loss: lost.map(|alloc| Loss::of(alloc.row, alloc.tracked.is_drained).kind),
@@ -52,12 +61,14 @@ impl Check for Interrupted {
         })
     }
 
-    fn words(&self, _: Tense) -> String {
+    fn words(&self, tense: Tense) -> String {
         match self.loss {
             Some(LossKind::Drain) => "was interrupted by a drain",
             Some(LossKind::Update) => "was interrupted by an update",
             Some(LossKind::Request) => "was interrupted by the stop of an allocation",
-            Some(LossKind::Restart) => "was interrupted by a restart",
+            Some(LossKind::Restart) => {
+                tense.pick("is interrupted until its tasks restart", "was interrupted until its tasks restarted")
+            }
             _ => "was interrupted",
         }
         .to_owned()

@@ -37,7 +37,10 @@ impl Check for NodeDown {
             let is_harmless = !has_successor && is_harmless(node);
             let is_missed = !has_successor && !is_harmless;
             Diagnosis::new(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
-                .effect_if(is_missed, Effect::delay(since))
+                .effect_if(
+                    is_missed && !(node.cluster.has_passed(FAIL_AFTER, since) && is_work_replaced(node)),
+                    Effect::delay(since),
+                )
                 .extent(is_missed.into())
                 .set_by(|| act)
         })
@@ -79,4 +82,16 @@ fn is_harmless(node: CheckedNode<'_>) -> bool {
     };
     !cluster.health.allocs_on(id).filter_map(|alloc| cluster.alloc(alloc)).any(is_unanswered)
         && cluster.health.jobs_hurt_by(id).next().is_none()
+}
+
+/// Returns true if the jobs that lost allocations with this node have replaced them, and are short for other reasons.
+fn is_work_replaced(node: CheckedNode<'_>) -> bool {
+    let cluster = node.cluster;
+    let mut hurt = cluster.health.jobs_hurt_by(&node.row.id).filter_map(|key| cluster.state.job(key)).peekable();
+    hurt.peek().is_some()
+        && hurt.all(|row| {
+            let job = CheckedJob::new(cluster, row);
+            job.unplaced_group().is_none()
+                && !job.unsettled.iter().any(|alloc| alloc.row.node_id == node.row.id && job.is_missed(*alloc))
+        })
 }

@@ -36,7 +36,7 @@ impl Check for StaleService {
             let mut diagnosis =
                 Diagnosis::new(since, symptom).next_nomad("service info -verbose", &key.namespace, &name);
             diagnosis.evidence.allocations.push(id.to_string());
-            let is_left_behind = purge.is_none() || cluster.has_passed(TIME_TO_STOP, since);
+            let is_left_behind = purge.is_none() || cluster.has_passed(TIME_TO_DEREGISTER, since);
             diagnosis.effect_if(is_left_behind, Effect::Damage).set_by(move || {
                 purge.map(|act| cluster.act(act.at, act.by.as_ref(), ChangedObject::Job(job), ActChange::Deleted))
             })

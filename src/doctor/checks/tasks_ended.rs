@@ -16,7 +16,7 @@ impl Check for TasksEnded {
         ..CheckInfo::new(
             "tasks_ended",
             "a node on which most working allocations, of at least three jobs, ended unexpectedly within 15 seconds, \
-             unless those jobs did so on other nodes too. It is listed for 5 minutes",
+             unless those jobs did so on other nodes too. It stays open for a minute, or for up to five if they have not recovered by then",
         )
     };
 
@@ -25,6 +25,10 @@ impl Check for TasksEnded {
         let exit = cluster.health.joint_exits.get(&node.row.id).filter(|exit| exit.is_widespread())?;
         // Other nodes need a moment to report that the same jobs have failed there too.
         if !cluster.has_passed(FIRST_ATTEMPT, exit.first) || cluster.has_passed(FAIL_AFTER, exit.last) {
+            return None;
+        }
+        let has_recovered = |job| cluster.health.job(job).allocs.whole_since.is_some_and(|since| since != cluster.now);
+        if cluster.has_passed(REPORT_DELAY, exit.last) && exit.jobs.iter().all(has_recovered) {
             return None;
         }
         if cluster.health.joint_exits.iter().any(|(id, other)| *id != node.row.id && is_same_event(exit, other)) {
@@ -42,13 +46,15 @@ impl Check for TasksEnded {
         format!("had the tasks of {} end together", counted(self.allocs, "allocation"))
     }
 
-    fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        Some(format!("they {} to {}", tense.pick("belong", "belonged"), NameList::of(self.jobs.iter().map(job_name))))
+    fn reason(&self, _: Wording) -> Option<String> {
+        Some(format!("the tasks were those of {}", NameList::of(self.jobs.iter().map(job_name))))
     }
 }
 
 /// Jobs that fail on several nodes at once show a fault of something that they need, and not of those nodes.
 fn is_same_event(own: &JointExit, other: &JointExit) -> bool {
+    // A single job can exit with 0 as a part of its work.
+    let fewest_jobs = if other.has_failure { 1 } else { 2 };
     own.first.elapsed(other.first).is_some_and(|apart| apart.abs() <= JOINT_EXIT)
-        && own.jobs.intersection(&other.jobs).count() > 1
+        && own.jobs.intersection(&other.jobs).count() >= fewest_jobs
 }

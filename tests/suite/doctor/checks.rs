@@ -1,8 +1,8 @@
 //! Each check fires, ends, and leaves a healthy look-alike alone.
 
 use super::{
-    DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, VAULT_NIGHT, VERDICTS, names,
-    problem, problems, says,
+    DEPENDENCIES, LONG_NIGHT, NIGHT_1, NIGHT_2, ORDINARY_DAY, POST_MORTEM, RENAMED_GROUP, SILENT_OUTAGES, VAULT_NIGHT,
+    VERDICTS, names, problem, problems, says,
 };
 use crate::support::commands::{fixture, run_to};
 
@@ -95,6 +95,7 @@ checks! {
     still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
     stopped_in_bulk in BULK_STOPS: "restarted" at 160 until 183, not "pair-a" at 177,
     schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
+    tasks_ended in SILENT_OUTAGES: "app-3" at 182 until 280, not "app-1" at 315,
     group_replaced in RENAMED_GROUP: "web" at 31 until 24, not "web" at 15,
     interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
 }

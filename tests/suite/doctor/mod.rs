@@ -38,6 +38,7 @@ const DEPENDENCIES: &str = "incidents/dependencies/server.tar.xz";
 const VAULT_NIGHT: &str = "vault-night/server.tar.gz";
 const VERDICTS: &str = "incidents/verdicts/server.tar.xz";
 const ORDINARY_DAY: &str = "incidents/ordinary-day/raft.tar.xz";
+const SILENT_OUTAGES: &str = "incidents/silent-outages/raft.tar.xz";
 const RENAMED_GROUP: &str = "reports/group-renamed/raft.tar.xz";
 const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
 

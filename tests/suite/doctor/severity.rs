@@ -64,3 +64,29 @@ fn a_group_that_no_node_can_ever_take_does_not_wait_for_nodes() {
         assert_eq!(severities("incidents/unchecked-proofs/raft.tar.xz", &[job]), ["error"]);
     }
 }
+
+#[test]
+fn outages_without_a_failure_are_listed_and_judged_by_their_harm() {
+    let all = problems(SILENT_OUTAGES, &["--all", "--until=405"]);
+    let jobs = |severity: &str| {
+        let outages = all.iter().filter(|problem| problem["outage"] == true && problem["severity"] == severity);
+        let mut jobs = Vec::from_iter(outages.map(|problem| problem["object"].as_str().unwrap()));
+        jobs.sort_unstable();
+        jobs
+    };
+    assert_eq!(jobs("error"), ["chat", "ledger", "mailer", "worker"]);
+    assert_eq!(jobs("warning"), ["billing", "cache", "orders", "proxy", "shop", "stock", "wiki"]);
+}
+
+#[test]
+fn tasks_that_end_together_are_one_incident_of_their_node() {
+    let node = problem(SILENT_OUTAGES, "tasks_ended app-3");
+    for name in ["interrupted cache", "interrupted proxy", "task_failed auth"] {
+        assert_eq!(problem(SILENT_OUTAGES, name)["incident"], node["incident"], "{name}");
+    }
+}
+
+#[test]
+fn a_rare_success_does_not_end_the_error_of_runs_that_mostly_fail() {
+    assert_eq!(severities(SILENT_OUTAGES, &["build"]), ["error"]);
+}

@@ -54,13 +54,13 @@ impl AllocWait {
         for own in pending() {
             let task = own.name.to_string();
             match &own.pending {
+                // The task waits for the prestart task, whatever its last event was.
+                _ if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}
                 Some(TaskWait::Restart { due, is_routine }) => {
                     let due = Mark::at(Index(0), *due);
                     let due = if job.is_given_up_by(due, alloc) { None } else { due.time };
                     return AllocWait::Restart { task, due, is_routine: *is_routine };
                 }
-                // The client has not begun with this task. Its last event can only be a passed deadline.
-                Some(TaskWait::Step(_)) if prestart.is_some() && stage(&own.name) != Some(TaskStage::Prestart) => {}
                 Some(TaskWait::Step(message)) => {
                     let message = job.spec_of(alloc).map(|spec| message.without_secrets_of(&spec));
                     if let Some(message) = message.filter(|message| !message.is_empty()) {
