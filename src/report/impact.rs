@@ -175,10 +175,10 @@ impl AffectedJob<'_> {
         ends.into_iter().max_by_key(|until| until.index)
     }
 
-    /// Runs of problems that overlap, each with the end of the last one.
-    fn periods(&self, now: Mark) -> Vec<(Vec<&Problem>, Mark)> {
+    /// Returns the runs of counted problems that overlap, each with the end of the last one.
+    fn periods(&self, now: Mark, is_counted: impl Fn(&Problem) -> bool) -> Vec<(Vec<&Problem>, Mark)> {
         let mut periods: Vec<(Vec<&Problem>, Mark)> = Vec::new();
-        for problem in &self.problems {
+        for problem in self.problems.iter().filter(|problem| is_counted(problem)) {
             let until = problem.until.unwrap_or(now);
             match periods.last_mut().filter(|(_, end)| problem.since.index < end.index || end.index == now.index) {
                 Some((problems, end)) => {
@@ -192,7 +192,7 @@ impl AffectedJob<'_> {
     }
 
     fn length(&self, now: Mark) -> Length {
-        self.periods(now).iter().fold(Length::default(), |sum, (problems, end)| {
+        self.periods(now, |_| true).iter().fold(Length::default(), |sum, (problems, end)| {
             let since = problems.first().map_or(*end, |problem| problem.since);
             let nanos = end.since(since);
             let is_partial = sum.is_partial || since.or_earlier || nanos.is_none();
@@ -200,10 +200,12 @@ impl AffectedJob<'_> {
         })
     }
 
-    /// Problems that overlap have seen the same allocations, so only the longest of them counts.
+    /// Sums the times at the lowest count. Outages that overlap have seen the same allocations, so the longest counts.
     fn length_at(&self, lowest: LowestCapacity, now: Mark) -> Length {
+        let is_as_low =
+            |problem: &Problem| problem.links.lowest.is_some_and(|own| own.capacity.working == lowest.capacity.working);
         let of_problem = |problem: &&Problem| {
-            let own = problem.links.lowest.filter(|own| own.capacity.working == lowest.capacity.working)?;
+            let own = problem.links.lowest?;
             let is_partial = own.is_partial || problem.since.time.is_none();
             // As in `shortfall`, the time before the problem began does not count.
             let end = problem.until.unwrap_or(now);
@@ -212,7 +214,8 @@ impl AffectedJob<'_> {
         };
         let longest =
             |(problems, _): &(Vec<&Problem>, Mark)| problems.iter().filter_map(of_problem).max_by_key(|one| one.nanos);
-        self.periods(now).iter().filter_map(longest).fold(Length::default(), |sum, one| Length {
+        let periods = self.periods(now, is_as_low);
+        periods.iter().filter_map(longest).fold(Length::default(), |sum, one| Length {
             nanos: sum.nanos.saturating_add(one.nanos),
             is_partial: sum.is_partial || one.is_partial,
         })

@@ -47,3 +47,10 @@ fn the_worst_count_of_a_backup_is_a_bound() {
         assert!(report.contains(words), "no {words:?} in {report}");
     }
 }
+
+#[test]
+fn a_report_sums_the_outages_within_another_problem() {
+    // Three outages of 3 to 5 seconds overlap the warning about frequent rollbacks.
+    let report = run(&["report", "--format=markdown", &fixture("reports/gate-verdicts/raft.tar.gz")]).stdout;
+    assert!(report.contains("| web | 0 of 1 | 11 s |"), "{report}");
+}
