@@ -22,6 +22,8 @@ const DURATION: Rule = Rule { text: "a problem has the history's time at that co
 const IMPACT: Rule = Rule { text: "the report has the count and the summed time of a job's problems", minimum: 100 };
 
 const SHORTEST_OUTAGE_SECONDS: f64 = 10.0;
+/// A history has no line for a job that lost nothing, and that waited for new allocations for at most this long.
+const UNLISTED_START_SECONDS: f64 = 60.0;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 struct HistoryLine {
@@ -87,7 +89,10 @@ fn check_problem(recording: &Recording, problem: &Problem, shortfalls: &[Shortfa
     let end = recording.answer.at.time;
     let certain = as_low.iter().filter(|row| row.is_within(problem) && row.has_one_count());
     let least: f64 = certain.filter_map(|row| row.seconds(end)).sum();
-    let most: f64 = as_low.iter().map(|row| row.seconds(end).unwrap_or(f64::INFINITY)).sum();
+    let mut most: f64 = as_low.iter().map(|row| row.seconds(end).unwrap_or(f64::INFINITY)).sum();
+    if !lines.iter().any(|row| row.was_short_at(problem.lead.since.index)) {
+        most += UNLISTED_START_SECONDS;
+    }
     score.check(DURATION, (least.floor()..=most).contains(&f64::from(seconds)), describe);
 }
 
@@ -123,6 +128,21 @@ fn is_row_of(row: &[String], problems: &[&Problem]) -> bool {
         && sums.any(|seconds| is_length(&row[2], seconds))
 }
 
+fn name_in_report(job: &Subject) -> String {
+    let mut name = match job.namespace.as_deref() {
+        None | Some("default") => String::new(),
+        Some(namespace) => format!("{namespace}/"),
+    };
+    for letter in job.object.chars() {
+        if letter.is_control() {
+            name.extend(letter.escape_default());
+        } else {
+            name.push(letter);
+        }
+    }
+    name
+}
+
 fn check_report(recording: &Recording, score: &mut Score) {
     let mut jobs: BTreeMap<&Subject, Vec<&Problem>> = BTreeMap::new();
     for problem in recording.answer.problems.iter().filter(|problem| problem.shortfall.is_some()) {
@@ -136,8 +156,8 @@ fn check_report(recording: &Recording, score: &mut Score) {
     let is_shortened = impact.contains("`raftscope report NAME`");
     let table = rows(impact);
     for (job, problems) in jobs {
-        let name = format!("{}/{}", job.namespace.as_deref().unwrap(), job.object);
-        let row = table.iter().find(|row| row[0] == name.strip_prefix("default/").unwrap_or(&name));
+        let name = name_in_report(job);
+        let row = table.iter().find(|row| row[0] == name);
         if row.is_some() || !is_shortened {
             score.check(IMPACT, row.is_some_and(|row| is_row_of(row, &problems)), || {
                 violation(recording, &format!("{job} has {:?}, and the row {row:?}", lowest_shortfalls(&problems)))

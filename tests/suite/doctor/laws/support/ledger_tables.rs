@@ -116,6 +116,11 @@ impl ShortfallRow {
         !has_varied || (*times > 1 && least.running + 1 == least.wanted)
     }
 
+    /// A line for several shortfalls shows only where the first of them began.
+    pub fn was_short_at(&self, index: u64) -> bool {
+        self.first == index || (self.facts.times == 1 && (self.first..self.last).contains(&index))
+    }
+
     pub fn overlaps(&self, problem: &Problem) -> bool {
         self.job == problem.subject && self.first < problem.lead.end() && problem.lead.since.index <= self.last
     }
