@@ -6,6 +6,7 @@
 mod answer;
 pub mod clients;
 mod evidence;
+mod good_day;
 mod judge;
 pub mod plan;
 mod run;

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use super::evidence::Evidence;
 use crate::seeds::judged_program;
@@ -73,25 +74,23 @@ pub enum Basis {
     Suspected,
 }
 
+/// Runs `doctor --all` with further options. Returns its JSON, and the command line that prints the answer for people.
+pub fn run_doctor<T: DeserializeOwned>(evidence: &Path, options: &[String]) -> (T, String) {
+    let mut command = Command::new(judged_program());
+    command.args(["doctor", "--all"]).args(options).arg(evidence);
+    let words: Vec<_> =
+        iter::once(command.get_program()).chain(command.get_args()).map(OsStr::to_string_lossy).collect();
+    let line = words.join(" ");
+    command.arg("--json");
+    let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    assert!(matches!(output.status.code(), Some(0 | 1)), "{command:?}\n{}", String::from_utf8_lossy(&output.stderr));
+    (serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}")), line)
+}
+
 impl Answer {
     pub fn ask(recording: &Path, evidence: Evidence, index: Option<u64>) -> Self {
-        let mut command = Command::new(judged_program());
-        command.args(["doctor", "--all"]);
-        if let Some(index) = index {
-            command.args(["--last-index", &index.to_string()]);
-        }
-        command.arg(evidence.path(recording));
-        let words: Vec<_> =
-            iter::once(command.get_program()).chain(command.get_args()).map(OsStr::to_string_lossy).collect();
-        let line = words.join(" ");
-        command.arg("--json");
-        let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-        assert!(
-            matches!(output.status.code(), Some(0 | 1)),
-            "{command:?}\n{}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-        let answer = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{command:?}: {error}"));
-        Answer { evidence, command: line, ..answer }
+        let option = index.map(|index| format!("--last-index={index}"));
+        let (answer, command) = run_doctor(&evidence.path(recording), option.as_slice());
+        Answer { evidence, command, ..answer }
     }
 }

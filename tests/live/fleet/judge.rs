@@ -98,7 +98,8 @@ impl Moment<'_> {
     /// takes its node or its jobs out of service.
     fn is_direct_effect(&self, cause: &Cause, problem: &Problem, stage: &Stage) -> bool {
         let Some(act) = self.act_of(cause) else { return false };
-        let is_touched = act.object == problem.object || act.displaced.contains(&problem.object);
+        let is_drained = act.kind == ActKind::Drain && act.displaced.contains(&problem.object);
+        let is_touched = act.object == problem.object || is_drained;
         let is_removal = matches!(act.kind, ActKind::Drain | ActKind::Stop) && self.fault_of(problem, stage).is_none();
         is_touched && (is_removal || stage.check == "too_few_running")
     }

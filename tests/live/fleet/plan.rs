@@ -4,6 +4,7 @@
 //! have a pool or a datacenter of their own. All other jobs share the default pool, which never runs out of room.
 
 mod constraint_faults;
+mod good_day;
 mod job_faults;
 mod jobs;
 mod names;
@@ -17,7 +18,8 @@ use std::collections::BTreeMap;
 
 use super::truth::{Fault, FaultKind, FaultNumber};
 use crate::dice::Dice;
-pub use jobs::{Change, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY};
+pub use good_day::DayFault;
+pub use jobs::{Change, JobPlan, MAIN_TASK, MIN_HEALTHY_TIME, RESTART_DELAY, Startup};
 pub use names::{Names, shuffled};
 use planner::Planner;
 use scene::Scene;
@@ -141,10 +143,34 @@ pub enum Action {
         job: String,
         by: i64,
     },
+    ScaleTo {
+        job: String,
+        count: u32,
+    },
+    /// Promotes the canaries of the job's latest deployment.
+    Promote {
+        job: String,
+    },
+    /// Sets how long the job's future allocations take to start.
+    SetStartup {
+        job: String,
+        startup: Startup,
+    },
+    /// One allocation of the job crashes, and works again after its restart.
+    CrashOnce {
+        job: String,
+    },
+    PurgeJob {
+        job: String,
+    },
     Stop {
         job: String,
     },
     Dispatch {
+        job: String,
+    },
+    /// Dispatches a run that fails because of its own input, as a build of a broken commit does.
+    DispatchFailing {
         job: String,
     },
     /// Writes the job's variable. If `restarts` is set, it is the one that a template restarts the job for.
@@ -156,6 +182,10 @@ pub enum Action {
     Upgrade {
         node: String,
         version: String,
+    },
+    /// A disconnected node comes back with a newer kernel.
+    BootPatched {
+        node: String,
     },
     SetMeta {
         node: String,
@@ -202,6 +232,8 @@ pub enum Action {
     End,
     /// The fault's next act harms these jobs or nodes by itself, without a failing task.
     Affect(Vec<String>),
+    RotateRootKey,
+    CollectGarbage,
     Await(Condition),
 }
 
@@ -209,6 +241,13 @@ pub enum Action {
 pub enum Condition {
     /// The deployment of the job's latest version has ended.
     Deployed {
+        job: String,
+    },
+    CanariesHealthy {
+        job: String,
+    },
+    /// At least one allocation of the job works.
+    Working {
         job: String,
     },
     Hit {
@@ -267,6 +306,7 @@ impl Plan {
                 FaultKind::BadConstraint => constraint_faults::bad_constraint,
                 FaultKind::ChangedMeta => constraint_faults::changed_meta,
                 FaultKind::LastNodesDrained => constraint_faults::last_nodes_drained,
+                FaultKind::OnGoodDay(fault) => fault.writer(),
             };
             Scene::add_fault(&mut planner, kind, write);
         }

@@ -4,6 +4,7 @@
 //! acts and failures stays.
 
 mod acts;
+pub mod good_day;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::clients::{Allocation, Client};
 use super::evidence::Evidence;
-use super::plan::{Action, Condition, Exposure, JobPlan, Plan, Step};
+use super::plan::{Action, Condition, Exposure, Failure, JobPlan, Plan, Step};
 use super::server::Server;
 use super::truth::{ActKind, FaultNumber, Hit, Truth};
 use crate::agent::text;
@@ -34,6 +35,14 @@ struct Script {
     steps: VecDeque<Step>,
     /// The seconds since the previous step.
     waited: u32,
+    /// The script waits for a condition for at most this many seconds.
+    await_limit: u32,
+}
+
+impl Script {
+    fn take_all(plan: &mut Plan, await_limit: u32) -> Vec<Script> {
+        plan.scripts.drain(..).map(|steps| Script { steps: steps.into(), waited: 0, await_limit }).collect()
+    }
 }
 
 /// A planned drain that is under way.
@@ -49,6 +58,8 @@ struct Run {
     /// Each job has the specification that was last submitted.
     jobs: BTreeMap<String, JobPlan>,
     active_faults: BTreeSet<FaultNumber>,
+    /// The dispatched runs that fail without a fault, by the ID of their job.
+    failing_runs: BTreeMap<String, Failure>,
     maintenance: Vec<Maintenance>,
     /// The nodes as the API listed them in this second, by name.
     nodes: BTreeMap<String, Value>,
@@ -61,10 +72,10 @@ struct Run {
 /// Leaves the truth and every kind of [`Evidence`] in `dir`.
 pub fn record(seed: u64, dir: &Path) {
     let mut plan = Plan::new(seed);
-    let new_script = |steps: Vec<Step>| Script { steps: steps.into(), waited: 0 };
-    let mut scripts: Vec<Script> = plan.scripts.drain(..).map(new_script).collect();
+    let mut scripts = Script::take_all(&mut plan, AWAIT_LIMIT);
     let snapshot_second = plan.snapshot_second;
-    let mut run = Run::start(plan);
+    let heartbeat_grace = if plan.needs_missed_heartbeats() { FLAPPING_GRACE } else { USUAL_GRACE };
+    let mut run = Run::start(plan, heartbeat_grace);
     let (mut second, mut seconds_left) = (0, AFTERMATH);
     while seconds_left > 0 {
         scripts.iter_mut().for_each(|script| run.advance_script(script));
@@ -97,8 +108,8 @@ pub fn record(seed: u64, dir: &Path) {
 
 impl Run {
     /// Returns when all jobs that exist from the start work.
-    fn start(plan: Plan) -> Self {
-        let mut server = Server::start(if plan.needs_missed_heartbeats() { FLAPPING_GRACE } else { USUAL_GRACE });
+    fn start(plan: Plan, heartbeat_grace: u32) -> Self {
+        let mut server = Server::start(heartbeat_grace);
         plan.senders.iter().for_each(|name| server.add_token(name));
         for name in &plan.namespaces {
             server.configure("namespace", &json!({"Name": name}));
@@ -108,6 +119,7 @@ impl Run {
             server,
             jobs: plan.jobs.iter().map(|job| (job.name.clone(), job.clone())).collect(),
             active_faults: BTreeSet::new(),
+            failing_runs: BTreeMap::new(),
             maintenance: Vec::new(),
             nodes: BTreeMap::new(),
             index: 0,
@@ -135,7 +147,7 @@ impl Run {
         script.waited += 1;
         while let Some(step) = script.steps.front().filter(|step| script.waited >= step.pause) {
             if let Action::Await(condition) = &step.action
-                && script.waited < step.pause + AWAIT_LIMIT
+                && script.waited < step.pause + script.await_limit
                 && !self.is_met(condition)
             {
                 return;
@@ -149,6 +161,11 @@ impl Run {
     fn is_met(&self, condition: &Condition) -> bool {
         match condition {
             Condition::Deployed { job } => self.is_deployed(job),
+            Condition::CanariesHealthy { job } => self.has_healthy_canaries(job),
+            Condition::Working { job } => {
+                let mut allocations = self.clients.values().flat_map(Client::live_allocations);
+                allocations.any(|allocation| allocation.job == *job && allocation.is_working())
+            }
             Condition::Hit { job } => self.truth.fault_of(job, u64::MAX).is_some(),
             Condition::Drained { node } => self.is_drained(node),
             Condition::Down { nodes } => nodes.iter().all(|node| self.nodes[node]["Status"] == "down"),
@@ -160,8 +177,18 @@ impl Run {
         act.map_or(0, |act| act.index)
     }
 
+    fn latest_deployment(&self, job: &str) -> Value {
+        self.server.get(&format!("job/{job}/deployment?namespace={}", self.jobs[job].namespace)).body
+    }
+
+    fn has_healthy_canaries(&self, job: &str) -> bool {
+        let deployment = self.latest_deployment(job);
+        let group = &deployment["TaskGroups"]["main"];
+        deployment["Status"] == "running" && group["HealthyAllocs"] == group["DesiredCanaries"]
+    }
+
     fn is_deployed(&self, job: &str) -> bool {
-        let deployment = self.server.get(&format!("job/{job}/deployment?namespace={}", self.jobs[job].namespace)).body;
+        let deployment = self.latest_deployment(job);
         let submitted = self.latest_act(job, &[ActKind::Register, ActKind::Deploy, ActKind::Scale]);
         deployment["CreateIndex"].as_u64().is_some_and(|created| created > submitted)
             && matches!(text(&deployment, "Status"), "successful" | "failed")
@@ -200,6 +227,10 @@ impl Run {
     fn advance_allocations(&mut self) {
         for client in self.clients.values_mut() {
             for allocation in client.allocations.values_mut() {
+                if let Some(failure) = self.failing_runs.get(&allocation.job_id) {
+                    allocation.advance(|_| Some(failure));
+                    continue;
+                }
                 let harm = self.jobs[&allocation.job].harm.as_ref();
                 let was_hit = allocation.advance(|task| {
                     let harm = harm?;

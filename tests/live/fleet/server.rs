@@ -85,12 +85,16 @@ impl Server {
         text(&self.get("agent/self").body["stats"]["raft"], "last_log_index").parse().unwrap()
     }
 
+    pub fn request_garbage_collection(&self) {
+        eventually(|| http::request(self.ports.http, &self.root, "PUT", "system/gc", &Value::Null).ok())
+            .expect("the server refuses to collect garbage");
+    }
+
     /// Nomad collects in the background, and removes old deployments after jobs, evaluations and allocations.
     pub fn collect_garbage(&self) {
         let deployments = || self.get("deployments?namespace=*").body.as_array().unwrap().len();
         let before = deployments();
-        eventually(|| http::request(self.ports.http, &self.root, "PUT", "system/gc", &Value::Null).ok())
-            .expect("the server refuses to collect garbage");
+        self.request_garbage_collection();
         eventually(|| (deployments() < before).then_some(())).expect("the server collects no garbage");
     }
 

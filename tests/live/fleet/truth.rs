@@ -1,10 +1,12 @@
 //! What really happened in a run. The simulation writes it before raftscope sees the log.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+
+use super::plan::DayFault;
 
 const FILE: &str = "truth.json";
 
@@ -19,6 +21,36 @@ pub struct Truth {
     pub moments: Vec<u64>,
     /// The compacted log reaches back at least to this entry.
     pub compacted_from: u64,
+    /// Only a good day has samples. They are about a second apart.
+    #[serde(default)]
+    pub samples: Vec<Sample>,
+    /// The second of a good day at which its fault first did harm.
+    pub first_harm: Option<u32>,
+}
+
+/// The services as the API showed them at one moment.
+#[derive(Serialize, Deserialize)]
+pub struct Sample {
+    /// The real time since the start of the day.
+    pub second: u32,
+    pub index: u64,
+    pub services: BTreeMap<String, Capacity>,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub struct Capacity {
+    pub wanted: u32,
+    pub working: u32,
+}
+
+impl Capacity {
+    pub fn is_short(self) -> bool {
+        self.working < self.wanted
+    }
+
+    pub fn is_down(self) -> bool {
+        self.working == 0 && self.wanted > 0
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -46,9 +78,11 @@ pub enum FaultKind {
     BadConstraint,
     ChangedMeta,
     LastNodesDrained,
+    OnGoodDay(DayFault),
 }
 
 impl FaultKind {
+    /// The kinds whose causes are judged.
     pub const ALL: [FaultKind; 23] = [
         FaultKind::BadDeploy,
         FaultKind::BulkChange,
@@ -107,6 +141,7 @@ pub enum ActKind {
     Register,
     Deploy,
     Scale,
+    Promote,
     Stop,
     Dispatch,
     WriteVariable,
@@ -128,7 +163,7 @@ pub struct Act {
     /// The name of the token. What a client or the server did has none.
     pub sender: Option<String>,
     pub object: String,
-    /// The jobs that had allocations on a drained node.
+    /// The jobs that had allocations on a node when it was drained or went down.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub displaced: BTreeSet<String>,
     /// An innocent act is part of no fault.

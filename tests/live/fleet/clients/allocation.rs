@@ -35,6 +35,8 @@ pub struct Allocation {
     pub id: String,
     /// A dispatched run has the name of its parent.
     pub job: String,
+    /// A dispatched run has an ID of its own.
+    pub job_id: String,
     pub job_version: u64,
     node: String,
     deployment: String,
@@ -60,11 +62,12 @@ impl Allocation {
         let mut allocation = Allocation {
             id: text(row, "ID").to_owned(),
             job: job.name.clone(),
+            job_id: text(row, "JobID").to_owned(),
             job_version: 0,
             node: text(row, "NodeID").to_owned(),
             deployment: String::new(),
             is_service: job.is_service(),
-            tasks: specs.iter().map(|spec| Task::new(spec.clone(), job.run_seconds)).collect(),
+            tasks: specs.iter().map(|spec| Task::new(spec.clone(), job)).collect(),
             steady_seconds: 0,
             deployed_seconds: 0,
             healthy_deadline: Duration::from_nanos(group["Update"]["HealthyDeadline"].as_u64().unwrap_or(u64::MAX))
@@ -91,6 +94,10 @@ impl Allocation {
         self.is_ending
     }
 
+    pub fn is_working(&self) -> bool {
+        self.tasks.iter().all(|task| task.is_prestart || task.report.state == Phase::Running)
+    }
+
     pub fn is_over(&self) -> bool {
         self.tasks.iter().all(|task| task.report.state == Phase::Dead)
     }
@@ -98,15 +105,17 @@ impl Allocation {
     /// Lets a second pass. `failure_of` says what a task's spec is exposed to. Returns true if that did harm.
     pub fn advance<'f>(&mut self, failure_of: impl Fn(&Value) -> Option<&'f Failure>) -> bool {
         let mut was_hit = false;
+        let awaits_prestart = self.tasks.iter().any(|task| task.is_prestart && task.report.state != Phase::Dead);
         for task in &mut self.tasks {
-            was_hit |= task.advance(failure_of(&task.spec));
+            if task.is_prestart || !awaits_prestart || self.is_ending {
+                was_hit |= task.advance(failure_of(&task.spec));
+            }
         }
         if self.is_ending {
             return was_hit;
         }
         self.deployed_seconds += 1;
-        let is_steady = self.tasks.iter().all(|task| task.report.state == Phase::Running);
-        self.steady_seconds = if is_steady { self.steady_seconds + 1 } else { 0 };
+        self.steady_seconds = if self.is_working() { self.steady_seconds + 1 } else { 0 };
         if let Some(failed) = self.tasks.iter().find(|task| task.report.failed).map(|task| task.name.clone()) {
             self.fail(&failed);
         } else if self.steady_seconds > MIN_HEALTHY_TIME {

@@ -119,6 +119,9 @@ pub fn restarting(seconds: u32, reason: &str) -> Value {
 }
 
 pub fn out_of_attempts(attempts: u32) -> Value {
+    if attempts == 0 {
+        return not_restarting("Policy allows no restarts");
+    }
     not_restarting(&format!("Exceeded allowed attempts {attempts} in interval 30m0s and mode is \"fail\""))
 }
 

@@ -84,6 +84,13 @@ impl Client {
         self.register("ready")
     }
 
+    /// Comes back with a newer kernel, and returns the index of the registration.
+    pub fn boot_patched(&mut self) -> u64 {
+        self.is_connected = true;
+        self.description["Attributes"]["kernel.version"] = json!("6.1.0-31-cloud-amd64");
+        self.register("initializing")
+    }
+
     /// Restarts with half as much of the resource, and returns the index of the registration.
     pub fn shrink(&mut self, resource: Resource) -> u64 {
         let resources = &mut self.description["NodeResources"];

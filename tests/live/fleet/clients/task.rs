@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::events::{self, WireTime};
-use crate::fleet::plan::{Failure, RESTART_DELAY};
+use crate::fleet::plan::{Failure, JobPlan, RESTART_DELAY};
 
 /// A client keeps only a task's latest events.
 const MAX_EVENTS: usize = 10;
@@ -60,18 +60,23 @@ pub struct Task {
     pub spec: Value,
     pub report: TaskReport,
     pub has_changed: bool,
+    pub is_prestart: bool,
     /// A service has no end.
     run_seconds: Option<u32>,
+    pull_seconds: u32,
     failures: u32,
     timer: Option<Timer>,
 }
 
 impl Task {
-    pub fn new(spec: Value, run_seconds: Option<u32>) -> Self {
+    pub fn new(spec: Value, job: &JobPlan) -> Self {
         let name = spec["Name"].as_str().unwrap().to_owned();
         let report = TaskReport { events: vec![events::received()], ..TaskReport::default() };
         let timer = Some(Timer { seconds_left: 1, transition: Transition::Prepare });
-        Task { name, spec, report, has_changed: true, run_seconds, failures: 0, timer }
+        let is_prestart = spec["Lifecycle"]["Hook"] == "prestart";
+        let run_seconds = if is_prestart { Some(job.startup.prestart_seconds) } else { job.run_seconds };
+        let pull_seconds = job.startup.pull_seconds;
+        Task { name, spec, report, has_changed: true, is_prestart, run_seconds, pull_seconds, failures: 0, timer }
     }
 
     pub fn emit(&mut self, event: Value) {
@@ -113,7 +118,7 @@ impl Task {
                 if !matches!(failure, Some(Failure::DeadDocker)) {
                     self.emit(events::downloading(self.image()));
                 }
-                self.schedule(1, Transition::Start);
+                self.schedule(self.pull_seconds, Transition::Start);
             }
             (Transition::Start | Transition::ReportMissing | Transition::GiveUpTemplate, _) => self.start(failure),
             (Transition::Crash, None) => {}

@@ -124,6 +124,18 @@ impl Change {
     }
 }
 
+/// How long a new allocation takes before its main task runs.
+#[derive(Clone, Copy, Debug)]
+pub struct Startup {
+    pub pull_seconds: u32,
+    /// This time applies only to a job that has a prestart task.
+    pub prestart_seconds: u32,
+}
+
+impl Startup {
+    pub const QUICK: Startup = Startup { pull_seconds: 1, prestart_seconds: 1 };
+}
+
 #[derive(Clone, Debug)]
 pub struct JobPlan {
     pub name: String,
@@ -133,6 +145,7 @@ pub struct JobPlan {
     pub spec: Value,
     /// How long a run of a batch job takes.
     pub run_seconds: Option<u32>,
+    pub startup: Startup,
     pub harm: Option<Harm>,
     /// True if a script registers the job, so that it does not exist from the start.
     pub is_late: bool,
@@ -169,9 +182,22 @@ impl JobPlan {
             "Migrate": {"MaxParallel": 1, "HealthCheck": "task_states", "MinHealthyTime": min_healthy_time},
         });
         let spec = json!({"ID": name, "Name": name, "Namespace": namespace, "Type": "service", "TaskGroups": [group]});
-        let mut job = JobPlan { name, namespace, repository, spec, run_seconds: None, harm: None, is_late: false };
+        let mut job = JobPlan {
+            name,
+            namespace,
+            repository,
+            spec,
+            run_seconds: None,
+            startup: Startup::QUICK,
+            harm: None,
+            is_late: false,
+        };
         job.add_template("nomadVar", &job.variable(true));
         job
+    }
+
+    pub fn count(&self) -> u32 {
+        self.spec["TaskGroups"][0]["Count"].as_u64().unwrap() as u32
     }
 
     pub fn is_service(&self) -> bool {
@@ -201,9 +227,25 @@ impl JobPlan {
         self.group()["Tasks"].as_array_mut().unwrap().push(sidecar);
     }
 
+    pub fn add_prestart_task(&mut self) {
+        let mut prestart = task("prepare", &format!("{}-prepare:1.0", self.repository), 64);
+        prestart["Lifecycle"] = json!({"Hook": "prestart", "Sidecar": false});
+        list_mut(&mut self.group()["Tasks"]).push(prestart);
+    }
+
     pub fn make_parameterized(&mut self, run_seconds: u32) {
-        self.run_seconds = Some(run_seconds);
         self.spec["ParameterizedJob"] = json!({"Payload": "optional"});
+        self.make_batch(run_seconds);
+    }
+
+    /// The job runs every minute.
+    pub fn make_periodic(&mut self, run_seconds: u32) {
+        self.spec["Periodic"] = json!({"Spec": "* * * * *", "SpecType": "cron", "ProhibitOverlap": true});
+        self.make_batch(run_seconds);
+    }
+
+    fn make_batch(&mut self, run_seconds: u32) {
+        self.run_seconds = Some(run_seconds);
         self.group()["Tasks"][0]["Templates"] = Value::Null;
         self.set_type("batch");
     }

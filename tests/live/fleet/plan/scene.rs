@@ -28,7 +28,7 @@ pub struct Scene<'a> {
     planner: &'a mut Planner,
     /// The routine has no fault.
     fault: Option<FaultNumber>,
-    /// The token that sends the fault's acts, and no others.
+    /// The token that sends the fault's acts, and no others. A scene without a fault has an innocent token here.
     pub culprit: String,
     /// A scene sets this if the error names the change, or if a drain or a stop removes the capacity.
     pub needs_proof: bool,
@@ -66,12 +66,19 @@ impl Scene<'_> {
     pub fn routine(planner: &mut Planner) {
         use Decoy::*;
         let jobs = planner.add_jobs(DEFAULT_POOL, 4..=6, 2..=4);
-        let mut scene =
-            Scene { planner, fault: None, culprit: String::new(), needs_proof: false, steps: Vec::new(), pause: 0 };
-        for job in jobs.iter().cycle().take(10) {
-            scene.pause(5..=10);
-            scene.decoy(job, &[NewImage, NewImage, NewEnv, ScaleUp, ScaleDown, WriteReadVariable, NodeMeta]);
-        }
+        Scene::add_innocent(planner, |scene| {
+            for job in jobs.iter().cycle().take(10) {
+                scene.pause(5..=10);
+                scene.decoy(job, &[NewImage, NewImage, NewEnv, ScaleUp, ScaleDown, WriteReadVariable, NodeMeta]);
+            }
+        });
+    }
+
+    /// `write` adds jobs, nodes and steps that are part of no fault.
+    pub fn add_innocent(planner: &mut Planner, write: impl FnOnce(&mut Scene<'_>)) {
+        let culprit = planner.plan.founder.clone();
+        let mut scene = Scene { planner, fault: None, culprit, needs_proof: false, steps: Vec::new(), pause: 0 };
+        write(&mut scene);
         scene.planner.plan.scripts.push(scene.steps);
     }
 

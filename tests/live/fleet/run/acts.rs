@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use super::{Maintenance, Run};
+use crate::agent::text;
 use crate::fleet::clients::{Allocation, Client};
-use crate::fleet::plan::{Action, SECOND, Step};
+use crate::fleet::plan::{Action, Failure, SECOND, Step};
 use crate::fleet::truth::{Act, ActKind, FaultNumber, Hit};
 
 const DRAIN_DEADLINE: u64 = 12 * SECOND;
@@ -30,14 +31,32 @@ impl Run {
                 self.jobs.get_mut(job).unwrap().apply(change);
                 self.submit(actor, ActKind::Deploy, job);
             }
-            Action::Scale { job, by } => self.scale(actor, job, *by),
+            Action::Scale { job, by } => self.scale(actor, job, (i64::from(self.jobs[job].count()) + by).max(1)),
+            Action::ScaleTo { job, count } => self.scale(actor, job, i64::from(*count)),
+            Action::Promote { job } => self.promote(actor, job),
+            Action::SetStartup { job, startup } => self.jobs.get_mut(job).unwrap().startup = *startup,
+            Action::CrashOnce { job } => {
+                if let Some(allocation) = self.allocations_of(job).find(|allocation| allocation.is_working()) {
+                    allocation.crash_once();
+                }
+            }
+            Action::PurgeJob { job } => {
+                let path = format!("job/{job}?purge=true&namespace={}", self.jobs[job].namespace);
+                let answer = self.server.send(actor.sender, "DELETE", &path, &Value::Null).unwrap();
+                self.note_request(actor, ActKind::Stop, job, &answer["JobModifyIndex"]);
+                // A purge deletes the allocations, so the API never lists them as stopped.
+                self.allocations_of(job).for_each(Allocation::stop);
+            }
             Action::Stop { job } => {
                 let answer = self.send_about_job(actor, "DELETE", job, "", &Value::Null).unwrap();
                 self.note_request(actor, ActKind::Stop, job, &answer["JobModifyIndex"]);
             }
             Action::Dispatch { job } => {
-                let answer = self.send_about_job(actor, "POST", job, "/dispatch", &json!({})).unwrap();
-                self.note_request(actor, ActKind::Dispatch, job, &answer["JobCreateIndex"]);
+                self.dispatch(actor, job);
+            }
+            Action::DispatchFailing { job } => {
+                let run = self.dispatch(actor, job);
+                self.failing_runs.insert(run, Failure::Exit { code: 1, after: self.jobs[job].run_seconds.unwrap() });
             }
             Action::WriteVariable { job, restarts } => self.write_variable(actor, job, *restarts),
             Action::Join(node) => {
@@ -47,6 +66,10 @@ impl Run {
             }
             Action::Upgrade { node, version } => {
                 let index = self.client(node).upgrade(version);
+                self.note(step.fault, ActKind::Upgrade, node, index);
+            }
+            Action::BootPatched { node } => {
+                let index = self.client(node).boot_patched();
                 self.note(step.fault, ActKind::Upgrade, node, index);
             }
             Action::SetMeta { node, key, value } => {
@@ -102,12 +125,17 @@ impl Run {
                     self.truth.note_hit(step.fault.unwrap(), hit);
                 }
             }
+            Action::RotateRootKey => {
+                self.server.configure("operator/keyring/rotate", &Value::Null);
+            }
+            Action::CollectGarbage => self.server.request_garbage_collection(),
             Action::Await(_) => {}
         }
     }
 
     pub(super) fn note_missed_heartbeat(&mut self, node: &str, index: u64) {
-        self.note(self.truth.fault_of(node, index), ActKind::MissHeartbeat, node, index);
+        let displaced = self.jobs_on(node);
+        self.note(self.truth.fault_of(node, index), ActKind::MissHeartbeat, node, index).displaced = displaced;
     }
 
     pub(super) fn finish_maintenance(&mut self) {
@@ -131,6 +159,10 @@ impl Run {
 
     fn client(&mut self, node: &str) -> &mut Client {
         self.clients.get_mut(node).unwrap()
+    }
+
+    fn jobs_on(&self, node: &str) -> BTreeSet<String> {
+        self.clients[node].live_allocations().map(|allocation| allocation.job.clone()).collect()
     }
 
     fn node_of(&self, job: &str, is_suitable: impl Fn(&Client) -> bool) -> Option<String> {
@@ -162,9 +194,23 @@ impl Run {
         self.note_request(actor, kind, job, &answer["JobModifyIndex"]);
     }
 
-    fn scale(&mut self, actor: Actor<'_>, job: &str, by: i64) {
-        let count = self.jobs[job].spec["TaskGroups"][0]["Count"].as_i64().unwrap() + by;
-        let request = json!({"Count": count.max(1), "Target": {"Group": "main"}, "Message": "the load changed"});
+    /// Returns the ID of the run.
+    fn dispatch(&mut self, actor: Actor<'_>, job: &str) -> String {
+        let answer = self.send_about_job(actor, "POST", job, "/dispatch", &json!({})).unwrap();
+        self.note_request(actor, ActKind::Dispatch, job, &answer["JobCreateIndex"]);
+        text(&answer, "DispatchedJobID").to_owned()
+    }
+
+    fn promote(&mut self, actor: Actor<'_>, job: &str) {
+        let deployment = self.latest_deployment(job);
+        let path = format!("deployment/promote/{}?namespace={}", text(&deployment, "ID"), self.jobs[job].namespace);
+        let request = json!({"DeploymentID": deployment["ID"], "All": true});
+        let answer = self.server.send(actor.sender, "POST", &path, &request).unwrap();
+        self.note_request(actor, ActKind::Promote, job, &answer["DeploymentModifyIndex"]);
+    }
+
+    fn scale(&mut self, actor: Actor<'_>, job: &str, count: i64) {
+        let request = json!({"Count": count, "Target": {"Group": "main"}, "Message": "the load changed"});
         match self.send_about_job(actor, "POST", job, "/scale", &request) {
             Ok(answer) => {
                 self.jobs.get_mut(job).unwrap().group()["Count"] = request["Count"].clone();
@@ -186,7 +232,7 @@ impl Run {
 
     fn drain(&mut self, actor: Actor<'_>, node: &str) {
         let client = &self.clients[node];
-        let displaced = client.live_allocations().map(|allocation| allocation.job.clone()).collect();
+        let displaced = self.jobs_on(node);
         let request = json!({"DrainSpec": {"Deadline": DRAIN_DEADLINE}});
         let answer = self.server.send(actor.sender, "POST", &format!("node/{}/drain", client.id), &request).unwrap();
         self.note_request(actor, ActKind::Drain, node, &answer["NodeModifyIndex"]).displaced = displaced;

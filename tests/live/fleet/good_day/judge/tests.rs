@@ -1,0 +1,93 @@
+//! The judge on small days, in which each second has one entry.
+
+use std::ops::Range;
+
+use super::judge;
+use crate::fleet::answer::Mark;
+use crate::fleet::good_day::answer::{DayAnswer, DayProblem, Severity};
+use crate::fleet::good_day::verdict::DayVerdict;
+use crate::fleet::truth::{Act, ActKind, Capacity, Fault, FaultKind, Hit, Sample, Truth};
+
+/// The service `web` has only `left` allocations during `short`. A fault hits `victim` at second 50.
+fn day(wanted: u32, left: u32, short: Range<u32>) -> Truth {
+    let sample = |second| {
+        let working = if short.contains(&second) { left } else { wanted };
+        Sample { second, index: second.into(), services: [("web".to_owned(), Capacity { wanted, working })].into() }
+    };
+    let hits = vec![Hit { object: "victim".to_owned(), allocation: None, after: 49 }];
+    let faults = vec![Fault { kind: FaultKind::Leak, story: String::new(), needs_proof: false, hits }];
+    Truth { faults, samples: (0..500).map(sample).collect(), first_harm: Some(50), ..Truth::default() }
+}
+
+/// Judges an answer with one error. The error is open if its `life` lasts beyond the entry `at`.
+fn judge_error(truth: &Truth, object: &str, life: Range<u64>, at: u64) -> DayVerdict {
+    let error = DayProblem {
+        id: String::new(),
+        check: String::new(),
+        object: object.to_owned(),
+        severity: Severity::Error,
+        outage: true,
+        since: Mark { index: life.start },
+        until: (life.end <= at).then_some(Mark { index: life.end }),
+        text: String::new(),
+    };
+    judge(truth, &[DayAnswer { command: String::new(), at: Mark { index: at }, problems: vec![error] }])
+}
+
+fn accepts(truth: &Truth, object: &str, life: Range<u64>, at: u64) -> bool {
+    judge_error(truth, object, life, at).false_errors.is_empty()
+}
+
+#[test]
+fn a_planned_shortfall_may_be_an_error_only_after_five_minutes() {
+    for truth in [day(3, 2, 100..450), day(1, 0, 100..450)] {
+        assert!(!accepts(&truth, "web", 100..450, 380));
+        assert!(accepts(&truth, "web", 100..450, 400));
+    }
+    assert!(!accepts(&day(1, 0, 100..200), "web", 100..200, 499));
+}
+
+#[test]
+fn several_allocations_may_be_an_error_after_thirty_seconds_without_any() {
+    assert!(!accepts(&day(3, 0, 100..120), "web", 100..120, 499));
+    assert!(accepts(&day(3, 0, 100..130), "web", 100..130, 499));
+}
+
+#[test]
+fn a_lost_node_may_be_an_error_only_while_a_service_is_down() {
+    for left in [0, 1] {
+        let mut truth = day(2, left, 100..120);
+        let displaced = ["web".to_owned()].into();
+        let kind = ActKind::MissHeartbeat;
+        truth.acts.push(Act { index: 99, kind, sender: None, object: "spot".to_owned(), displaced, fault: None });
+        assert_eq!(accepts(&truth, "web", 100..120, 115), left == 0);
+        assert_eq!(accepts(&truth, "spot", 99..999, 115), left == 0);
+        assert!(!accepts(&truth, "spot", 99..999, 300));
+    }
+}
+
+#[test]
+fn the_fault_needs_an_open_error_of_its_own_in_time() {
+    let truth = day(1, 1, 0..1);
+    assert_eq!(judge_error(&truth, "victim", 50..999, 410).seconds_to_error, Some(360));
+    assert!(judge_error(&truth, "victim", 50..999, 410).is_pass());
+    assert!(!judge_error(&truth, "victim", 50..999, 411).is_pass());
+    assert!(!judge_error(&truth, "victim", 50..90, 100).is_pass());
+    assert_eq!(judge_error(&truth, "web", 50..999, 100).seconds_to_error, None);
+    assert!(!accepts(&truth, "victim", 10..30, 100));
+}
+
+#[test]
+fn an_outage_needs_a_problem_of_its_job_at_its_time() {
+    let truth = day(1, 0, 100..120);
+    assert!(judge_error(&truth, "web", 102..120, 499).unlisted_outages.is_empty());
+    assert_eq!(judge_error(&truth, "web", 200..220, 499).unlisted_outages.len(), 1);
+    assert_eq!(judge_error(&truth, "victim", 100..120, 499).unlisted_outages.len(), 1);
+}
+
+#[test]
+fn a_brief_outage_and_a_first_start_need_no_problem() {
+    for short in [100..109, 0..60, 2..60] {
+        assert_eq!(judge_error(&day(1, 0, short), "victim", 50..999, 499).outages, 0);
+    }
+}
