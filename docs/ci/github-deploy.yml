@@ -15,10 +15,25 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: hashicorp/setup-nomad@v1.0.0
+      - name: Restore raftscope from the cache
+        id: cache
+        uses: actions/cache/restore@v4
+        with:
+          path: ~/.cargo/bin/raftscope
+          key: raftscope-${{ runner.os }}-${{ runner.arch }}-${{ vars.RAFTSCOPE_COMMIT }}
       - name: Install raftscope
-        run: cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
+        if: steps.cache.outputs.cache-hit != 'true'
+        run: cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope --rev "${RAFTSCOPE_COMMIT:?}"
         env:
           RAFTSCOPE_GIT_URL: ${{ vars.RAFTSCOPE_GIT_URL }} # set this repository variable
+          RAFTSCOPE_COMMIT: ${{ vars.RAFTSCOPE_COMMIT }} # set this one to the hash of the commit to install
+      # Saving the build here keeps it even if the deploy fails.
+      - name: Save raftscope in the cache
+        if: steps.cache.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v4
+        with:
+          path: ~/.cargo/bin/raftscope
+          key: ${{ steps.cache.outputs.cache-primary-key }}
       - name: Submit the job
         run: nomad job run -detach pay.nomad.hcl
         env:

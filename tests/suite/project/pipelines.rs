@@ -32,7 +32,8 @@ impl Runner {
         program("nomad", format!("[ \"$1 $2 $3\" = 'operator snapshot save' ]\ncp '{snapshot}' \"$4\""));
         program(
             "cargo",
-            r#"[ "$*" = "install --locked --git $RAFTSCOPE_GIT_URL raftscope" ]
+            r#"install="install --locked --git $RAFTSCOPE_GIT_URL raftscope"
+[ "$*" = "$install" ] || [ "$*" = "$install --rev $RAFTSCOPE_COMMIT" ]
 mkdir -p "$HOME/.cargo/bin"
 mv uninstalled "$HOME/.cargo/bin/raftscope""#
                 .to_owned(),
@@ -61,6 +62,7 @@ mv uninstalled "$HOME/.cargo/bin/raftscope""#
             .env("PATH", path)
             .env("HOME", self.dir.path())
             .env("RAFTSCOPE_GIT_URL", "file:///raftscope.git")
+            .env("RAFTSCOPE_COMMIT", "174e3611")
             .env("NOMAD_DATA", data)
             .output()
             .unwrap()
