@@ -93,7 +93,16 @@ impl Pipeline {
     }
 
     fn gate(&self, job: &str) -> Gate {
-        Gate::start(&self.agent.nomad(&self.token, ""), &[job, "240"])
+        self.gate_within(job, "240")
+    }
+
+    fn gate_within(&self, job: &str, seconds: &str) -> Gate {
+        Gate::start(&self.agent.nomad(&self.token, ""), &[job, seconds])
+    }
+
+    fn gate_on_backups(&self, job: &str, seconds: &str) -> Gate {
+        let token = self.token_with("backups", r#"operator { capabilities = ["snapshot-save"] }"#);
+        Gate::start(&self.agent.nomad(&token, ""), &[job, seconds])
     }
 
     fn deploy(&self, job: &Value) -> Gate {
@@ -113,6 +122,11 @@ impl Pipeline {
     #[track_caller]
     fn wait_for_version(&self, job: &str, version: u64) {
         self.wait_for(job, "deployments", |row| row["JobVersion"] == version && row["Status"] == "successful");
+    }
+
+    #[track_caller]
+    fn wait_for_two_restarts(&self, job: &str) {
+        self.wait_for(job, "allocations", |row| row["TaskStates"]["main"]["Restarts"].as_u64().unwrap_or(0) >= 2);
     }
 
     fn running_versions(&self, job: &str) -> Vec<Value> {
@@ -169,8 +183,7 @@ fn a_rollback_fails_until_the_good_file_is_submitted_again(pipeline: &Pipeline) 
     pipeline.deploy(&bad).ends_with(1, "exit code 42");
     pipeline.wait_for_version("pay", 2);
 
-    let only_backups = pipeline.token_with("backups", r#"operator { capabilities = ["snapshot-save"] }"#);
-    let on_backups = || Gate::start(&pipeline.agent.nomad(&only_backups, ""), &["pay"]);
+    let on_backups = || pipeline.gate_on_backups("pay", "240");
     on_backups().backups_until(1, "Nomad rolled its deploy back");
     pipeline.gate("pay").ends_with(1, "Nomad rolled its deploy back");
 
@@ -181,12 +194,45 @@ fn a_rollback_fails_until_the_good_file_is_submitted_again(pipeline: &Pipeline) 
 
 fn a_crash_loop_fails_and_its_repair_passes(pipeline: &Pipeline) {
     let version = |script| restarting(service("cart", script, json!({})));
-    pipeline.deploy(&version(BAD_SCRIPT)).ends_with(1, "exit code 42");
+    pipeline.submit(&version(BAD_SCRIPT));
+    pipeline.wait_for_two_restarts("cart");
+    pipeline.gate_within("cart", "0").ends_with(1, "exit code 42");
     pipeline.deploy(&version(GOOD_SCRIPT)).ends_with(0, "2 of 2 running");
 }
 
 fn a_crash_after_a_successful_deployment_fails(pipeline: &Pipeline) {
-    pipeline.deploy(&restarting(service("late", "sleep 20; exit 7", json!({})))).ends_with(1, "exit code 7");
+    pipeline.submit(&restarting(service("late", "sleep 20; exit 7", json!({}))));
+    pipeline.wait_for_version("late", 0);
+    let on_backups = pipeline.gate_on_backups("late", "50");
+    pipeline.gate_within("late", "50").ends_with(1, "exit code 7");
+    on_backups.backups_until(1, "exit code 7");
+}
+
+#[track_caller]
+fn assert_passes_both_ways(pipeline: &Pipeline, job: &Value) {
+    let on_api = pipeline.deploy(job);
+    pipeline.gate_on_backups(text(job, "ID"), "240").backups_until(0, "passes");
+    on_api.ends_with(0, "passes");
+}
+
+fn earlier_crashes_do_not_fail_a_higher_count(pipeline: &Pipeline) {
+    let script =
+        "echo >>local/runs; [ $NOMAD_ALLOC_INDEX = 0 ] && [ $(wc -l <local/runs) -le 2 ] || sleep 3600; exit 3";
+    let mut job = restarting(service("site", script, json!({})));
+    pipeline.submit(&job);
+    pipeline.wait_for_two_restarts("site");
+    job["TaskGroups"][0]["Count"] = 3.into();
+    assert_passes_both_ways(pipeline, &job);
+}
+
+fn a_retry_passes_after_the_missing_variable_was_written(pipeline: &Pipeline) {
+    let mut job = service("mail", GOOD_SCRIPT, json!({ "HealthyDeadline": 5 * SECOND }));
+    let template = r#"{{ with nomadVar "nomad/jobs/mail" }}{{ .key }}{{ end }}"#;
+    job["TaskGroups"][0]["Count"] = 1.into();
+    job["TaskGroups"][0]["Tasks"][0]["Templates"] = json!([{ "DestPath": "local/key", "EmbeddedTmpl": template }]);
+    pipeline.deploy(&job).ends_with(1, "the deployment of version 0 failed");
+    pipeline.nomad("var put nomad/jobs/mail key=value");
+    assert_passes_both_ways(pipeline, &job);
 }
 
 fn canaries_wait_for_their_promotion(pipeline: &Pipeline) {
@@ -196,7 +242,7 @@ fn canaries_wait_for_their_promotion(pipeline: &Pipeline) {
     let gate = pipeline.deploy(&version(OTHER_GOOD_SCRIPT));
     let is_ready = |row: &Value| row["JobVersion"] == 1 && row["TaskGroups"]["app"]["HealthyAllocs"] == 1;
     pipeline.wait_for("search", "deployments", is_ready);
-    Gate::start(&pipeline.agent.nomad(&pipeline.token, ""), &["prod/search", "10"]).ends_with(1, "promotion");
+    pipeline.gate_within("prod/search", "10").ends_with(1, "promotion");
     pipeline.nomad("job promote -detach search");
     gate.ends_with(0, "2 of 2 running");
     assert_eq!(pipeline.running_versions("search"), [1, 1]);
@@ -257,6 +303,8 @@ fn it_passes_each_kind_of_good_deploy_and_fails_a_bad_one_with_one_backup() {
         a_rollback_fails_until_the_good_file_is_submitted_again,
         a_crash_loop_fails_and_its_repair_passes,
         a_crash_after_a_successful_deployment_fails,
+        earlier_crashes_do_not_fail_a_higher_count,
+        a_retry_passes_after_the_missing_variable_was_written,
         canaries_wait_for_their_promotion,
         a_system_job_passes_when_every_node_has_the_new_version,
         groups_without_a_deployment_wait_for_each_task,

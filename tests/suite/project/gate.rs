@@ -10,22 +10,35 @@ use std::process::Command;
 use crate::support::commands::fixture;
 
 /// The job `prod/gb` of `git-revert.snap`, as the gate's templates print it. A test's own lines replace `SCRIPT`.
+///
+/// The job was submitted at second 0, in entry 493. `runs` takes the seconds at which its task starts and crashes in turn.
 const NOMAD: &str = r#"
 now=$(cat "$HOME/clock") request="$1 $2" id=gb deployment=successful restarts=0 backup=git-revert.snap
 fail() { echo "$1" >&2; exit 1; }
 deny() { fail 'Unexpected response code: 403 (Permission denied)'; }
+fact() { [ "$request" != "$1" ] || { shift; (IFS=$(printf '\t'); echo "$*") >>"$HOME/facts"; }; }
+runs() {
+    event=Started
+    for second; do
+        [ "$second" -le "$now" ] || break
+        fact 'job allocs' event $event "${second}000000000" 3
+        if [ $event = Started ]; then event=Terminated; else event=Started; fi
+    done
+}
+: >"$HOME/facts"
 [ "$request" != 'operator snapshot' ] || echo "$now" >>"$HOME/backups"
 SCRIPT
 case $request in
 'job inspect')
     case $3$4 in
     '-namespace*') printf 'prod gb\nprod gb-worker\n' ;;
-    *) printf '%s\njob\t2\t493\trunning\tfalse\tfalse\tservice\n' "$id" ;;
+    *) printf '%s\njob\t2\t493\trunning\tfalse\tfalse\tservice\t0\n' "$id" ;;
     esac ;;
-'job deployments') printf 'deployment\t2\t%s\tNo reason\n' "$deployment" ;;
+'job deployments') printf 'deployment\t2\t%s\tNo reason\t515\n' "$deployment" ;;
 'job allocs') printf 'alloc\t2\trun\trunning\tgb.g[0]\tnode\t\t\ntask\tg\tt\trunning\t%s\n' "$restarts" ;;
 'operator snapshot') cp "$BACKUPS/$backup" "$4" ;;
-esac"#;
+esac
+cat "$HOME/facts""#;
 
 const ONLY_BACKUPS: &str = r#"[ "$request" = 'operator snapshot' ] || deny"#;
 
@@ -102,6 +115,43 @@ fn a_deploy_that_fails_is_cancelled_or_does_not_end_fails_although_the_job_works
 }
 
 #[test]
+fn earlier_crashes_lengthen_the_watch_but_cannot_fail_the_deploy() {
+    let script = "runs -279 -265 -246 -29 -12";
+    assert_eq!(gate(&["prod/gb"], script, 0).backups, [240]);
+    assert_eq!(gate(&["prod/gb", "60"], script, 0).backups, [30]);
+}
+
+#[test]
+fn a_task_that_crashes_after_the_deploy_has_until_the_time_limit_to_recover() {
+    assert_eq!(gate(&["prod/gb"], "runs 0 1 2 3 4 5 6 26 30", 0).backups, [120]);
+    for script in ["runs 0 25 30 90 95", "runs -60 -10 -5 45 50"] {
+        assert_eq!(gate(&["prod/gb", "100"], script, 1).says("to run steadily after its crash").seconds, 100);
+    }
+}
+
+#[test]
+fn a_crash_still_counts_after_its_allocation_was_replaced() {
+    let script = "runs 25; fact 'job allocs' alloc 2 stop failed 'gb.g[0]' node next
+        fact 'job allocs' task g t dead 0; runs 0 20";
+    assert_eq!(gate(&["prod/gb"], script, 0).backups, [120]);
+}
+
+#[test]
+fn a_retry_after_a_failed_deployment_passes_only_if_running_tasks_are_proof_enough() {
+    let retry = "deployment=failed; fact 'eval list' eval complete 547 job-register 0";
+    assert_eq!(gate(&["prod/gb"], retry, 0).backups, [30]);
+    for fact in ["'job inspect' checked", "'job allocs' alloc 1 run running 'gb.g[1]'"] {
+        gate(&["prod/gb"], &format!("{retry}; fact {fact}"), 1).says("only a new version starts another");
+    }
+}
+
+#[test]
+fn it_waits_if_only_the_backup_shows_that_the_job_does_not_work_yet() {
+    let run = gate(&["prod/payments", "60"], "id=payments backup=deploying.snap", 1);
+    assert_eq!(run.says("after 60 seconds, it still waits for `doctor`").backups, [30, 70]);
+}
+
+#[test]
 fn it_tries_again_after_each_kind_of_request_has_failed() {
     for request in ["job inspect", "eval list", "job deployments", "job allocs", "operator snapshot"] {
         let script = format!("[ \"$request\" != '{request}' ] || [ $now -ge 50 ] || fail 'No cluster leader'");
@@ -139,7 +189,7 @@ fn a_name_in_two_namespaces_needs_its_namespace() {
 #[test]
 fn without_the_api_the_intervals_grow() {
     let run = gate(&["prod/payments", "300"], &format!("{ONLY_BACKUPS}; backup=deploying.snap"), 1);
-    let run = run.says("no permission to read prod/payments").says("does not work after 300 seconds");
+    let run = run.says("no permission to read prod/payments").says("after 300 seconds, it still waits");
     assert_eq!(run.backups, [0, 10, 30, 70, 150, 230, 300]);
 }
 
