@@ -138,9 +138,20 @@ fn is_needed<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> bool {
     }
 }
 
+/// An allocation of a batch job has been at work until its prestart task finished.
+fn waiting_since(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> Mark {
+    let idle = alloc.tracked.idle_since();
+    if job.tracked.needs.is_some() {
+        return idle;
+    }
+    let runs = alloc.tracked.tasks.iter().filter_map(|task| task.good);
+    let ends = runs.filter_map(|run| Some(run.started.after(run.lasted?.unsigned_abs())));
+    ends.chain([idle]).max_by_key(|at| at.time).unwrap_or(idle)
+}
+
 fn is_stuck(job: &CheckedJob<'_>, alloc: CheckedAlloc<'_>) -> bool {
     let is_untouched = alloc.tracked.phase == Some(AllocPhase::Pending) && !alloc.tracked.has_run;
-    job.cluster.has_passed(if is_untouched { TIME_TO_START } else { WARN_AFTER }, alloc.tracked.idle_since())
+    job.cluster.has_passed(if is_untouched { TIME_TO_START } else { WARN_AFTER }, waiting_since(job, alloc))
 }
 
 fn is_busy(job: &CheckedJob<'_>) -> bool {
@@ -157,7 +168,7 @@ fn not_started<'e>(
     let error = wait.error(job, first);
     let nodes = NameList::of(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
     Diagnosis::new(since, TooFewRunning::NotStarted { wait, nodes })
-        .effect(Effect::delay(first.tracked.idle_since()))
+        .effect(Effect::delay(waiting_since(job, first)))
         .about(job, JobInquiry::Delay(first))
         .with_error(error)
         .at(job.place(&all.iter().map(|alloc| &alloc.row.node_id).collect()))

@@ -103,7 +103,7 @@ fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
 fn incidents_and_problems_are_ranked_by_loss() {
     let report = report(OPERATIONS, &[]);
     let rank = |id: &Value| list(&report["incidents"]).iter().position(|incident| incident["id"] == *id).unwrap();
-    let order = ["model-train", "waf", "reco-ranker", "ads-web", "send-receipt", "old-demo", "spot-059"];
+    let order = ["model-train", "waf", "reco-ranker", "ads-web", "old-demo", "send-receipt", "spot-059"];
     let ranks = order.map(|object| rank(&incident_of(&report, object)["id"]));
     assert!(ranks.is_sorted(), "{ranks:?}");
     let place = |problem: &Value| {
