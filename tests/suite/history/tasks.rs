@@ -65,7 +65,8 @@ fn a_table_folds_the_restarts_of_all_allocations() {
     let line = format!("the task got a new token (6 times in 20 min, in 2 allocations, the last at entry {last})");
     assert!(table.contains(&line) && table.matches("new token").count() == 1, "{table}");
     let crashes = run_to(0, &["history", "crasher", &fixture(COMPACTED)]).stdout;
-    assert_eq!(crashes.matches("exit code 7").count(), 1, "{crashes}");
+    assert_eq!(crashes.matches("exit code 7").count(), 2, "{crashes}");
+    assert!(crashes.contains("it restarts (4 times") && crashes.contains("it is not restarted again"), "{crashes}");
 }
 
 #[test]
