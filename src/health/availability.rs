@@ -98,14 +98,14 @@ impl Availability {
         }
     }
 
-    /// Notes the groups that are down in a snapshot, if they are known to have lost a working allocation.
-    pub(super) fn load(&mut self, job: &Job, groups: &[GroupTally], has_lost_one: impl Fn(&str) -> bool) {
+    /// Notes the groups that are down in a snapshot. `lost_by` says by when a group lost its last working allocation,
+    /// if it is known to have had one.
+    pub(super) fn load(&mut self, job: &Job, groups: &[GroupTally], lost_by: impl Fn(&GroupTally) -> Option<Mark>) {
         for (group, wanted) in wanted_groups(job, groups) {
-            if let Some(downtime) = group.downtime
-                && self.groups.iter().all(|known| known.name != group.name)
-                && has_lost_one(&group.name)
+            if self.groups.iter().all(|known| known.name != group.name)
+                && let Some(since) = lost_by(group)
             {
-                let outage = GroupOutage::begin(group, wanted, downtime.from, None);
+                let outage = GroupOutage::begin(group, wanted, since, None);
                 self.groups.push(GroupAvailability { name: group.name.clone(), wanted, outage: Some(outage) });
             }
         }

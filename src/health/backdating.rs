@@ -6,15 +6,23 @@
 use std::sync::Arc;
 
 use super::acts::ActTarget;
+use super::allocs::TrackedAlloc;
 use super::counts::{AllocPhase, JobAllocs};
 use super::nodes::TrackedNode;
 use super::recount::belongs_to;
 use super::stored::StoredValues;
+use super::thresholds::TIME_TO_PLACE;
 use super::{HealthRecord, Mark};
 use crate::entry::body::details::EvalDetails;
 use crate::fsm::id::Id;
 use crate::fsm::row::{Alloc, Eval, Job};
 use crate::fsm::state::State;
+
+/// A prestart task that runs does not show that its allocation has worked.
+fn has_worked(row: &Alloc, alloc: &TrackedAlloc, now: Mark) -> bool {
+    alloc.may_have_worked(row, now)
+        && (alloc.interrupted.is_some() || !alloc.phase.is_some_and(AllocPhase::is_starting))
+}
 
 impl HealthRecord {
     /// When the job got its current version.
@@ -105,14 +113,20 @@ impl HealthRecord {
             let live = own().filter(|row| !row.is_terminal()).filter_map(|row| self.allocs.get(&row.id));
             bound(mark, &mut live.flat_map(|alloc| &alloc.tasks).filter_map(|task| task.running_since));
         }
+        // A group that found no node only some time after the job's submission had been placed before.
+        let refusal = tracked.unplaced.as_ref().map(|unplaced| unplaced.since);
+        let late_refusal = refusal.filter(|at| at.elapsed(submitted).is_some_and(|later| later > TIME_TO_PLACE));
         tracked.availability.load(job, &tracked.allocs.groups, |group| {
+            let mut rows = own().filter(|row| row.task_group == group.name).peekable();
+            if rows.peek().is_none() {
+                return late_refusal;
+            }
             // What ended before the current version says nothing, because the job may have been stopped in between.
-            own().filter(|row| *row.task_group == *group).any(|row| {
-                self.allocs.get(&row.id).is_some_and(|alloc| {
-                    alloc.may_have_worked(row, now)
-                        && (alloc.interrupted.is_some() || !alloc.phase.is_some_and(AllocPhase::is_starting))
-                }) && loss(row).is_some_and(|at| at.index > submitted.index)
-            })
+            let has_lost_one = rows.any(|row| {
+                self.allocs.get(&row.id).is_some_and(|alloc| has_worked(row, alloc, now))
+                    && loss(row).is_some_and(|at| at.index > submitted.index)
+            });
+            has_lost_one.then_some(group.downtime?.from)
         });
         let short_since = tracked.allocs.short_since().filter(|_| !is_start_hidden).unwrap_or(now.at_the_latest());
         let JobAllocs { groups, outage, .. } = &mut tracked.allocs;

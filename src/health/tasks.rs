@@ -278,7 +278,9 @@ impl TrackedTask {
             TaskStep::Failed(TaskFailure::CLEAN_EXIT)
                 if !is_final && (attempt.is_none() || lasted >= Some(SHORTEST_WORK)) =>
             {
-                (self.running_since, self.run, self.good) = (None, None, finished.or(self.good));
+                // Such exits are no design if they have already used up the restarts of the previous allocation.
+                self.run.take_if(|run| self.has_failed_here || run.failure != TaskFailure::CLEAN_EXIT);
+                (self.running_since, self.good) = (None, finished.or(self.good));
                 self.down_since = None;
             }
             // A hook can fail after the start, as when no server takes the task's services. The task runs on.

@@ -50,9 +50,10 @@ fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<Nu
     incidents.into_iter().zip(1..).map(number).collect()
 }
 
-/// An incident is serious if it has had an error, and not only in jobs that have never worked.
+/// An incident is serious if it has had an error or still has a fault, and not only in jobs that have never worked.
 fn is_serious(incident: &Incident<'_>) -> bool {
-    incident.problems.iter().any(|problem| problem.severity == ProblemSeverity::Error && !problem.never_worked)
+    let mut problems = incident.problems.iter().filter(|problem| !problem.never_worked);
+    problems.any(|problem| problem.severity == ProblemSeverity::Error || (problem.open && problem.links.is_fault))
 }
 
 /// `crash loop` for `crash_loop`.

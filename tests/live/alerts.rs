@@ -60,7 +60,7 @@ fn the_documented_route_keeps_only_dev_from_the_pager() {
 /// The metrics of a single run become the input of a rule test, as if each of three servers had reported them.
 #[test]
 #[ignore = "needs promtool"]
-fn the_five_incidents_of_a_hundred_nodes_are_five_pages_also_under_the_released_rules() {
+fn the_three_harmful_incidents_of_a_hundred_nodes_are_three_pages_also_under_the_released_rules() {
     let (root, dir) = (Path::new(env!("CARGO_MANIFEST_DIR")), tempfile::tempdir().unwrap());
     let mut doctor = Command::new(env!("CARGO_BIN_EXE_raftscope"));
     let metrics = stdout_of(
@@ -81,11 +81,15 @@ fn the_five_incidents_of_a_hundred_nodes_are_five_pages_also_under_the_released_
     for (rules, ids, labels) in [
         ("deploy/prometheus/raftscope.rules.yml", pages, "incident, namespace"),
         ("fixtures/released/174e3611.rules.yml", pages, "incident"),
-        ("fixtures/released/3885597.rules.yml", "raftscope_incident_info", "incident"),
+        (
+            "fixtures/released/3885597.rules.yml",
+            "raftscope_incident_info and on (incident) raftscope_error_start_index",
+            "incident",
+        ),
     ] {
         let expected = format!("group by ({labels}) ({ids})");
         let counts = [
-            ("count(group by (incident) (ALERTS))".to_owned(), 5),
+            ("count(group by (incident) (ALERTS))".to_owned(), 3),
             (format!("count(ALERTS) - count({expected})"), 0),
             (
                 format!(

@@ -31,7 +31,7 @@ impl Check for AllocsLost {
             let symptom = AllocsLost { count: lost.len(), nodes, is_disconnected: first.row.client_status != "lost" };
             Diagnosis::new(first.tracked.changed, symptom)
                 .extent(lost.len())
-                .effect_if(job.lacks_replacements(&lost), Effect::Unplaced { since: first.tracked.changed })
+                .effect_if(job.lacks_replacements(&lost), SymptomEffect::Unplaced { since: first.tracked.changed })
                 .set_by(move || nodes::loss(job.cluster, first.row, first.tracked.changed.index))
                 .for_reason(first.row.node_id.to_string())
                 .needing(ProblemObject::Node, Some(job.cluster.host_of(first.row)))

@@ -38,7 +38,7 @@ impl Check for ClaimStuck {
         found(move || {
             let status = cluster.state.alloc(id).map(|alloc| alloc.client_status.to_string());
             let symptom = ClaimStuck { holder: claim.holder(id, cluster), status, releases: claim.releases };
-            let mut diagnosis = Diagnosis::new(since, symptom).effect(Effect::Stuck).extent(claim.releases);
+            let mut diagnosis = Diagnosis::new(since, symptom).effect(SymptomEffect::Stuck).extent(claim.releases);
             diagnosis.inquiry = Inquiry::Claim(id, claim);
             diagnosis.evidence.allocations.extend(stuck.iter().map(|(id, _)| id.to_string()));
             diagnosis

@@ -45,7 +45,8 @@ impl Check for DeploymentFailed {
         let works_anyway = job.is_whole() && job.tracked.allocs.outdated.is_empty();
         found(move || {
             let deployment = FailedDeployment::of(job, last);
-            diagnose(job, last, DeploymentFailed { deployment, works_anyway }).effect_if(!works_anyway, Effect::Stuck)
+            diagnose(job, last, DeploymentFailed { deployment, works_anyway })
+                .effect_if(!works_anyway, SymptomEffect::Stuck)
         })
     }
 
@@ -82,7 +83,7 @@ fn collected<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
             unhealthy: None,
         };
         Diagnosis::new(job.cluster.now.at_the_latest(), DeploymentFailed { deployment, works_anyway: false })
-            .effect(Effect::Stuck)
+            .effect(SymptomEffect::Stuck)
             .with_counts()
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))

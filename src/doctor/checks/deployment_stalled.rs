@@ -53,7 +53,7 @@ impl Check for DeploymentStalled {
             Diagnosis::new(since, symptom)
                 .effect_if(
                     !stall.is_manual && !is_retry && !is_new,
-                    Effect::Delay { since: stall.began, expected: stall.probation },
+                    SymptomEffect::Delay { since: stall.began, expected: stall.probation },
                 )
                 .extent(usize::from(!is_new))
                 .about(job, oldest.map_or(JobInquiry::Placement, JobInquiry::Delay))

@@ -73,7 +73,7 @@ impl Check for DriverUnhealthy {
             let is_needed =
                 (has_none && node.takes_work()) || drivers.iter().any(|driver| is_in_use(node, &driver.name));
             Diagnosis::new(since, DriverUnhealthy { drivers: states, has_none })
-                .effect_if(is_needed, Effect::delay(since))
+                .effect_if(is_needed, SymptomEffect::delay(since))
                 .with_error(error)
                 .set_by(|| act)
         })

@@ -52,7 +52,7 @@ impl Check for DuplicateName {
                 unused: unused.map(|number| format!("{}.{}[{number}]", job.row.key.id, newer.row.task_group)),
             };
             Diagnosis::new(newer.tracked.placed, symptom)
-                .effect(Effect::Damage)
+                .effect(SymptomEffect::Damage)
                 .about(
                     job,
                     job.cluster

@@ -43,7 +43,7 @@ impl Check for EvalFlood {
         let since = scheduler.backlog_since?;
         found(move || {
             Diagnosis::new(cluster.by_now(), EvalFlood::Backlog(scheduler.pending_evals))
-                .effect(Effect::delay(since))
+                .effect(SymptomEffect::delay(since))
                 .extent(scheduler.pending_evals)
                 .set_by(|| Some(cluster.switch(scheduler.paused.as_ref()?, scheduler_paused::SETTING)))
                 .next(NextCommand::EntryTypes)

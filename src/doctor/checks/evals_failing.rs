@@ -31,7 +31,7 @@ impl Check for EvalsFailing {
                 .as_ref()
                 .map(|reason| SharedError::reported(reason, &job.cluster.error(reason), &[&job.row.key.id]));
             Diagnosis::new(failed.since, EvalsFailing { count: failed.count, reason })
-                .effect_if(failed.count > TOLERATED, Effect::delay(failed.since))
+                .effect_if(failed.count > TOLERATED, SymptomEffect::delay(failed.since))
                 .extent(failed.count)
                 .with_error(error)
                 .in_eval(&eval.id)

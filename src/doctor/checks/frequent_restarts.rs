@@ -50,7 +50,7 @@ impl Check for FrequentRestarts {
             let has_failed =
                 newest.has_one_reason && matches!(newest.last.reason, RestartReason::Crash | RestartReason::Check);
             Diagnosis::new(first, symptom)
-                .effect_if(has_failed && !job.is_child(), Effect::failures(newest.series))
+                .effect_if(has_failed && !job.is_child(), SymptomEffect::failures(newest.series))
                 .extent(count)
                 .last_seen(newest.series.last)
                 .about(job, is_by_template.then_some(restarts))

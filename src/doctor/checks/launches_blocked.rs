@@ -47,7 +47,7 @@ impl Check for LaunchesBlocked {
                 .filter(|_| cluster.state.allocs_of(&child.key).next().is_none());
             let diagnosis = Diagnosis::new(since, symptom)
                 .extent(count)
-                .effect(Effect::SkippedLaunches(count))
+                .effect(SymptomEffect::SkippedLaunches(count))
                 .in_child(&child.key)
                 .next_nomad("job status", &key.namespace, &child.key.id);
             match pause {

@@ -70,7 +70,7 @@ pub(crate) use eval_flood::EvalFlood;
 pub(crate) use info::{CheckInfo, CheckRank, CheckRole, PluralPhrase};
 pub(crate) use scheduler_paused::SchedulerPaused;
 use support::diagnosis::{Diagnosis, LazyDiagnosis, found};
-use support::effect::Effect;
+use support::effect::SymptomEffect;
 use support::failures::FailureScope;
 use support::inquiry::JobInquiry;
 use support::name_list::NameList;

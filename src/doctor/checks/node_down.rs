@@ -39,7 +39,7 @@ impl Check for NodeDown {
             Diagnosis::new(since, NodeDown { status: node.row.status.to_string(), has_successor, is_harmless })
                 .effect_if(
                     is_missed && !(node.cluster.has_passed(FAIL_AFTER, since) && is_work_replaced(node)),
-                    Effect::delay(since),
+                    SymptomEffect::delay(since),
                 )
                 .extent(is_missed.into())
                 .set_by(|| act)

@@ -25,7 +25,7 @@ impl Check for NodeFlapping {
         }
         found(move || {
             Diagnosis::new(series.first, NodeFlapping { count: series.count, nanos: series.span() })
-                .effect(Effect::failures(series))
+                .effect(SymptomEffect::failures(series))
                 .extent(series.count)
                 .set_by(move || nodes::silence(node, series.first.index))
         })

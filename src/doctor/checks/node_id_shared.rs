@@ -43,7 +43,7 @@ impl Check for NodeIdShared {
             }
             found(move || {
                 Diagnosis::new(series.first, NodeIdShared { identities, changes: series.count })
-                    .effect(Effect::Damage)
+                    .effect(SymptomEffect::Damage)
                     .extent(series.count)
             })
         })

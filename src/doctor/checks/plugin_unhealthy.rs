@@ -48,7 +48,7 @@ impl Check for PluginUnhealthy {
                 .find_map(|info| cluster.state.alloc(&info.alloc_id))
                 .map(|alloc| job_name(&alloc.job_key));
             let mut diagnosis = Diagnosis::new(since, symptom)
-                .effect_if(blocks_volumes, Effect::Stuck)
+                .effect_if(blocks_volumes, SymptomEffect::Stuck)
                 .needing(ProblemObject::Job, job);
             diagnosis.evidence.nodes.extend(unhealthy.iter().map(ToString::to_string));
             diagnosis.next_nomad("plugin status -verbose", "", &plugin.id)

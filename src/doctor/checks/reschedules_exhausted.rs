@@ -23,7 +23,7 @@ impl Check for ReschedulesExhausted {
                 alloc.tracked.changed,
                 ReschedulesExhausted { attempts, failure: failing.map(|failing| failing.facts()) },
             )
-            .effect(Effect::Stuck)
+            .effect(SymptomEffect::Stuck)
             .with_error(failing.map(|failing| job.error_of(failing)))
             .with_client_error(failing.and_then(|failing| failing.error(job.cluster)))
             .about(job, failing.map(JobInquiry::TaskFailure))

@@ -21,7 +21,7 @@ impl Check for RunUnfinished {
         found(move || {
             let alloc = job.cluster.alloc(&end.alloc);
             Diagnosis::new(end.at, RunUnfinished { outcome: end.outcome.clone() })
-                .effect_if(!job.is_on_every_node(), Effect::Stuck)
+                .effect_if(!job.is_on_every_node(), SymptomEffect::Stuck)
                 .about(job, kill_of(job.cluster, end))
                 .in_allocs(alloc.map(|alloc| alloc.row))
                 .next_why(&end.alloc)

@@ -76,23 +76,23 @@ impl Check for RunsFailing {
     }
 }
 
-fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> Effect {
+fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
     let tally = job.tracked.runs().tally;
     let since = runs.since;
     if tally.is_mostly_failing {
-        return Effect::MostRunsFail;
+        return SymptomEffect::MostRunsFail;
     }
     if job.row.periodic.is_some() {
         let next_launch =
             runs.last.end.at.time.and_then(|failed| {
                 Some(launches_after(&job.spec()["Periodic"], failed).next()?.duration_since(failed))
             });
-        return Effect::FailedLaunches { since, count: runs.count, next_launch };
+        return SymptomEffect::FailedLaunches { since, count: runs.count, next_launch };
     }
     let children = job.cluster.state.summary(&job.row.key).and_then(|summary| summary.children);
     let running =
         children.and_then(|counts| usize::try_from(counts.running).ok()).unwrap_or(0).min(job.tracked.runs().live);
-    Effect::FailedDispatches {
+    SymptomEffect::FailedDispatches {
         since,
         count: tally.streak as usize,
         running,

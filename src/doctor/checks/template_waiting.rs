@@ -67,7 +67,7 @@ impl Check for TemplateWaiting {
             let error = job.reported_error(&format!("a template is missing {missing}"), alloc, &task.name);
             let error = error.about(missing.to_string());
             Diagnosis::new(wait.since, TemplateWaiting { task: task.name.to_string(), missing })
-                .effect(Effect::Blocked { since: wait.since })
+                .effect(SymptomEffect::Blocked { since: wait.since })
                 .about(job, JobInquiry::Delay(alloc))
                 .with_client_error(Some(job.cluster.error(wait.message.unredacted())))
                 .with_error(error)

@@ -168,7 +168,7 @@ fn not_started<'e>(
     let error = wait.error(job, first);
     let nodes = NameList::of(all.iter().map(|alloc| job.cluster.host_of(alloc.row)));
     Diagnosis::new(since, TooFewRunning::NotStarted { wait, nodes })
-        .effect(Effect::delay(waiting_since(job, first)))
+        .effect(SymptomEffect::delay(waiting_since(job, first)))
         .about(job, JobInquiry::Delay(first))
         .with_error(error)
         .at(job.place(&all.iter().map(|alloc| &alloc.row.node_id).collect()))
@@ -205,11 +205,11 @@ fn not_placed<'e>(job: &'e CheckedJob<'e>, group: Option<&'e str>, since: Mark) 
         .map(|(node, _)| node.tracked.name.clone());
     // An evaluation can come a moment after the loss that it answers.
     let effect = if !is_busy && job.short_since().is_some_and(|since| cluster.has_passed(TIME_TO_PLACE, since)) {
-        Effect::Stuck
+        SymptomEffect::Stuck
     } else if job.is_child() {
-        Effect::delay(since)
+        SymptomEffect::delay(since)
     } else {
-        Effect::Nothing
+        SymptomEffect::Nothing
     };
     let mut diagnosis = Diagnosis::new(since, TooFewRunning::NotPlaced { wait, nodes })
         .effect(effect)

@@ -63,11 +63,11 @@ impl Check for Unplaceable {
                 groups.iter().all(UnplacedGroup::lacks_room) && siblings.is_some_and(|others| others.running > 0);
             let since = unplaced.since;
             let effect = if is_queued {
-                Effect::Queued { since }
+                SymptomEffect::Queued { since }
             } else if groups.iter().any(|group| is_hopeless(job, &group.name)) {
-                Effect::Stuck
+                SymptomEffect::Stuck
             } else {
-                Effect::Unplaced { since }
+                SymptomEffect::Unplaced { since }
             };
             let closest = groups.first().and_then(|group| group.obstacles.first());
             let reason = closest.map(|obstacle| obstacle.without_counts(Tense::Past)).unwrap_or_default();

@@ -21,7 +21,7 @@ impl Check for VoterLost {
         found(move || {
             let symptom = VoterLost { addresses: NameList::of(loss.addresses.iter().cloned()), voters };
             Diagnosis::new(loss.since, symptom)
-                .effect(Effect::VotersLeft(voters))
+                .effect(SymptomEffect::VotersLeft(voters))
                 .extent(loss.addresses.len())
                 .next_nomad("operator raft list-peers", "", "")
         })

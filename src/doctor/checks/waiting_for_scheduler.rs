@@ -31,7 +31,7 @@ impl Check for WaitingForScheduler {
             let due = job.cluster.delay_of(oldest).filter(|due| due.time > since.time);
             let since = due.map_or(since, |due| Mark { time: due.time, ..job.cluster.by_now() });
             Diagnosis::new(since, WaitingForScheduler { trigger: oldest.triggered_by.to_string() })
-                .effect_if(job.cluster.has_passed(WARN_AFTER, since), Effect::Stuck)
+                .effect_if(job.cluster.has_passed(WARN_AFTER, since), SymptomEffect::Stuck)
                 .set_by(|| Some(job.cluster.switch(pause, scheduler_paused::SETTING)))
                 .in_eval(&oldest.id)
         })

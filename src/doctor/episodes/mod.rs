@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
 use crate::doctor::causes::explanation::CauseExplanation;
-use crate::doctor::checks::support::effect::Effect;
+use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
@@ -34,7 +34,7 @@ use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
-use crate::doctor::severity::{JobHarm, severity};
+use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
 use crate::health::outages::Outage;
@@ -161,7 +161,7 @@ impl Episodes {
         }
         if let Some(episode) = self.open.get_mut(&key) {
             episode.was_error |=
-                severity(Effect::Nothing, &JobHarm::of_outages(ended), cluster) == ProblemSeverity::Error;
+                severity(SymptomEffect::Nothing, &MeasuredHarm::of_outages(ended), cluster) == ProblemSeverity::Error;
         }
     }
 

@@ -15,7 +15,7 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::track_record::has_never_worked;
 use crate::doctor::cluster::view::{CheckedObject, ClusterView};
 use crate::doctor::problems::identity::ProblemTopic;
-use crate::doctor::severity::{JobHarm, severity};
+use crate::doctor::severity::{MeasuredHarm, severity};
 use crate::entry::body::details::ServiceDetails;
 use crate::fsm::table::{Detail, RowKey, TableName, global};
 
@@ -170,8 +170,8 @@ impl<'e> CheckResult<'e> {
             .filter(|kind| kind.reason == FailureReason::Unreachable || !never_worked)
             .and_then(ErrorKind::system);
         let harm = match job {
-            Some(job) => JobHarm::of(job, never_worked),
-            None => JobHarm { has_never_worked: never_worked, ..JobHarm::default() },
+            Some(job) => MeasuredHarm::of(job, never_worked),
+            None => MeasuredHarm { has_never_worked: never_worked, ..MeasuredHarm::default() },
         };
         let description = Description {
             object,

@@ -5,8 +5,8 @@ mod tests;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::harm::{JobHarm, RunProgress};
-use crate::doctor::checks::support::effect::Effect;
+use super::harm::{MeasuredHarm, RunProgress};
+use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::health::Mark;
 use crate::health::thresholds::{
@@ -38,43 +38,53 @@ impl Urgency {
     }
 }
 
-pub fn urgency(effect: Effect, harm: &JobHarm) -> Urgency {
+pub fn urgency(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     let of_outage = harm.all_down_since.map(|since| Urgency::after(TOLERATED_OUTAGE, since));
     let of_shortfall = harm.short_since.map(|since| Urgency::after(FAIL_AFTER, since));
     of_outage.into_iter().chain(of_shortfall).fold(of_effect(effect, harm), Urgency::min)
 }
 
-fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
+fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     match effect {
-        Effect::Nothing => Urgency::Never,
-        Effect::Stuck | Effect::Damage | Effect::MostRunsFail => Urgency::Now,
-        Effect::Unplaced { .. } | Effect::Blocked { .. } | Effect::Failures { .. } if harm.has_never_worked => {
+        SymptomEffect::Nothing => Urgency::Never,
+        SymptomEffect::Stuck | SymptomEffect::Damage | SymptomEffect::MostRunsFail => Urgency::Now,
+        SymptomEffect::Unplaced { .. } | SymptomEffect::Blocked { .. } | SymptomEffect::Failures { .. }
+            if harm.has_never_worked =>
+        {
             Urgency::Now
         }
-        Effect::Blocked { since } => Urgency::after(TIME_TO_PROVIDE, since),
+        SymptomEffect::Blocked { since } => Urgency::after(TIME_TO_PROVIDE, since),
         // The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.
-        Effect::Queued { since } | Effect::Failures { since, .. } if let Some(others) = harm.other_runs => {
+        SymptomEffect::Queued { since } | SymptomEffect::Failures { since, .. }
+            if let Some(others) = harm.other_runs =>
+        {
             others.without_success_for(FAIL_AFTER.max(others.longest_run.saturating_mul(2)), since)
         }
-        Effect::Unplaced { since } | Effect::Delay { since, .. } if let Some(others) = harm.other_runs => {
+        SymptomEffect::Unplaced { since } | SymptomEffect::Delay { since, .. }
+            if let Some(others) = harm.other_runs =>
+        {
             others.without_success_for(FAIL_AFTER, since)
         }
         // Nothing shows how long the runs in front of it should take.
-        Effect::Queued { .. } => Urgency::Never,
+        SymptomEffect::Queued { .. } => Urgency::Never,
         // A log without times cannot show that a wait is short.
-        Effect::Unplaced { since } if harm.has_unplanned_loss || since.time.is_none() => Urgency::Now,
+        SymptomEffect::Unplaced { since } if harm.has_unplanned_loss || since.time.is_none() => Urgency::Now,
         // A replacement that has no node is not under way, so a group that is down gets less time.
-        Effect::Unplaced { since } if harm.is_down => Urgency::after(WARN_AFTER, since),
-        Effect::Unplaced { since } => Urgency::after(FAIL_AFTER, since),
-        Effect::Delay { since, expected } => Urgency::after(FAIL_AFTER.max(expected.saturating_add(WARN_AFTER)), since),
-        Effect::Failures { count, longest_run, .. } => {
+        SymptomEffect::Unplaced { since } if harm.is_down => Urgency::after(WARN_AFTER, since),
+        SymptomEffect::Unplaced { since } => Urgency::after(FAIL_AFTER, since),
+        SymptomEffect::Delay { since, expected } => {
+            Urgency::after(FAIL_AFTER.max(expected.saturating_add(WARN_AFTER)), since)
+        }
+        SymptomEffect::Failures { count, longest_run, .. } => {
             Urgency::now_if(count > TOLERATED_REPEATS || (count > 1 && longest_run < QUICK_CRASH))
         }
-        Effect::SkippedLaunches(count) => Urgency::now_if(count > TOLERATED_REPEATS),
-        Effect::FailedLaunches { count: 2.., .. } => Urgency::Now,
-        Effect::FailedLaunches { next_launch: Some(wait), .. } if wait <= TOLERATED_LAUNCH_WAIT => Urgency::Never,
-        Effect::FailedLaunches { since, .. } => Urgency::after(FAIL_AFTER, since),
-        Effect::FailedDispatches { since, count, running, chance, is_usual } => {
+        SymptomEffect::SkippedLaunches(count) => Urgency::now_if(count > TOLERATED_REPEATS),
+        SymptomEffect::FailedLaunches { count: 2.., .. } => Urgency::Now,
+        SymptomEffect::FailedLaunches { next_launch: Some(wait), .. } if wait <= TOLERATED_LAUNCH_WAIT => {
+            Urgency::Never
+        }
+        SymptomEffect::FailedLaunches { since, .. } => Urgency::after(FAIL_AFTER, since),
+        SymptomEffect::FailedDispatches { since, count, running, chance, is_usual } => {
             // Failures often end sooner than successes, so the runs that are under way count as successes.
             if count <= running.max(1) {
                 Urgency::Never
@@ -86,8 +96,8 @@ fn of_effect(effect: Effect, harm: &JobHarm) -> Urgency {
                 Urgency::Never
             }
         }
-        Effect::Elections(count) => Urgency::now_if(count > TOLERATED_ELECTIONS),
-        Effect::VotersLeft(voters) => Urgency::now_if(voters <= WITHOUT_RESERVE),
+        SymptomEffect::Elections(count) => Urgency::now_if(count > TOLERATED_ELECTIONS),
+        SymptomEffect::VotersLeft(voters) => Urgency::now_if(voters <= WITHOUT_RESERVE),
     }
 }
 

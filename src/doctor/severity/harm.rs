@@ -8,7 +8,7 @@ use crate::health::availability::GroupOutage;
 
 /// How much of its work a job has lost, and since when. The default is the harm of any other object.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct JobHarm {
+pub struct MeasuredHarm {
     pub has_never_worked: bool,
     /// A service or a system job has lost an allocation that nobody meant to stop, and no replacement is placed.
     pub has_unplanned_loss: bool,
@@ -28,19 +28,19 @@ pub struct RunProgress {
     pub longest_run: SignedDuration,
 }
 
-impl JobHarm {
+impl MeasuredHarm {
     /// Measures the harm for a symptom of the job's own allocations.
     pub fn of(job: &CheckedJob<'_>, has_never_worked: bool) -> Self {
         if let Some(parent) = job.row.parent() {
             let runs = job.cluster.health.job(&parent).runs();
             let longest_run = runs.longest_success.unwrap_or_default();
             let other_runs = runs.succeeded_at.map(|last_success| RunProgress { last_success, longest_run });
-            return JobHarm { has_never_worked, other_runs, ..JobHarm::default() };
+            return MeasuredHarm { has_never_worked, other_runs, ..MeasuredHarm::default() };
         }
-        let outages = JobHarm::of_outages(job.tracked.availability.current_outages());
+        let outages = MeasuredHarm::of_outages(job.tracked.availability.current_outages());
         let is_long_running = job.tracked.needs.is_some();
         let has_unplanned_loss = is_long_running && job.unsettled.iter().any(|alloc| is_unplanned_loss(job, *alloc));
-        JobHarm {
+        MeasuredHarm {
             has_never_worked,
             has_unplanned_loss,
             short_since: outages.short_since.into_iter().chain(short_without_progress(job)).min_by_key(|at| at.time),
@@ -52,11 +52,11 @@ impl JobHarm {
     pub fn of_outages<'o>(outages: impl Iterator<Item = &'o GroupOutage>) -> Self {
         let mut outages = Vec::from_iter(outages);
         outages.sort_by_key(|outage| outage.since.time);
-        JobHarm {
+        MeasuredHarm {
             short_since: outages.first().map(|outage| outage.since),
             is_down: !outages.is_empty(),
             all_down_since: outages.iter().find(|outage| outage.wanted > 1).map(|outage| outage.since),
-            ..JobHarm::default()
+            ..MeasuredHarm::default()
         }
     }
 }

@@ -1,20 +1,20 @@
 //! How bad a symptom is. An error means that somebody should act now.
 //!
-//! A check says what its symptom does, as an [`Effect`]. `harm.rs` adds what the record of health shows of the job as a
+//! A check says what its symptom does, as an [`SymptomEffect`]. `harm.rs` adds what the record of health shows of the job as a
 //! whole, and `decision.rs` derives from both when the symptom is an error.
 
 mod decision;
 mod harm;
 
-use crate::doctor::checks::support::effect::Effect;
+use crate::doctor::checks::support::effect::SymptomEffect;
 use crate::doctor::checks::support::terms::ProblemSeverity;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
 use decision::{Urgency, urgency};
-pub use harm::JobHarm;
+pub use harm::MeasuredHarm;
 
 /// Returns the severity at this moment. If time alone will make an error of it, the target is examined again then.
-pub fn severity(effect: Effect, harm: &JobHarm, cluster: &ClusterView<'_>) -> ProblemSeverity {
+pub fn severity(effect: SymptomEffect, harm: &MeasuredHarm, cluster: &ClusterView<'_>) -> ProblemSeverity {
     match urgency(effect, harm) {
         Urgency::Now => ProblemSeverity::Error,
         Urgency::At(time) if cluster.has_come(Mark { time: Some(time), ..cluster.now }) => ProblemSeverity::Error,

@@ -148,7 +148,11 @@ impl Site {
 fn do_healthy_work(site: &Site, ash: &str) {
     site.api("POST", "namespace/dev", json!({ "Name": "dev" }));
     for (namespace, job) in PINNED {
-        site.submit(jobs::in_namespace(namespace, jobs::on_node("birch", jobs::job(job, "service", SERVES))));
+        // With two allocations, the outage after a drain is an error after 30 seconds.
+        let mut job = jobs::on_node("birch", jobs::job(job, "service", SERVES));
+        job["TaskGroups"][0]["Count"] = json!(2);
+        job["TaskGroups"][0]["Migrate"] = json!({ "MaxParallel": 2, "HealthCheck": "task_states", "MinHealthyTime": 1_000_000_000, "HealthyDeadline": 300_000_000_000_u64 });
+        site.submit(jobs::in_namespace(namespace, job));
     }
     for (version, script) in (0..).zip([SERVES, "sleep 3601"]) {
         site.submit(jobs::deployed("pay", script));
@@ -156,7 +160,7 @@ fn do_healthy_work(site: &Site, ash: &str) {
     }
     site.drain(ash);
     site.make_eligible(ash);
-    site.monitoring.wait_for("sum(raftscope_job_working_allocations)", 15.0);
+    site.monitoring.wait_for("sum(raftscope_job_working_allocations)", 24.0);
 }
 
 fn break_four_jobs(site: &Site) {

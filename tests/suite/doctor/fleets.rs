@@ -48,7 +48,12 @@ fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
     let batch = ["gdpr-erase", "map-tiles", "payout-export", "send-receipt", "transcode"];
     assert_eq!(objects(&report, incident_of(&report, "transcode"), "job"), batch.into());
     let errors = list(&report["incidents"]).iter().filter(|incident| incident["severity"] == "error");
-    assert_eq!(errors.count(), list(&truth["incidents"]).len() + list(&truth["noise"]["long-broken dev jobs"]).len());
+    // The runs behind the burst of dispatches have waited for less than two minutes.
+    assert_eq!(incident_of(&report, "transcode")["severity"], "warning");
+    assert_eq!(
+        errors.count() + 1,
+        list(&truth["incidents"]).len() + list(&truth["noise"]["long-broken dev jobs"]).len()
+    );
 }
 
 #[test]
@@ -184,7 +189,9 @@ fn a_ledger_has_the_incidents_of_a_fleet() {
         run_to(0, &["audit", "--exit-zero", "--db", &ledger, &log]);
         for until in moments {
             let [of_log, of_ledger] =
-                [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", "--json", "--until", until, path]).json());
+                [&log, &ledger].map(|path| run(&["doctor", "--all", "--json", "--until", until, path]));
+            assert_eq!(of_ledger.code, of_log.code);
+            let [of_log, of_ledger] = [of_log.json(), of_ledger.json()];
             assert_eq!(of_ledger["incidents"], of_log["incidents"], "{log} at {until}");
         }
     }

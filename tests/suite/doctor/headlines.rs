@@ -30,8 +30,8 @@ fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
         ("shop/pricing", "is degraded: 1 of 3 running for 7 min"),
         // It had 2 running when its problem began, so the length of the problem is not that of this count.
         ("platform/sentinel", "is degraded: 3 of 5 running"),
-        // Its task happens to run at the last entry.
-        ("shop/cart", "is crash-looping: task envoy ended with exit code 134, 29 restarts; at worst 0 of 1 working"),
+        // Nomad calls the allocation running, but its sidecar waits for a restart.
+        ("shop/cart", "is down: 0 of 1 working"),
         ("payments/invoices", "was down: at worst 0 of 1 running"),
     ] {
         assert_eq!(incident(&text, name)[0], format!("{name} {headline}"));

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{DEPENDENCIES, NIGHT_1, report, says};
 use crate::support::cases::{self, read_text};
-use crate::support::commands::{fixture, run_to};
+use crate::support::commands::{fixture, run, run_to};
 
 pub(super) fn list(value: &Value) -> &[Value] {
     value.as_array().unwrap()
@@ -125,7 +125,9 @@ fn a_ledger_has_the_incidents_of_its_log() {
     run_to(0, &["audit", "--db", &ledger, &log]);
     for until in ["800", "950", "1100", "1268"] {
         let [of_log, of_ledger] =
-            [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", "--json", "--until", until, path]).json());
+            [&log, &ledger].map(|path| run(&["doctor", "--all", "--json", "--until", until, path]));
+        assert_eq!(of_ledger.code, of_log.code);
+        let [of_log, of_ledger] = [of_log.json(), of_ledger.json()];
         assert_eq!(of_ledger["incidents"], of_log["incidents"], "at {until}");
     }
 }

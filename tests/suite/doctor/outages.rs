@@ -60,16 +60,17 @@ fn a_failed_deployment_whose_version_works_is_a_warning() {
 }
 
 #[test]
-fn a_dead_node_is_a_warning_only_if_it_failed_alone_and_no_job_suffers() {
+fn a_dead_node_is_a_warning_and_the_job_that_fits_nowhere_else_is_an_error() {
     let severities = |evidence, node| {
         let all = problems(evidence, &["--all"]);
         let own = all.iter().filter(|problem| problem["check"] == "node_down" && problem["object"] == node);
         Vec::from_iter(own.map(|problem| problem["severity"].clone()))
     };
     assert_eq!(severities(NIGHT_2, "birch"), ["warning"; 3]);
-    assert_eq!(severities(NIGHT_2, "cedar"), ["error"], "redis fits no other node");
-    assert_eq!(severities(VERDICTS, "b"), ["error"], "it was half of its pool");
-    assert_eq!(severities("incidents/fleet-60/raft.tar.zst", "worker-0002"), ["error"], "others failed with it");
+    assert_eq!(severities(NIGHT_2, "cedar"), ["warning"]);
+    assert_eq!(problem(NIGHT_2, "unplaceable redis")["severity"], "error");
+    assert_eq!(severities(VERDICTS, "b"), ["warning"], "it was half of its pool");
+    assert_eq!(severities("incidents/fleet-60/raft.tar.zst", "worker-0002"), ["warning"], "others failed with it");
 }
 
 #[test]

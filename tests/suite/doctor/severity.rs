@@ -90,3 +90,8 @@ fn tasks_that_end_together_are_one_incident_of_their_node() {
 fn a_rare_success_does_not_end_the_error_of_runs_that_mostly_fail() {
     assert_eq!(severities(SILENT_OUTAGES, &["build"]), ["error"]);
 }
+
+#[test]
+fn exits_with_0_that_use_up_one_allocation_after_another_are_an_error() {
+    assert_eq!(severities("reports/clean-exits/raft.tar.xz", &["quota-indexer"]), ["error"]);
+}

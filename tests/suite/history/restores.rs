@@ -58,6 +58,6 @@ fn objects_that_two_clusters_wrote_at_the_same_index_are_told_apart() {
 
 #[test]
 fn a_node_from_the_backup_is_not_said_to_have_sent_heartbeats() {
-    let answer = run_to(1, &["doctor", &fixture(NEW_CLUSTER)]).stdout;
+    let answer = run_to(0, &["doctor", &fixture(NEW_CLUSTER)]).stdout;
     assert!(answer.contains("node old-1, which the snapshot restore at index 23 brought back, missed"), "{answer}");
 }

@@ -84,7 +84,7 @@ fn the_metrics_say_what_the_json_says() {
         Vec::from_iter(starts.map(|one| (keys.map(|key| label(one, key)), one.value as i64))),
         Vec::from_iter(problems.map(|one| (keys.map(|key| text(&one[key])), seconds(&one["since"]["time"]))))
     );
-    assert_eq!(metrics.by("open_incidents", "severity"), [("error".into(), 5.0), ("warning".into(), 0.0)].into());
+    assert_eq!(metrics.by("open_incidents", "severity"), [("error".into(), 3.0), ("warning".into(), 2.0)].into());
     assert_eq!(metrics.value("last_index"), report["at"]["index"].as_f64());
 
     let truth: Value =
@@ -104,7 +104,7 @@ fn a_backup_has_the_errors_and_pages_of_its_log_under_other_incident_ids() {
         let errors = metrics.samples("error_start_index").iter();
         BTreeSet::from_iter(errors.map(|one| (one.labels["error"].clone(), one.labels[label].clone())))
     };
-    assert_eq!(by_error(&backup, "page").len(), 10);
+    assert_eq!(by_error(&backup, "page").len(), 8);
     assert!(by_error(&backup, "page").is_subset(&by_error(&log, "page")));
     assert!(!by_error(&backup, "incident").is_subset(&by_error(&log, "incident")));
     assert_eq!(log.by("error_start_index", "page").len(), log.by("error_start_index", "incident").len());
@@ -116,7 +116,7 @@ fn a_drain_that_hits_a_broken_job_names_a_page_of_its_own() {
     let [before, after] = [&["--until", "57", &log][..], &[&log]].map(Metrics::of);
     let pay = &before.samples("error_start_index")[0].labels;
     let errors = after.samples("error_start_index");
-    assert_eq!(errors.len(), 3);
+    assert_eq!(errors.len(), 1, "the other two jobs have been down for five seconds");
     for Sample { labels, .. } in errors {
         assert_eq!(labels["incident"], pay["incident"]);
         assert_ne!(labels["page"], pay["page"]);
@@ -152,12 +152,12 @@ fn the_limit_keeps_what_is_most_urgent_and_counts_the_rest() {
         [("incident".into(), 2.0), ("job".into(), 152.0), ("namespace".into(), 0.0), ("problem".into(), 39.0)];
     assert_eq!(metrics.by("dropped_objects", "kind"), dropped.into());
     assert!(metrics.samples("job_working_allocations").iter().all(|job| job.value == 0.0));
-    assert_eq!(metrics.by("open_incidents", "severity")["error"], 5.0);
+    assert_eq!(metrics.by("open_incidents", "severity")["error"], 3.0);
 }
 
 #[test]
 fn errors_have_the_namespaces_of_their_problems_and_the_limit_keeps_one_for_each() {
-    let path = fixture("incidents/fleet-60/raft.tar.zst");
+    let path = fixture("incidents/flapping-datacenter/raft.tar.zst");
     let jq = r#".problems[] | select(.severity == "error") | "\(.incident) \(.namespace // "-")""#;
     let listed = run_to(1, &["doctor", "-r", "--jq", jq, &path]).stdout;
     let expected = BTreeSet::from_iter(listed.lines().map(str::to_owned));

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use super::commands::{NextCommand, NomadCommand};
-use super::effect::Effect;
+use super::effect::SymptomEffect;
 use super::inquiry::{Inquiry, JobInquiry};
 use super::places::Place;
 use super::shared_error::SharedError;
@@ -30,7 +30,7 @@ pub(crate) fn found<'e>(describe: impl FnOnce() -> Diagnosis<'e> + 'e) -> Option
 
 /// `since` counts only when the symptom is new.
 pub(crate) struct Diagnosis<'e> {
-    pub effect: Effect,
+    pub effect: SymptomEffect,
     pub since: Mark,
     pub symptom: Symptom,
     /// The last event of a series. A problem that ends because no further event comes has ended with this one.
@@ -55,7 +55,7 @@ impl<'e> Diagnosis<'e> {
     pub fn new(since: Mark, symptom: impl Into<Symptom>) -> Self {
         let (next, evidence) = Default::default();
         Diagnosis {
-            effect: Effect::Nothing,
+            effect: SymptomEffect::Nothing,
             since,
             symptom: symptom.into(),
             last_seen: None,
@@ -72,11 +72,11 @@ impl<'e> Diagnosis<'e> {
         }
     }
 
-    pub fn effect(self, effect: Effect) -> Self {
+    pub fn effect(self, effect: SymptomEffect) -> Self {
         Diagnosis { effect, ..self }
     }
 
-    pub fn effect_if(self, applies: bool, effect: Effect) -> Self {
+    pub fn effect_if(self, applies: bool, effect: SymptomEffect) -> Self {
         if applies { self.effect(effect) } else { self }
     }
 

@@ -6,7 +6,7 @@ use crate::health::Mark;
 use crate::health::series::EventSeries;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Effect {
+pub enum SymptomEffect {
     /// The symptom holds up no work, or Nomad is about to remove it.
     Nothing,
     /// Something that normally ends by itself takes long. The job's own settings account for the time `expected`.
@@ -59,17 +59,17 @@ pub enum Effect {
     Damage,
 }
 
-impl Effect {
+impl SymptomEffect {
     pub fn delay(since: Mark) -> Self {
-        Effect::Delay { since, expected: SignedDuration::ZERO }
+        SymptomEffect::Delay { since, expected: SignedDuration::ZERO }
     }
 
     pub fn failures(series: EventSeries) -> Self {
-        Effect::Failures { since: series.first, count: series.count, longest_run: series.longest_gap }
+        SymptomEffect::Failures { since: series.first, count: series.count, longest_run: series.longest_gap }
     }
 
     /// Returns true if something has gone wrong, rather than being under way. Such a symptom leads its problem.
     pub fn is_fault(self) -> bool {
-        !matches!(self, Effect::Nothing | Effect::Delay { .. } | Effect::Queued { .. })
+        !matches!(self, SymptomEffect::Nothing | SymptomEffect::Delay { .. } | SymptomEffect::Queued { .. })
     }
 }

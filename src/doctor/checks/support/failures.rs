@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::Diagnosis;
-use super::effect::Effect;
+use super::effect::SymptomEffect;
 use super::inquiry::JobInquiry;
 use super::name_list::NameList;
 use super::shared_error::SharedError;
@@ -109,14 +109,14 @@ impl<'e> CheckedJob<'e> {
             .next_why(&first.alloc.row.id)
     }
 
-    fn effect_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> Effect {
+    fn effect_of(&self, first: FailingTask<'e>, tasks: &[FailingTask<'e>]) -> SymptomEffect {
         // A run that has failed for good is counted by its parent.
         if !self.is_child() && tasks.iter().any(|failing| !self.will_retry(failing.alloc)) {
-            return Effect::Stuck;
+            return SymptomEffect::Stuck;
         }
         let needs = self.needs();
         if tasks.iter().all(|failing| needs.works_without(&failing.alloc.row.task_group, &failing.task.name)) {
-            return Effect::delay(first.run.first);
+            return SymptomEffect::delay(first.run.first);
         }
         let worst = tasks
             .iter()
@@ -124,9 +124,9 @@ impl<'e> CheckedJob<'e> {
             .max_by_key(|run| (run.count, Reverse(run.longest)))
             .unwrap_or(first.run);
         if worst.count == 1 && !worst.failure.is_at_start() {
-            return Effect::Nothing;
+            return SymptomEffect::Nothing;
         }
-        Effect::Failures { since: first.run.first, count: worst.count, longest_run: worst.longest }
+        SymptomEffect::Failures { since: first.run.first, count: worst.count, longest_run: worst.longest }
     }
 
     /// The nodes on which the task has failed in a row, also in the allocations before this one.

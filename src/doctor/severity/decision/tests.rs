@@ -9,24 +9,29 @@ fn due(second: i64) -> Urgency {
     Urgency::At(at(second).time.unwrap())
 }
 
-fn crashes(count: usize, seconds_between: i64) -> Effect {
-    Effect::Failures { since: at(0), count, longest_run: SignedDuration::from_secs(seconds_between) }
+fn crashes(count: usize, seconds_between: i64) -> SymptomEffect {
+    SymptomEffect::Failures { since: at(0), count, longest_run: SignedDuration::from_secs(seconds_between) }
 }
 
 #[test]
 fn only_a_planned_shortfall_may_wait_for_nodes() {
-    let unplaced = Effect::Unplaced { since: at(0) };
-    assert_eq!(urgency(unplaced, &JobHarm::default()), due(300));
-    assert_eq!(urgency(unplaced, &JobHarm { is_down: true, ..JobHarm::default() }), due(90));
-    assert_eq!(urgency(unplaced, &JobHarm { has_unplanned_loss: true, ..JobHarm::default() }), Urgency::Now);
-    assert_eq!(urgency(unplaced, &JobHarm { has_never_worked: true, ..JobHarm::default() }), Urgency::Now);
+    let unplaced = SymptomEffect::Unplaced { since: at(0) };
+    assert_eq!(urgency(unplaced, &MeasuredHarm::default()), due(300));
+    assert_eq!(urgency(unplaced, &MeasuredHarm { is_down: true, ..MeasuredHarm::default() }), due(90));
+    assert_eq!(urgency(unplaced, &MeasuredHarm { has_unplanned_loss: true, ..MeasuredHarm::default() }), Urgency::Now);
+    assert_eq!(urgency(unplaced, &MeasuredHarm { has_never_worked: true, ..MeasuredHarm::default() }), Urgency::Now);
 }
 
 #[test]
 fn lasting_harm_is_an_error_whatever_the_symptom() {
-    let short = JobHarm { short_since: Some(at(0)), ..JobHarm::default() };
-    let down = JobHarm { all_down_since: Some(at(10)), ..short };
-    for effect in [Effect::Nothing, Effect::delay(at(100)), Effect::Unplaced { since: at(100) }, crashes(1, 0)] {
+    let short = MeasuredHarm { short_since: Some(at(0)), ..MeasuredHarm::default() };
+    let down = MeasuredHarm { all_down_since: Some(at(10)), ..short };
+    for effect in [
+        SymptomEffect::Nothing,
+        SymptomEffect::delay(at(100)),
+        SymptomEffect::Unplaced { since: at(100) },
+        crashes(1, 0),
+    ] {
         assert_eq!(urgency(effect, &short), due(300), "{effect:?}");
         assert_eq!(urgency(effect, &down), due(40), "{effect:?}");
     }
@@ -34,7 +39,7 @@ fn lasting_harm_is_an_error_whatever_the_symptom() {
 
 #[test]
 fn crashes_are_an_error_if_they_are_quick_or_many() {
-    let whole = &JobHarm::default();
+    let whole = &MeasuredHarm::default();
     assert_eq!(urgency(crashes(2, 200), whole), Urgency::Never);
     assert_eq!(urgency(crashes(2, 5), whole), Urgency::Now);
     assert_eq!(urgency(crashes(3, 1500), whole), Urgency::Now);
@@ -43,34 +48,34 @@ fn crashes_are_an_error_if_they_are_quick_or_many() {
 #[test]
 fn one_run_is_no_error_while_others_succeed() {
     let progress = RunProgress { last_success: at(1000), longest_run: SignedDuration::from_secs(400) };
-    let harm = &JobHarm { other_runs: Some(progress), ..JobHarm::default() };
+    let harm = &MeasuredHarm { other_runs: Some(progress), ..MeasuredHarm::default() };
     assert_eq!(urgency(crashes(4, 1), harm), due(1800));
-    assert_eq!(urgency(Effect::Queued { since: at(2000) }, harm), due(2800));
+    assert_eq!(urgency(SymptomEffect::Queued { since: at(2000) }, harm), due(2800));
 }
 
 #[test]
 fn a_failed_launch_waits_only_for_a_launch_that_comes_soon() {
-    let failed = |count, hours| Effect::FailedLaunches {
+    let failed = |count, hours| SymptomEffect::FailedLaunches {
         since: at(0),
         count,
         next_launch: Some(SignedDuration::from_hours(hours)),
     };
-    assert_eq!(urgency(failed(1, 1), &JobHarm::default()), Urgency::Never);
-    assert_eq!(urgency(failed(1, 24), &JobHarm::default()), due(300));
-    assert_eq!(urgency(failed(2, 1), &JobHarm::default()), Urgency::Now);
+    assert_eq!(urgency(failed(1, 1), &MeasuredHarm::default()), Urgency::Never);
+    assert_eq!(urgency(failed(1, 24), &MeasuredHarm::default()), due(300));
+    assert_eq!(urgency(failed(2, 1), &MeasuredHarm::default()), Urgency::Now);
 }
 
 #[test]
 fn failed_dispatches_must_be_unlikely_and_outnumber_the_running_ones() {
-    let failed = |running, chance: f64| Effect::FailedDispatches {
+    let failed = |running, chance: f64| SymptomEffect::FailedDispatches {
         since: at(0),
         count: 8,
         running,
         chance,
         is_usual: chance > 0.001,
     };
-    assert_eq!(urgency(failed(0, 0.01), &JobHarm::default()), Urgency::Never);
-    assert_eq!(urgency(failed(0, 0.0001), &JobHarm::default()), due(300));
-    assert_eq!(urgency(failed(0, 0.000_001), &JobHarm::default()), Urgency::Now);
-    assert_eq!(urgency(failed(40, 0.000_001), &JobHarm::default()), Urgency::Never);
+    assert_eq!(urgency(failed(0, 0.01), &MeasuredHarm::default()), Urgency::Never);
+    assert_eq!(urgency(failed(0, 0.0001), &MeasuredHarm::default()), due(300));
+    assert_eq!(urgency(failed(0, 0.000_001), &MeasuredHarm::default()), Urgency::Now);
+    assert_eq!(urgency(failed(40, 0.000_001), &MeasuredHarm::default()), Urgency::Never);
 }
