@@ -73,11 +73,13 @@ pub fn duration(history: History<'_>, key: &JobKey) -> i64 {
 }
 
 /// When the oldest allocation of a batch job that has yet to start was placed. Each attempt gets the usual time.
+/// The prestart task of a batch job is a part of its work, so that time has not begun while it runs.
 fn current_attempt(history: History<'_>, key: &JobKey) -> Option<i64> {
     let now = history.now();
     let runs = now.family(key).into_iter().filter(|job| job.kind == "batch");
     let starting = runs.flat_map(|job| now.allocations_of(job)).filter(|row| row.is_live() && !row.is_working());
-    starting.map(|row| row.create_time).min()
+    let is_preparing = |row: &Allocation| row.task_states.get("migrate").is_some_and(|task| task.state == "running");
+    starting.map(|row| if is_preparing(row) { now.time } else { row.create_time }).min()
 }
 
 /// When the job was last short, if it now works without any failure and its deployment is still running. The outage
