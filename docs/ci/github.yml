@@ -14,10 +14,24 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: hashicorp/setup-nomad@v1.0.0
+      - name: Reuse the last build of raftscope
+        id: cache
+        uses: actions/cache/restore@v4
+        with:
+          path: ~/.cargo/bin/raftscope
+          key: raftscope-${{ runner.os }}-${{ runner.arch }}-1 # raise this number to upgrade raftscope
       - name: Install raftscope
+        if: steps.cache.outputs.cache-hit != 'true'
         run: cargo install --locked --git "$RAFTSCOPE_GIT_URL" raftscope
         env:
           RAFTSCOPE_GIT_URL: ${{ vars.RAFTSCOPE_GIT_URL }} # set this repository variable
+      # The build is saved before the audit, because a finding fails the job.
+      - name: Save the build
+        if: steps.cache.outputs.cache-hit != 'true'
+        uses: actions/cache/save@v4
+        with:
+          path: ~/.cargo/bin/raftscope
+          key: ${{ steps.cache.outputs.cache-primary-key }}
       - name: Take a snapshot
         run: nomad operator snapshot save backup.snap
         env:
