@@ -156,7 +156,7 @@ deploy_of_facts='
 #
 #     failed   the deploy has failed, whatever the job does now
 #     busy     Nomad is still at work, or a task has yet to show that it has recovered
-#     stale    Nomad has nothing left to do, but the current version has not replaced the older one
+#     stale    Nomad has nothing left to do, but the current version has not replaced the older one, or failed earlier
 #     quiet    Nomad has nothing left to do
 #     ended    the job is stopped, or has nothing to run
 phase_of_facts='
@@ -203,6 +203,7 @@ phase_of_facts='
         if ($2 == "Started") { is_in_run = 1; run_began = time; if (is_running) running_since[task] = time }
         has_crashed = ($2 == "Terminated" && $4 != "0") || ($2 == "Restart Signaled" && $5 ~ /^healthcheck/)
         if (has_crashed && is_in_run) {
+            crashes[task] += time >= deployed
             if (time >= deployed) failed_run[task] = max(failed_run[task], time - max(run_began, deployed))
             else if (!(task in earlier_crash) || time > earlier_crash[task]) {
                 earlier_crash[task] = time; earlier_run[task] = time - run_began
@@ -213,8 +214,10 @@ phase_of_facts='
     }
     END {
         for (task in running_since) {
-            # A task that crashed has recovered when it has run three times as long as before, as for `doctor`.
-            if (task in failed_run && now < running_since[task] + 3 * failed_run[task]) recovering++
+            # A task that crashed has recovered when it has run three times as long as before.
+            # After a single crash that ended a long run, that wait would not fit the usual time limit.
+            is_rare = crashes[task] == 1 && failed_run[task] >= 120
+            if (crashes[task] && !is_rare && now < running_since[task] + 3 * failed_run[task]) recovering++
             # A crash before the deploy cannot fail it. If there is time, the gate waits to see whether it repeats.
             repeat = running_since[task] + earlier_run[task]
             if (earlier_run[task] && now < repeat && repeat < deadline) recovering++

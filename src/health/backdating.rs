@@ -118,7 +118,8 @@ impl HealthRecord {
         let late_refusal = refusal.filter(|at| at.elapsed(submitted).is_some_and(|later| later > TIME_TO_PLACE));
         tracked.availability.load(job, &tracked.allocs.groups, |group| {
             let mut rows = own().filter(|row| row.task_group == group.name).peekable();
-            if rows.peek().is_none() {
+            // Garbage collection removes the evaluation of a submission together with its allocations.
+            if rows.peek().is_none() && state.evals_of(&job.key).all(|eval| eval.indexes.create != submitted.index) {
                 return late_refusal;
             }
             // What ended before the current version says nothing, because the job may have been stopped in between.

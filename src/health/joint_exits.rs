@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::counts::AllocPhase;
-use super::thresholds::{FAIL_AFTER, JOINT_EXIT};
+use super::thresholds::{JOINT_EXIT, REPORT_DELAY};
 use super::{HealthRecord, Mark};
 use crate::acts::tasks::TaskWait;
 use crate::fsm::id::Id;
@@ -47,7 +47,7 @@ impl HealthRecord {
             return;
         }
         let is_still_listed = |exit: &JointExit| {
-            exit.is_widespread() && !now.is_within(JOINT_EXIT, exit.first) && now.is_within(FAIL_AFTER, exit.last)
+            exit.is_widespread() && !now.is_within(JOINT_EXIT, exit.first) && now.is_within(REPORT_DELAY, exit.last)
         };
         if self.joint_exits.get(&row.node_id).is_some_and(is_still_listed) {
             return;

@@ -8,6 +8,8 @@ use crate::types::Index;
 const REMEMBERED_RUNS: u32 = 400;
 /// A job whose runs mostly failed has recovered after this many successes in a row.
 const SUCCESSES_TO_RECOVER: u32 = 6;
+/// A streak that has ended counts as at most this many recent failures, so that a repaired job starts afresh.
+const LONGEST_REMEMBERED_STREAK: u32 = 5;
 /// Failures in a row are unusual if the usual rate makes them less likely than this.
 const UNUSUAL_CHANCE: f64 = 0.001;
 
@@ -46,9 +48,16 @@ impl RunTally {
             let usual = if self.chance_of_streak() < UNUSUAL_CHANCE { 1 } else { self.streak };
             self.failed += usual;
             self.ended += usual + 1;
+            if self.streak > LONGEST_REMEMBERED_STREAK {
+                let older = self.recent.checked_shr(self.streak.saturating_add(1)).unwrap_or(0);
+                self.recent = (older << LONGEST_REMEMBERED_STREAK | ((1 << LONGEST_REMEMBERED_STREAK) - 1)) << 1;
+            }
+        } else if self.recent.trailing_zeros() >= SUCCESSES_TO_RECOVER {
+            self.is_mostly_failing = false;
+            self.recent = 0;
         }
         self.streak = 0;
-        self.is_mostly_failing &= self.recent.trailing_zeros() < SUCCESSES_TO_RECOVER;
+
         if self.ended > REMEMBERED_RUNS {
             self.ended /= 2;
             self.failed /= 2;
@@ -104,6 +113,13 @@ mod tests {
     fn an_outage_does_not_become_the_usual_rate() {
         let runs = format!("{0}{1}{0}xxx", ".".repeat(40), "x".repeat(200));
         assert!(!tally(&runs).fails_as_usual());
+    }
+
+    #[test]
+    fn usual_failures_after_a_repair_are_no_new_outage() {
+        for runs in ["x".repeat(30) + "..x..x", "xxxxx.".repeat(8) + ".....x.x"] {
+            assert!(!tally(&runs).is_mostly_failing, "{runs}");
+        }
     }
 
     #[test]

@@ -278,7 +278,7 @@ impl TrackedTask {
             TaskStep::Failed(TaskFailure::CLEAN_EXIT)
                 if !is_final && (attempt.is_none() || lasted >= Some(SHORTEST_WORK)) =>
             {
-                // Such exits are no design if they have already used up the restarts of the previous allocation.
+                // Exits with 0 still count as failures if they have used up the restarts of the previous allocation.
                 self.run.take_if(|run| self.has_failed_here || run.failure != TaskFailure::CLEAN_EXIT);
                 (self.running_since, self.good) = (None, finished.or(self.good));
                 self.down_since = None;

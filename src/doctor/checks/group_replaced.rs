@@ -11,7 +11,7 @@ pub struct GroupReplaced {
 impl Check for GroupReplaced {
     const INFO: CheckInfo = CheckInfo {
         role: CheckRole::ExplainsShortfall,
-        ..CheckInfo::new("group_replaced", "a job that had nothing working for 10 seconds because a group was renamed")
+        ..CheckInfo::new("group_replaced", "a group that had nothing working for 10 seconds because it was renamed")
     };
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {

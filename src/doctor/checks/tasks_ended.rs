@@ -27,7 +27,11 @@ impl Check for TasksEnded {
         if !cluster.has_passed(FIRST_ATTEMPT, exit.first) || cluster.has_passed(FAIL_AFTER, exit.last) {
             return None;
         }
-        let has_recovered = |job| cluster.health.job(job).allocs.whole_since.is_some_and(|since| since != cluster.now);
+        let has_recovered = |job| {
+            let allocs = &cluster.health.job(job).allocs;
+            allocs.whole_since != Some(cluster.now)
+                && allocs.short_since().is_none_or(|since| since.index > exit.last.index)
+        };
         if cluster.has_passed(REPORT_DELAY, exit.last) && exit.jobs.iter().all(has_recovered) {
             return None;
         }

@@ -65,7 +65,7 @@ fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
         {
             others.without_success_for(FAIL_AFTER, since)
         }
-        // Nothing shows how long the runs in front of it should take.
+        // No run has succeeded yet, so nothing shows how long a queued run should wait.
         SymptomEffect::Queued { .. } => Urgency::Never,
         // A log without times cannot show that a wait is short.
         SymptomEffect::Unplaced { since } if harm.has_unplanned_loss || since.time.is_none() => Urgency::Now,

@@ -6,7 +6,7 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::Mark;
 use crate::health::availability::GroupOutage;
 
-/// How much of its work a job has lost, and since when. The default is the harm of any other object.
+/// How much of its work a job has lost, and since when. Other objects use the default, which is no harm.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MeasuredHarm {
     pub has_never_worked: bool,
@@ -73,7 +73,7 @@ fn short_without_progress(job: &CheckedJob<'_>) -> Option<Mark> {
     let migrating = job.starting().filter(|alloc| job.cluster.health.alloc(&alloc.row.previous).is_drained);
     let of_drain = migrating.map(|alloc| alloc.tracked.placed).next();
     let progress = of_deployment.into_iter().chain(of_drain).chain([since]).max_by_key(|at| at.time);
-    // A rollout does nothing for an allocation that was lost beside it.
+    // The progress of a rollout does not restart the clock for an allocation that was lost unplanned.
     let lost = job.unsettled.iter().filter(|alloc| is_unplanned_loss(job, **alloc));
     lost.map(|alloc| alloc.tracked.changed.max_by_entry(since)).chain(progress).min_by_key(|at| at.time)
 }

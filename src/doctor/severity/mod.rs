@@ -1,6 +1,6 @@
 //! How bad a symptom is. An error means that somebody should act now.
 //!
-//! A check says what its symptom does, as an [`SymptomEffect`]. `harm.rs` adds what the record of health shows of the job as a
+//! A check says what its symptom does, as a [`SymptomEffect`]. `harm.rs` adds what the record of health shows of the job as a
 //! whole, and `decision.rs` derives from both when the symptom is an error.
 
 mod decision;

@@ -212,7 +212,7 @@ fn a_crash_after_a_successful_deployment_fails(pipeline: &Pipeline) {
 fn assert_passes_both_ways(pipeline: &Pipeline, job: &Value) {
     let on_api = pipeline.deploy(job);
     pipeline.gate_on_backups(text(job, "ID"), "240").backups_until(0, "passes");
-    on_api.ends_with(0, "passes");
+    on_api.backups_until(0, "passes");
 }
 
 fn earlier_crashes_do_not_fail_a_higher_count(pipeline: &Pipeline) {

@@ -96,7 +96,7 @@ checks! {
     stopped_in_bulk in BULK_STOPS: "restarted" at 160 until 183, not "pair-a" at 177,
     schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
     tasks_ended in SILENT_OUTAGES: "app-3" at 182 until 280, not "app-1" at 315,
-    group_replaced in RENAMED_GROUP: "web" at 31 until 24, not "web" at 15,
+    group_replaced in RENAMED_GROUP: "web" at 31 until 35, not "web" at 15,
     interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
 }
 

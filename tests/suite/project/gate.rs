@@ -130,6 +130,11 @@ fn a_task_that_crashes_after_the_deploy_has_until_the_time_limit_to_recover() {
 }
 
 #[test]
+fn one_crash_after_a_long_run_does_not_use_up_the_time_limit() {
+    assert_eq!(gate(&["prod/gb"], "runs 0 210 225", 0).backups.len(), 1);
+}
+
+#[test]
 fn a_crash_still_counts_after_its_allocation_was_replaced() {
     let script = "runs 25; fact 'job allocs' alloc 2 stop failed 'gb.g[0]' node next
         fact 'job allocs' task g t dead 0; runs 0 20";
