@@ -41,6 +41,8 @@ pub const TOLERATED_OUTAGE: SignedDuration = seconds(30);
 pub const TIME_TO_PROVIDE: SignedDuration = seconds(30);
 /// Two crashes are a loop if the task ran for less than this between them.
 pub const QUICK_CRASH: SignedDuration = minutes(1);
+/// A dispatched run may retry for this long without being listed, if some runs usually fail and others succeed.
+pub const USUAL_RETRIES: SignedDuration = minutes(60);
 /// A scheduled run that has failed can wait for the next launch if that comes within this time.
 pub const TOLERATED_LAUNCH_WAIT: SignedDuration = minutes(60);
 /// The scheduler may take this long to place or move an allocation if it has nothing else to do for the job.

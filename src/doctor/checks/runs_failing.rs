@@ -87,7 +87,13 @@ fn effect(job: &CheckedJob<'_>, runs: &FailedRuns) -> SymptomEffect {
             runs.last.end.at.time.and_then(|failed| {
                 Some(launches_after(&job.spec()["Periodic"], failed).next()?.duration_since(failed))
             });
-        return SymptomEffect::FailedLaunches { since, count: runs.count, next_launch };
+        // A run can take minutes to use up its attempts, so the one after a failed run counts from its first failure.
+        let live = job.tracked.runs().live_launch.as_ref().and_then(|key| job.cluster.state.job(key));
+        let is_failing_again = live.is_some_and(|run| {
+            run.indexes.create > runs.last.launch
+                && CheckedJob::new(job.cluster, run).allocs().any(|alloc| alloc.failures().next().is_some())
+        });
+        return SymptomEffect::FailedLaunches { since, count: runs.count + usize::from(is_failing_again), next_launch };
     }
     let children = job.cluster.state.summary(&job.row.key).and_then(|summary| summary.children);
     let running =

@@ -12,7 +12,7 @@ use crate::fsm::id::Id;
 use crate::health::counts::AllocPhase;
 use crate::health::runs::FailedTaskFacts;
 use crate::health::tasks::{FailureRun, TrackedTask};
-use crate::health::thresholds::{FAIL_AFTER, TIME_TO_START};
+use crate::health::thresholds::{FAIL_AFTER, TIME_TO_START, USUAL_RETRIES};
 
 /// A task whose last attempts failed.
 #[derive(Clone, Copy)]
@@ -103,7 +103,10 @@ impl<'e> CheckedJob<'e> {
             return true;
         }
         if self.row.dispatched && runs.tally.fails_as_usual() {
-            return !self.cluster.has_passed(FAIL_AFTER, failing.run.first);
+            let do_others_succeed = runs.succeeded_at.is_some_and(|at| at.is_after(failing.run.first));
+            return !self
+                .cluster
+                .has_passed(if do_others_succeed { USUAL_RETRIES } else { FAIL_AFTER }, failing.run.first);
         }
         runs.failing.is_some()
     }

@@ -92,6 +92,8 @@ pub(crate) fn touched(entry: &Replayed<'_>, tracker: &mut Tracker) -> Vec<CheckT
     for row in &net.allocs {
         let Some(alloc) = row.after.or(row.before) else { continue };
         targets.push(CheckTarget::Job(alloc.job_key.clone()));
+        let schedule = state.job(&alloc.job_key).filter(|job| !job.dispatched).and_then(|job| job.parent());
+        targets.extend(schedule.filter(|key| tracker.health.job(key).runs().failing.is_some()).map(CheckTarget::Job));
         if row.after.is_none() || [row.before, row.after].iter().flatten().any(|alloc| alloc.is_client_terminal()) {
             let services = state.services_of(row.key);
             targets.extend(services.map(|key| CheckTarget::Row(TableName::ServiceRegistrations, key.clone())));

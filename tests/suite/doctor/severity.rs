@@ -95,3 +95,31 @@ fn a_rare_success_does_not_end_the_error_of_runs_that_mostly_fail() {
 fn exits_with_0_that_use_up_one_allocation_after_another_are_an_error() {
     assert_eq!(severities("reports/clean-exits/raft.tar.xz", &["quota-indexer"]), ["error"]);
 }
+
+#[test]
+fn a_long_day_has_errors_for_its_faults_alone_and_lists_every_outage() {
+    const LOG: &str = "incidents/long-day/raft.tar.xz";
+    let answers: Value =
+        serde_json::from_slice(&std::fs::read(fixture("incidents/long-day/answers.json")).unwrap()).unwrap();
+    let all = problems(LOG, &["--all"]);
+    let is_about = |problem: &Value, answer: &Value| {
+        answer["object"].as_str().unwrap().rsplit('/').next() == problem["object"].as_str()
+    };
+    let errors = Vec::from_iter(all.iter().filter(|problem| problem["severity"] == "error"));
+    let pages = answers["pages"].as_array().unwrap();
+    assert_eq!(errors.len(), pages.len());
+    for page in pages {
+        assert!(
+            errors.iter().any(|error| is_about(error, page) && error["until"]["index"] == page["recovery"]["index"]),
+            "{page}"
+        );
+    }
+    for outage in answers["outages"].as_array().unwrap() {
+        let start = outage["start"]["index"].as_u64().unwrap();
+        let covers = |problem: &Value| {
+            (problem["since"]["index"].as_u64().unwrap()..problem["until"]["index"].as_u64().unwrap()).contains(&start)
+        };
+        assert!(all.iter().any(|problem| is_about(problem, outage) && covers(problem)), "{outage}");
+    }
+    assert_eq!(severities(LOG, &["--until=02:01:00", "backup"]), ["error"]);
+}

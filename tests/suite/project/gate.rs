@@ -131,7 +131,8 @@ fn a_task_that_crashes_after_the_deploy_has_until_the_time_limit_to_recover() {
 
 #[test]
 fn one_crash_after_a_long_run_does_not_use_up_the_time_limit() {
-    assert_eq!(gate(&["prod/gb"], "runs 0 210 225", 0).backups.len(), 1);
+    let script = "runs 0 210 225; [ $now -ge 240 ] || fact 'eval list' eval pending 999 rolling-update 0";
+    assert_eq!(gate(&["prod/gb"], script, 0).backups, [270]);
 }
 
 #[test]
