@@ -18,7 +18,12 @@ impl Check for GroupReplaced {
         let outage = interrupted::outages_to_list(job).find(|outage| outage.replaced_group.is_some())?;
         let symptom =
             GroupReplaced { old: outage.replaced_group.as_deref()?.to_owned(), new: outage.group.to_string() };
-        found(move || Diagnosis::new(outage.since, symptom).about(job, JobInquiry::Replacement(outage.since.index)))
+        found(move || {
+            let entry = outage.since.index;
+            let previous = job.history().current_at(entry).and_then(|renamed| renamed.number().checked_sub(1));
+            Diagnosis::new(outage.since, symptom)
+                .about(job, previous.map(|version| JobInquiry::Replacement { version, entry }))
+        })
     }
 
     fn words(&self, _: Tense) -> String {

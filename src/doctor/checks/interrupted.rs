@@ -51,7 +51,7 @@ impl Check for Interrupted {
             };
             let inquiry = lost.map(|alloc| match job.cluster.alloc(&alloc.row.next) {
                 Some(next) if symptom.loss == Some(LossKind::Update) && next.version() > alloc.version() => {
-                    JobInquiry::Replacement(outage.since.index)
+                    JobInquiry::Replacement { version: alloc.version(), entry: outage.since.index }
                 }
                 _ => JobInquiry::Displacement(alloc, outage.since.index),
             });

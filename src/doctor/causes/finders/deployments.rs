@@ -3,6 +3,7 @@
 use super::{placement, tasks};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::fsm::row::Deployment;
 use crate::health::Mark;
@@ -40,4 +41,14 @@ pub fn deployed(job: &CheckedJob<'_>, deployment: &Deployment, evidence: CauseEv
         return Vec::new();
     }
     Vec::from_iter(job.history().current_at(Index(submitted)).and_then(|version| Candidate::update(version, evidence)))
+}
+
+/// Proposes the updates for which the scheduler can have stopped the allocations of a version. A scaling replaces none.
+pub fn of_replacement(job: &CheckedJob<'_>, stopped: u64, entry: Index) -> Vec<Candidate> {
+    let history = job.history();
+    let mut updates = Vec::from_iter(history.until(entry).take_while(|version| version.number() > stopped));
+    let has_all = updates.last().is_some_and(|oldest| oldest.number() - 1 == stopped);
+    updates.retain(|version| !matches!(version.act().what.change, ActChange::Scaled { .. }));
+    let evidence = if has_all && updates.len() == 1 { CauseEvidence::SetState } else { CauseEvidence::CameBefore };
+    updates.into_iter().filter_map(|version| Candidate::update(version, evidence)).collect()
 }

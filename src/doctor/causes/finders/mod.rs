@@ -48,9 +48,7 @@ fn of_job<'e>(job: &'e CheckedJob<'e>, inquiry: JobInquiry<'e>, since: Mark) -> 
         JobInquiry::MissingAlloc { group, node: None } => placement::of_loss(job, group),
         JobInquiry::MissingAlloc { group, node: Some(node) } => placement::of_removal(job, group, node),
         JobInquiry::Displacement(alloc, by) => placement::displacement(job.cluster, alloc, by),
-        JobInquiry::Replacement(entry) => Vec::from_iter(
-            job.history().current_at(entry).and_then(|version| Candidate::update(version, CauseEvidence::SetState)),
-        ),
+        JobInquiry::Replacement { version, entry } => deployments::of_replacement(job, version, entry),
         JobInquiry::Misplacement(alloc) => requirements::of_misplacement(job, alloc, since),
         JobInquiry::FailedDeployment(deployment) => deployments::of_failure(job, deployment, since),
         JobInquiry::Promotion(deployment) => deployments::deployed(job, deployment, CauseEvidence::SetState, since),

@@ -41,8 +41,11 @@ pub enum JobInquiry<'e> {
     },
     /// The allocation was taken off its node by this entry.
     Displacement(CheckedAlloc<'e>, Index),
-    /// The scheduler stopped working allocations for the version that was current at this entry.
-    Replacement(Index),
+    /// The scheduler stopped working allocations of `version`, for the one that was current at `entry`.
+    Replacement {
+        version: u64,
+        entry: Index,
+    },
     Misplacement(&'e Alloc),
     /// The deployment failed, although none of its tasks did.
     FailedDeployment(&'e Deployment),
