@@ -236,7 +236,8 @@ fn odd_names_lose_nothing_at_any_width() {
 fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
     let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-100/raft.tar.zst")]));
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
-    assert_eq!(text.lines().filter(|line| line.starts_with('✗')).count(), 5, "{text}");
+    let headlines = ['✗', '!'].map(|sign| text.lines().filter(|line| line.starts_with(sign)).count());
+    assert_eq!(headlines, [3, 2], "{text}");
 }
 
 #[test]
@@ -248,9 +249,11 @@ fn each_error_keeps_its_headline_on_a_small_screen() {
         "autoscaler drained",
         "6 jobs in pool edge",
         "prod/reco-ranker",
-        "gitlab-ci updated",
+        "30 jobs failed",
         "12 jobs fail",
-        "upload-hook dispatched",
+        "dev/old-demo",
+        "dev/big-experiment",
+        "dev/frank-test",
     ];
     for start in starts {
         assert!(text.contains(&format!("✗ {start}")), "{start}: {text}");
