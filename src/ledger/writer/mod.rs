@@ -53,6 +53,7 @@ pub struct LedgerWriter<'b> {
     sources: RunSources,
     stretches: SavedStretches,
     problems: Option<SavedProblems>,
+    ended_problems: problems::ParsedProblems,
     /// The entry of a checkpoint whose doctor knew more than this run's does, even if this log has more entries.
     keeps_problems_through: Option<i64>,
     health: health::PendingHealth,
@@ -116,6 +117,7 @@ impl Ledger {
             sources: RunSources::default(),
             stretches: SavedStretches::default(),
             problems: None,
+            ended_problems: problems::ParsedProblems::default(),
             keeps_problems_through: None,
             health: health::PendingHealth::default(),
             revisions: PendingRevisions::default(),

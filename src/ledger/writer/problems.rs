@@ -19,6 +19,10 @@ pub(super) struct SavedProblems {
     problems: Vec<Problem>,
 }
 
+/// The ended problems that the last commit read, by their JSON. The next commit mostly reads the same rows.
+#[derive(Default)]
+pub(super) struct ParsedProblems(HashMap<String, Problem>);
+
 /// The revisions of problems since the last commit.
 #[derive(Default)]
 pub(super) struct PendingRevisions {
@@ -156,14 +160,21 @@ impl LedgerWriter<'_> {
 
     /// Weighs the problems together with those that the ledger has closed by the entry `from`, as a report would. It saves
     /// a changed cause only for the later half of those rows, because the earlier half lacks its own neighbours.
-    fn cross_check_with_ended(&self, problems: &mut Vec<Problem>, from: i64) -> Sqlite<()> {
+    fn cross_check_with_ended(&mut self, problems: &mut Vec<Problem>, from: i64) -> Sqlite<()> {
         const ENDED_ROWS: usize = 100;
         let conn = &self.ledger.conn;
         let mut ended = Vec::new();
         if problems.iter().any(Problem::bears_on_others) {
             let sql = "SELECT id, found_idx, json FROM problem WHERE closed_idx <= ? ORDER BY closed_idx DESC LIMIT ?";
+            let mut known = std::mem::take(&mut self.ended_problems.0);
             ended = conn.rows(sql, [from, ENDED_ROWS as i64], |row| {
-                Ok(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem: problem_at(row, 2)? })
+                let json: String = row.get(2)?;
+                let problem = match known.remove(&json) {
+                    Some(problem) => problem,
+                    None => problem_at(row, 2)?,
+                };
+                self.ended_problems.0.insert(json, problem.clone());
+                Ok(ProblemRow { id: row.get(0)?, found: row.get(1)?, problem })
             })?;
             ended.retain(|row| problems.iter().all(|own| own.id != row.problem.id));
         }
