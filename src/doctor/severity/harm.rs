@@ -6,7 +6,7 @@ use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::health::Mark;
 use crate::health::availability::GroupOutage;
 
-/// How much of its work a job has lost, and since when. Other objects use the default, which is no harm.
+/// How much of its work a job has lost, and since when. Other objects use the default, which is empty.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MeasuredHarm {
     pub has_never_worked: bool,

@@ -71,7 +71,7 @@ fn stretches(truth: &Truth, applies: fn(Capacity) -> bool) -> Vec<Stretch<'_>> {
     found
 }
 
-/// The stretches in which a service that had worked had nothing working. A start from zero is no outage.
+/// The stretches in which a service that had worked had nothing working. A start from zero does not count.
 fn outages(truth: &Truth) -> Vec<Stretch<'_>> {
     let runs = stretches(truth, |capacity| capacity.working > 0);
     let mut outages = stretches(truth, Capacity::is_down);

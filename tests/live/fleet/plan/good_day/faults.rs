@@ -1,4 +1,4 @@
-//! The real faults of which a good day has one. Somebody should act on each of them.
+//! Each good day has one of these real faults. Somebody should act on each of them.
 
 use std::slice;
 
