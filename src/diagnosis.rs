@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::acts::Subject;
 use crate::audit::report::{AuditPlan, AuditReport};
-use crate::doctor::{Doctor, DoctorReport, IdPrefix, ProblemObject, Verdict, page_id};
+use crate::doctor::{Doctor, DoctorReport, IdPrefix, ProblemObject, StopLog, Verdict, page_id};
 use crate::error::Error;
 use crate::filter::Filter;
 use crate::fsm::id::Id;
@@ -35,6 +35,7 @@ pub struct DiagnosisQuestion<'q> {
     pub path: &'q Path,
     pub wants_verdict: bool,
     pub wants_metrics: bool,
+    pub wants_stops: bool,
     /// Chooses the problems of a page or an incident, or one problem.
     pub id: Option<&'q IdPrefix>,
     /// Whether the ID of a page also stands for the object's earlier incidents.
@@ -74,6 +75,7 @@ pub fn diagnose(
             let evidence = replay.evidence.clone();
             let bodies = LogBodies::of(&evidence);
             let mut doctor = Doctor::new(replay, &bodies);
+            doctor.stops = question.wants_stops.then(StopLog::default);
             let subject = question.subject(|name, namespace| subject::find_job(name, namespace, Haystack::Log(replay)));
             let paged = question.paged_object(|| jobs_and_nodes(replay, &bodies))?;
             let subject = subject.or(paged.clone());
@@ -88,7 +90,8 @@ pub fn diagnose(
             let audit = record::audit(plan, replay, AuditOptions { prove, ..Default::default() }, with_doctor, notes)?;
             let (problems, complete) = (doctor.problems(replay.state()), audit.complete && doctor.is_complete());
             doctor.forget_resolved();
-            let report = DoctorReport::new(problems, &audit.faults, doctor.now(), complete, question.path);
+            let mut report = DoctorReport::new(problems, &audit.faults, doctor.now(), complete, question.path);
+            report.stops = doctor.stops.take().map(StopLog::finish).unwrap_or_default();
             let verdict = subject.and_then(|subject| doctor.verdict(subject, replay.state()));
             let answer = question.answer(report.suggesting_backups(&evidence), verdict, paged, Some(replay))?;
             let observe = || Observation::of_replay(answer.report.clone(), &doctor, replay, question.filter);
@@ -102,7 +105,11 @@ pub fn diagnose(
             let complete = span.entries.is_some() && span.gaps.is_empty() && unexamined.is_none();
             let doubts = Vec::from_iter(unexamined.or(ledger.unrecorded_revisions(last)?));
             doubts.iter().for_each(|doubt| notes.warn(doubt.clone()));
-            let report = DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
+            let mut report =
+                DoctorReport::new(ledger.problems(last)?, &[], ledger.mark(last)?, complete, question.path);
+            if question.wants_stops {
+                report.stops = ledger.stops(last)?;
+            }
             let paged = question.paged_object(|| Ok([ledger.jobs()?, ledger.nodes()?].concat()))?;
             let verdict = match question.subject(|name, namespace| ledger.find_job(name, namespace)).or(paged.clone()) {
                 Some(subject) => Verdict::new(subject.clone(), ledger.standing(&subject, last)?),
@@ -133,9 +140,15 @@ impl<'q> DiagnosisQuestion<'q> {
             path,
             wants_verdict: false,
             wants_metrics: false,
+            wants_stops: false,
             id: None,
             wants_earlier_pages: false,
         }
+    }
+
+    /// A report on a part of the cluster also says when its jobs were stopped.
+    pub fn for_report(filter: &'q Filter, path: &'q Path) -> Self {
+        DiagnosisQuestion { wants_stops: !filter.is_empty(), ..Self::about_problems(filter, path) }
     }
 
     /// The object that the name or the filter asks about, if it is to get a verdict.

@@ -11,6 +11,7 @@
 //! | `causes/` | Which act explains a symptom, and how surely? |
 //! | `problems/` | What do outputs and ledgers get to know about a problem? |
 //! | `advice/` | What should a person do? |
+//! | `endings/` | Which act ended a problem, if any did? |
 //! | `episodes/` | When does a problem begin, change and end? |
 //! | `incidents/` | Which problems belong together? |
 //! | `view/` | How is it said? |
@@ -22,6 +23,7 @@ mod causes;
 mod checks;
 mod cluster;
 mod continuation;
+mod endings;
 mod episodes;
 mod incidents;
 #[cfg(test)]
@@ -75,6 +77,8 @@ pub(crate) use problems::running_counts::RunningCounts;
 pub(crate) use problems::wrong_count;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
+#[doc(hidden)]
+pub use view::ending::EndingView;
 pub(crate) use view::gaps::{EndEvidence, StateGap};
 #[doc(hidden)]
 pub use view::incident::{IncidentView, ProblemTotals, ProblemView, ViewClock, ViewPeriod};
@@ -86,6 +90,7 @@ pub use view::screen::{IncidentDetail, share_lines};
 #[doc(hidden)]
 pub use view::verdict::JobCondition;
 use view::verdict::StandingLog;
+pub(crate) use view::verdict::stops::{JobStop, StopLog};
 pub(crate) use view::verdict::{HealthStanding, IdleAct, IdleReason, StandingChange, Verdict};
 #[doc(hidden)]
 pub use watch::IncidentWatch;
@@ -102,6 +107,8 @@ pub struct Doctor<'b> {
     now: Mark,
     /// `None` unless somebody wants verdicts.
     standings: Option<StandingLog>,
+    /// `None` unless somebody wants the times in which jobs were stopped.
+    pub(crate) stops: Option<StopLog>,
     snapshots: Vec<SnapshotInfo>,
     schedule: Schedule,
     has_base: bool,
@@ -122,6 +129,7 @@ impl<'b> Doctor<'b> {
             episodes: Episodes::default(),
             now: Mark::default(),
             standings: None,
+            stops: None,
             snapshots: snapshots_of(&replay.evidence),
             schedule: Schedule::default(),
             has_base: false,
@@ -239,7 +247,10 @@ impl<'b> Doctor<'b> {
         }
         let postponed = Vec::from_iter(postponed.into_iter().map(CheckTarget::Job));
         postponed.iter().for_each(|target| self.episodes.count(target, &cluster));
-        self.episodes.release_nodes(self.now);
+        self.episodes.release_nodes(&cluster);
+        if let Some(stops) = &mut self.stops {
+            due.iter().chain(&postponed).for_each(|target| stops.examine(target, &cluster));
+        }
         if let Some(standings) = &mut self.standings {
             due.iter().chain(&postponed).for_each(|target| standings.note(target, &cluster));
         }

@@ -1,13 +1,13 @@
-//! The last few acts on each job, node, variable, key and volume.
+//! The last few acts on each job, node, variable, key, volume and setting.
 
 use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
 
 use super::Mark;
 use crate::acts::node_changes::NodeChange;
-use crate::acts::object::ObjectKind;
+use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::senders::Sender;
-use crate::acts::{Act, Action, DeploymentAction, Effect, JobAction, JobEdit, NodeAction, ObjectAction};
+use crate::acts::{Act, Action, AllocAction, DeploymentAction, Effect, JobAction, JobEdit, NodeAction, ObjectAction};
 use crate::fsm::id::Id;
 use crate::fsm::table::RowKey;
 use crate::types::{Index, JobKey};
@@ -31,6 +31,10 @@ pub enum ActTarget {
     Volume(RowKey),
     /// A host or CSI volume, by the name that jobs ask for.
     NamedVolume(RowKey),
+    /// The requests that make Nomad go on with a job, or try it again, without changing it.
+    Interventions(JobKey),
+    Policy(String),
+    SchedulerConfig,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,12 +57,46 @@ pub enum ActReason {
     NodePurged(String),
     RevertedTo(u64),
     JobStopped,
+    Created,
+    Intervention(Intervention),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Intervention {
+    Restart,
+    Replacement,
+    Evaluation,
+    Resubmission,
+    Promotion,
+    Resumption,
+}
+
+impl Intervention {
+    fn of(action: &Action) -> Option<(&JobKey, Self)> {
+        let (job, how) = match action {
+            Action::Job(job, JobAction::Evaluated) => (&job.key, Self::Evaluation),
+            Action::Job(job, JobAction::Resubmitted) => (&job.key, Self::Resubmission),
+            Action::Alloc(part, AllocAction::Restarted) => (part.job.as_ref()?, Self::Restart),
+            Action::Alloc(part, AllocAction::Stopped | AllocAction::Rescheduled) => {
+                (part.job.as_ref()?, Self::Replacement)
+            }
+            Action::Deployment(part, DeploymentAction::Promoted) => (part.job.as_ref()?, Self::Promotion),
+            Action::Deployment(part, DeploymentAction::Resumed) => (part.job.as_ref()?, Self::Resumption),
+            _ => return None,
+        };
+        Some((job, how))
+    }
 }
 
 impl RecentAct {
     /// One that only its effect shows.
     pub fn anonymous(at: Mark) -> Self {
         RecentAct { at, by: None, is_deletion: false, is_certain: true, reason: None }
+    }
+
+    pub fn is_creation(&self) -> bool {
+        matches!(self.reason, Some(ActReason::Created))
     }
 
     pub fn node_name(&self) -> Option<&str> {
@@ -94,10 +132,14 @@ impl RecentActs {
         deletions.first().filter(|act| act.is_certain || deletions.len() == 1)
     }
 
-    /// Keeps an act of the entry `at`, if it can cause a problem. Returns what the act changed.
+    /// Keeps an act of the entry `at`, if it can cause or end a problem. Returns what the act changed.
     pub fn note(&mut self, act: Act, at: Mark) -> Option<ActTarget> {
         let (by, is_certain) = (Some(act.sender).filter(Sender::is_user), act.effect != Effect::Unknown);
         let mut recent = RecentAct { by, is_certain, ..RecentAct::anonymous(at) };
+        if let Some((job, how)) = Intervention::of(&act.action) {
+            let reason = Some(ActReason::Intervention(how));
+            self.add(ActTarget::Interventions(job.clone()), RecentAct { reason, ..recent.clone() });
+        }
         match &act.action {
             Action::Node(_, NodeAction::DrainStarted { message }) => {
                 recent.reason = message.clone().map(ActReason::Message)
@@ -113,13 +155,10 @@ impl RecentActs {
                 recent.reason = Some(ActReason::NodeChanged(changes.clone()))
             }
             Action::Node(node, NodeAction::Purged) => recent.reason = Some(ActReason::NodePurged(node.name.clone())),
-            Action::Object(object, action)
-                if [ObjectKind::HostVolume, ObjectKind::CsiVolume].contains(&object.kind) =>
-            {
-                if let ObjectAction::Created | ObjectAction::Deleted = action {
-                    let name = if object.kind == ObjectKind::HostVolume { &*object.name } else { &*object.key.id };
-                    let act = RecentAct { is_deletion: *action == ObjectAction::Deleted, ..recent.clone() };
-                    self.add(ActTarget::NamedVolume(RowKey::new(object.key.namespace.clone(), name)), act);
+            Action::Object(object, action) => {
+                recent.reason = (*action == ObjectAction::Created).then_some(ActReason::Created);
+                if let Some(target) = named_target(object, action) {
+                    self.add(target, RecentAct { is_deletion: *action == ObjectAction::Deleted, ..recent.clone() });
                 }
             }
             _ => {}
@@ -142,6 +181,18 @@ impl RecentActs {
             let median = *indexes.select_nth_unstable(TARGETS / 2).1;
             self.0.retain(|_, acts| last(acts) >= median);
         }
+    }
+}
+
+/// Returns the volume, the policy or the setting that an action changes, under the name by which a cause knows it.
+fn named_target(object: &ClusterObject, action: &ObjectAction) -> Option<ActTarget> {
+    let volume = |name: &str| ActTarget::NamedVolume(RowKey::new(object.key.namespace.clone(), name));
+    match (object.kind, action) {
+        (ObjectKind::HostVolume, ObjectAction::Created | ObjectAction::Deleted) => Some(volume(&object.name)),
+        (ObjectKind::CsiVolume, ObjectAction::Created | ObjectAction::Deleted) => Some(volume(&object.key.id)),
+        (ObjectKind::Policy, _) => Some(ActTarget::Policy(object.key.id.to_string())),
+        (ObjectKind::SchedulerConfig, _) => Some(ActTarget::SchedulerConfig),
+        _ => None,
     }
 }
 

@@ -33,6 +33,8 @@ pub struct TrackedTask {
     pub run: Option<Box<FailureRun>>,
     /// In this allocation, not only in those before it.
     pub has_failed_here: bool,
+    /// When the task last failed in this allocation. Unlike `run`, this outlasts a recovery.
+    pub last_failure: Option<Box<Mark>>,
     /// The restarts in this allocation whose reasons are known.
     pub restart_history: Option<Box<RestartHistory>>,
     /// What the client said when it began to stop the task at its work.
@@ -360,6 +362,7 @@ impl TrackedTask {
             run.word(context.job);
         }
         self.run = Some(Box::new(run));
+        self.last_failure = Some(Box::new(latest));
         (self.running_since, self.waiting, self.has_failed_here) = (None, None, true);
     }
 

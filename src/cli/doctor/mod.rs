@@ -120,6 +120,7 @@ impl DoctorCommand {
         DiagnosisQuestion {
             filter: &rows.filter,
             path,
+            wants_stops: false,
             wants_verdict: !wants_metrics,
             wants_metrics,
             id: rows.id.get().map(|id| &id.prefix),

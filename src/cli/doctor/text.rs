@@ -1,7 +1,7 @@
 //! Lays out the views of incidents for a terminal or a pipe.
 
 use raftscope::doctor::{
-    CauseAttribution, DoctorReport, Incident, IncidentDetail, IncidentView, Mark, Problem, ProblemObject,
+    CauseAttribution, DoctorReport, EndingView, Incident, IncidentDetail, IncidentView, Mark, Problem, ProblemObject,
     ProblemSeverity, ProblemView, ViewClock, ViewPeriod, share_lines,
 };
 use raftscope::render::text::{visible, wrapped};
@@ -160,6 +160,7 @@ impl<'t> ProblemText<'t> {
         for attribution in view.attributions.iter().filter(|_| view.cause_in_headline.is_none()) {
             self.attribution(2, attribution);
         }
+        self.ending(2, view.ending);
     }
 
     fn member(&mut self, member: &ProblemView<'_>) {
@@ -168,6 +169,13 @@ impl<'t> ProblemText<'t> {
         self.reason(4, member.reason.as_deref());
         for attribution in &member.attributions {
             self.attribution(4, attribution);
+        }
+        self.ending(4, member.ending);
+    }
+
+    fn ending(&mut self, indent: usize, ending: Option<EndingView<'_>>) {
+        if let Some(ending) = ending {
+            self.line(indent, &format!("{}.", ending.sentence(self.clock.today)));
         }
     }
 

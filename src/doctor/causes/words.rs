@@ -5,6 +5,7 @@ use super::cause::CauseLink;
 use crate::acts::{job_name, short};
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::fsm::id::Id;
+use crate::health::acts::Intervention;
 use crate::words::{counted, first_few, job_changes, node_changes, time_span};
 
 impl ChangedObject {
@@ -39,6 +40,7 @@ impl CauseAct {
         };
         match (&self.change, &self.object) {
             (ActChange::Created, ChangedObject::Job(_)) => done("registered", ""),
+            (ActChange::Created, ChangedObject::Node { .. }) => format!("{object} joined"),
             (ActChange::Created, _) => done("created", ""),
             (ActChange::Changed, _) => done("changed", ""),
             (ActChange::Deleted, ChangedObject::Job(_) | ChangedObject::Node { .. }) => done("purged", ""),
@@ -89,6 +91,18 @@ impl CauseAct {
             }
             (ActChange::SwitchedOn { setting, .. }, _) => done("saved", &format!(" with {setting} on")),
             (ActChange::Restored, _) => done("restored", ""),
+            (ActChange::Started, _) => done("started", " again"),
+            (ActChange::Intervened { how }, _) => match how {
+                Intervention::Restart => done_to("requested", &format!("a restart of {object}"), ""),
+                Intervention::Replacement => done_to("requested", &format!("a new allocation of {object}"), ""),
+                Intervention::Evaluation => done_to("requested", &format!("an evaluation of {object}"), ""),
+                Intervention::Resubmission => done("submitted", " again"),
+                Intervention::Promotion => done_to("promoted", &format!("the deployment of {object}"), ""),
+                Intervention::Resumption => done_to("resumed", &format!("the deployment of {object}"), ""),
+            },
+            (ActChange::Returned, _) => format!("{object} came back"),
+            (ActChange::MadeEligible, _) => done("marked", " as eligible"),
+            (ActChange::DrainEnded, _) => done_to("disabled", &format!("the drain of {object}"), ""),
         }
     }
 }

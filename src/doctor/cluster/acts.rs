@@ -15,7 +15,7 @@ use crate::acts::operations::Operation;
 use crate::acts::senders::Sender;
 use crate::fsm::table::RowKey;
 use crate::health::Mark;
-use crate::health::acts::ActTarget;
+use crate::health::acts::{ActTarget, Intervention};
 use crate::types::{Index, JobKey};
 
 /// A request or an event that the evidence shows.
@@ -134,6 +134,15 @@ pub(crate) enum ActChange {
         is_exact: bool,
     },
     Restored,
+    /// A job that had been stopped was started again.
+    Started,
+    Intervened {
+        how: Intervention,
+    },
+    /// A node that had been down or disconnected sent a heartbeat.
+    Returned,
+    MadeEligible,
+    DrainEnded,
 }
 
 /// Two causes with the same identity are one act, or parts of one operation.

@@ -32,6 +32,7 @@ use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::Tracker;
 use crate::doctor::cluster::tracker::voters::WITHOUT_RESERVE;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::endings::ending_of;
 use crate::doctor::problems::identity::ProblemTopic;
 use crate::doctor::problems::problem::Problem;
 use crate::doctor::severity::{MeasuredHarm, severity};
@@ -202,7 +203,7 @@ impl Episodes {
                 }
                 episode.count(None, outage_of(target, cluster), &[], cluster);
             }
-            self.close(key, target, cluster.by_now());
+            self.close(key, target, cluster.by_now(), cluster);
         }
         for (key, descriptions) in found {
             self.note(key, target, descriptions, cluster);
@@ -383,7 +384,7 @@ impl Episodes {
     }
 
     /// A dead node that was collected stays a problem only while a job suffers from it.
-    pub fn release_nodes(&mut self, now: Mark) {
+    pub fn release_nodes(&mut self, cluster: &ClusterView<'_>) {
         for node in std::mem::take(&mut self.collected_nodes) {
             let keys = self.of_target.get(&node).into_iter().flatten();
             let held: Vec<_> = keys.filter_map(|key| self.open.get(key)).filter(|e| e.collected.is_some()).collect();
@@ -394,12 +395,16 @@ impl Episodes {
             if held.iter().any(shares_cause) {
                 self.collected_nodes.insert(node);
             } else if !held.is_empty() {
-                self.of_target.remove(&node).iter().flatten().for_each(|key| self.close(key, &node, now));
+                self.of_target
+                    .remove(&node)
+                    .iter()
+                    .flatten()
+                    .for_each(|key| self.close(key, &node, cluster.now, cluster));
             }
         }
     }
 
-    fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark) {
+    fn close(&mut self, key: &EpisodeKey, target: &CheckTarget, now: Mark, cluster: &ClusterView<'_>) {
         let Some(episode) = self.open.get_mut(key) else { return };
         Rc::make_mut(&mut episode.targets).remove(target);
         episode.example.take_if(|example| example == target);
@@ -410,7 +415,8 @@ impl Episodes {
             return;
         }
         let Some(episode) = self.open.remove(key) else { return };
-        let Some(problem) = episode.ended_problem(now) else { return };
+        let Some(mut problem) = episode.ended_problem(now) else { return };
+        problem.ending = ending_of(&problem, target, cluster).map(Box::new);
         let until = problem.until.unwrap_or(now);
         if let Some(revisions) = &mut self.revisions {
             revisions.close(key, now.index, problem.clone());

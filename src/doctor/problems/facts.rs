@@ -174,6 +174,13 @@ impl Problem {
         self.links.facts.iter().flat_map(|facts| &facts.stages)
     }
 
+    /// Returns the stages without the vague ones, such as the first failure of a crash loop, unless those lead.
+    pub(crate) fn telling_stages(&self) -> impl Iterator<Item = &ProblemStage> {
+        self.stages.iter().filter(|stage| {
+            stage.check == self.check || CheckId::named(&stage.check).is_none_or(|check| !check.info().is_vague)
+        })
+    }
+
     /// Returns the facts of the problem. Those of an older release's problem are made from its sentence.
     pub(crate) fn facts_or_older(&self) -> Option<Arc<ProblemFacts>> {
         self.links.facts.clone().or_else(|| ProblemFacts::of_sentence(self).map(Arc::new))

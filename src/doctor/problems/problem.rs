@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize, Serializer};
 
+use super::ending::ProblemEnding;
 use super::links::ProblemLinks;
 use super::reasoning::{Exposure, JudgedCandidate};
 use super::repair::ProblemRepair;
@@ -43,6 +44,9 @@ pub struct Problem {
     /// True if the state after that gap cannot show whether the problem ended. `until` is then not a bound.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) may_have_continued: bool,
+    /// `None` while the problem is open, and if the evidence does not show how it ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) ending: Option<Box<ProblemEnding>>,
     /// How long it lasted, or has lasted by the end of the log.
     pub seconds: Option<i64>,
     /// A group of a service, or a whole system job, has no allocation that runs steadily.
@@ -140,6 +144,7 @@ impl Problem {
             until: None,
             earliest_end: None,
             may_have_continued: false,
+            ending: None,
             seconds: None,
             outage: false,
             text: String::new(),

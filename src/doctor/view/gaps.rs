@@ -65,6 +65,7 @@ impl StateGap {
             .or(is_series.then_some(problem.since))
             .or(recovered.filter(|_| problem.is_outage()))
             .map_or(self.last_known, |end| end.max_by_entry(problem.since));
+        problem.ending = None;
         problem.earliest_end = Some(Mark { or_earlier: false, ..earliest });
         problem.until = Some(problem.until.filter(|_| presumed.is_none()).unwrap_or(self.snapshot).at_the_latest());
         problem.links.lowest = problem.links.lowest.map(|lowest| lowest.interrupted(self.last_known));

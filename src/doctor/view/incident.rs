@@ -6,6 +6,7 @@ use foldhash::HashSet;
 use jiff::Timestamp;
 
 use super::attribution::CauseAttribution;
+use super::ending::EndingView;
 use super::report::DoctorReport;
 use crate::doctor::checks::CheckId;
 use crate::doctor::checks::support::terms::ProblemSeverity;
@@ -52,6 +53,8 @@ pub struct ProblemView<'p> {
     pub period: ViewPeriod,
     /// Only those that the view of the incident lacks.
     pub attributions: Vec<CauseAttribution<'p>>,
+    /// `None` also if the view of the incident says how the problem ended.
+    pub ending: Option<EndingView<'p>>,
 }
 
 #[derive(Clone, Debug)]
@@ -72,6 +75,8 @@ pub struct IncidentView<'p> {
     pub earlier_start: Option<Mark>,
     /// It is empty if several objects have no known cause, since their headline says what they share.
     pub attributions: Vec<CauseAttribution<'p>>,
+    /// `None` while a listed problem is open, and if the evidence does not show how the incident ended.
+    pub ending: Option<EndingView<'p>>,
     /// When the cause happened, if the headline begins with it.
     pub cause_in_headline: Option<Mark>,
     /// The objects that the headline counts. It is empty if the view is about single problems.
@@ -228,6 +233,7 @@ impl<'p> Incident<'p> {
             period: self.period(is_open, clock),
             earlier_start: None,
             attributions: Vec::new(),
+            ending: EndingView::of_incident(self),
             cause_in_headline: None,
             names: &[],
             part_of: None,
@@ -277,6 +283,7 @@ impl<'p> Incident<'p> {
             period: ViewPeriod::of(first, whole.clock),
             earlier_start: Some(self.since).filter(|since| is_all_of_it && since.index < first.since.index),
             attributions: first.attributions(),
+            ending: EndingView::of(first).or(whole.ending),
             part_of: is_part.then(|| whole.headline.to_string()),
             ..whole
         };
@@ -325,7 +332,9 @@ impl<'p> IncidentView<'p> {
             let mut attributions = problem.attributions();
             attributions.retain(|own| !own.is_unknown() && !own.restates(problem) && own.adds_to(&self.attributions));
             let period = ViewPeriod::of(problem, self.clock);
-            ProblemView { problem, headline, reason, period, attributions }
+            let is_told = self.ending.is_some_and(|ending| ending.speaks_for(problem));
+            let ending = if is_told { None } else { EndingView::of(problem) };
+            ProblemView { problem, headline, reason, period, attributions, ending }
         })
     }
 

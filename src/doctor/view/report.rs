@@ -7,6 +7,7 @@ use serde::{Serialize, Serializer};
 
 use super::next::{EvidenceUse, operation_history};
 use super::verdict::JobCondition;
+use super::verdict::stops::JobStop;
 use crate::acts::Subject;
 use crate::acts::object::ObjectKind;
 use crate::audit::fault::Fault;
@@ -51,6 +52,8 @@ pub struct DoctorReport {
     /// False if no check looks at the object that was asked about, so that the lack of problems says nothing.
     #[doc(hidden)]
     pub is_examined: bool,
+    /// The stops of all jobs. It is empty unless somebody has asked for them.
+    pub(crate) stops: Vec<JobStop>,
     /// Those of all problems, also of the ones that were removed since.
     incidents: Vec<IncidentSummary>,
     /// The path of the evidence as the suggested commands have it, and the options for backups that follow it.
@@ -107,6 +110,7 @@ impl DoctorReport {
             standing,
             healthy_since,
             is_examined: true,
+            stops: Vec::new(),
             incidents,
             local_arguments: [format!(" {}", shell::quote(&path)), String::new()],
         }

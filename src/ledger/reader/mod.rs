@@ -11,6 +11,7 @@ mod operations;
 pub(super) mod problems;
 mod specs;
 mod standing;
+mod stops;
 mod summaries;
 mod times;
 mod whole;

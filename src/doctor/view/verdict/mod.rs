@@ -6,6 +6,7 @@
 
 mod condition;
 mod standing;
+pub mod stops;
 mod words;
 
 use std::collections::BTreeSet;

@@ -1,0 +1,144 @@
+//! Chooses how a problem ended. Nothing else in raftscope calls an act the repair.
+//!
+//! The act with the strongest evidence is chosen, and among equals the latest. An act after which the trouble went on
+//! is not the repair. A recovery has no act only if the evidence shows every act of that time.
+
+use std::sync::Arc;
+
+use jiff::SignedDuration;
+
+use crate::doctor::cluster::acts::{ActChange, KnownAct};
+use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
+use crate::health::thresholds::{REPORT_DELAY, STEADY_RUN};
+
+/// What speaks for an act as the end of a problem. The strongest evidence sorts last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EndingEvidence {
+    /// The act only made Nomad try again.
+    Retried,
+    /// The act changed something that bears on the symptom.
+    BearsOnSymptom,
+    /// The act changed the same object or field as the cause.
+    ChangedCause,
+    /// The act gave the job the room or the value for which it was waiting.
+    MetNeed,
+    /// The act's own entry ended the state that was the problem.
+    SetState,
+    /// The act stopped or removed the object, or lowered the count to what was working.
+    WantsLess,
+}
+
+pub struct EndingCandidate {
+    pub act: KnownAct,
+    pub evidence: EndingEvidence,
+    /// How long after the act the job still failed, or still found no room.
+    pub trouble_went_on: SignedDuration,
+}
+
+#[derive(Default)]
+pub struct EndingSituation {
+    pub candidates: Vec<EndingCandidate>,
+    pub has_recovered: bool,
+    /// The job only lost allocations, and nothing kept Nomad from starting them again.
+    pub was_only_interrupted: bool,
+    pub are_all_acts_known: bool,
+}
+
+impl EndingCandidate {
+    pub fn new(act: KnownAct, evidence: EndingEvidence) -> Self {
+        EndingCandidate { act, evidence, trouble_went_on: SignedDuration::ZERO }
+    }
+
+    /// Returns the evidence that is left if the trouble outlasted the act, or `None` if the act did not help.
+    fn remaining_evidence(&self) -> Option<EndingEvidence> {
+        match self.evidence {
+            EndingEvidence::Retried if self.trouble_went_on.is_positive() => None,
+            evidence if self.trouble_went_on < STEADY_RUN => Some(evidence),
+            EndingEvidence::BearsOnSymptom if self.trouble_went_on >= REPORT_DELAY => None,
+            _ => Some(EndingEvidence::BearsOnSymptom),
+        }
+    }
+}
+
+pub fn decide(situation: EndingSituation) -> Option<ProblemEnding> {
+    let EndingSituation { candidates, has_recovered, was_only_interrupted, are_all_acts_known } = situation;
+    let judged = candidates.into_iter().filter_map(|one| Some((one.remaining_evidence()?, one.act)));
+    let (kind, act) = match judged.max_by_key(|(evidence, act)| (*evidence, act.index)) {
+        Some((EndingEvidence::WantsLess, act)) => (EndingKind::GivenUp, Some(act)),
+        Some((evidence, act)) if evidence >= EndingEvidence::ChangedCause => {
+            let is_untested =
+                !has_recovered && matches!(act.what.change, ActChange::Updated { .. } | ActChange::Scaled { .. });
+            (if is_untested { EndingKind::Superseded } else { EndingKind::Repaired }, Some(act))
+        }
+        _ if !has_recovered => return None,
+        Some((_, act)) => (EndingKind::AfterAct, Some(act)),
+        None if !are_all_acts_known => return None,
+        None if was_only_interrupted => (EndingKind::ByItself, None),
+        None => (EndingKind::NoAct, None),
+    };
+    Some(ProblemEnding { kind, recovered: has_recovered && kind != EndingKind::GivenUp, act: act.map(worded) })
+}
+
+fn worded(mut act: KnownAct) -> EndingAct {
+    // The changes of a revert would only repeat those of the cause.
+    if let ActChange::Reverted { changes, .. } = &mut Arc::make_mut(&mut act.what).change {
+        changes.clear();
+    }
+    let text = act.what.words(act.label.as_deref().or(act.by.as_deref()));
+    EndingAct { at: act.at(), by: act.by, accessor: act.accessor, text }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::EndingEvidence::{BearsOnSymptom, ChangedCause, Retried, WantsLess};
+    use super::*;
+    use crate::doctor::cluster::acts::{CauseAct, ChangedObject};
+    use crate::types::Index;
+
+    /// Each act has its evidence and the seconds for which the trouble went on. The first is at entry 1.
+    fn recovery(acts: &[(EndingEvidence, i64)]) -> EndingSituation {
+        let what = Arc::new(CauseAct { object: ChangedObject::SchedulerConfig, change: ActChange::Changed });
+        let act =
+            KnownAct { index: Index(0), time: None, by: None, accessor: None, label: None, what, operation: None };
+        let candidates = acts.iter().zip(1..).map(|(&(evidence, seconds), index)| EndingCandidate {
+            act: KnownAct { index: Index(index), ..act.clone() },
+            evidence,
+            trouble_went_on: SignedDuration::from_secs(seconds),
+        });
+        EndingSituation {
+            candidates: candidates.collect(),
+            has_recovered: true,
+            was_only_interrupted: false,
+            are_all_acts_known: true,
+        }
+    }
+
+    fn outcome(situation: EndingSituation) -> Option<(EndingKind, Option<u64>)> {
+        decide(situation).map(|ending| (ending.kind, ending.act.map(|act| act.at.index.0)))
+    }
+
+    #[test]
+    fn a_linked_act_wins_over_a_later_one_without_a_link() {
+        let acts = [(ChangedCause, 0), (BearsOnSymptom, 0), (Retried, 0)];
+        assert_eq!(outcome(recovery(&acts)), Some((EndingKind::Repaired, Some(1))));
+        assert_eq!(outcome(recovery(&acts[1..])), Some((EndingKind::AfterAct, Some(1))));
+    }
+
+    #[test]
+    fn an_act_that_the_trouble_outlasted_is_not_the_repair() {
+        assert_eq!(outcome(recovery(&[(ChangedCause, 40)])), Some((EndingKind::AfterAct, Some(1))));
+        assert_eq!(outcome(recovery(&[(BearsOnSymptom, 90), (Retried, 1)])), Some((EndingKind::NoAct, None)));
+    }
+
+    #[test]
+    fn only_complete_evidence_of_a_recovery_rules_out_an_act() {
+        assert_eq!(outcome(EndingSituation { are_all_acts_known: false, ..recovery(&[]) }), None);
+        assert_eq!(outcome(EndingSituation { has_recovered: false, ..recovery(&[(Retried, 0)]) }), None);
+    }
+
+    #[test]
+    fn scaling_down_is_not_a_recovery() {
+        let ending = decide(recovery(&[(ChangedCause, 0), (WantsLess, 0)])).unwrap();
+        assert_eq!((ending.kind, ending.recovered), (EndingKind::GivenUp, false));
+    }
+}

@@ -1,0 +1,177 @@
+//! Proposes the acts that may have ended a problem of a job, and measures how long its trouble outlasted each.
+
+use super::decision::{EndingCandidate, EndingEvidence, EndingSituation};
+use super::{EndedProblem, objects, versions};
+use crate::acts::templates::variables_read;
+use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::fsm::id::Id;
+use crate::health::Mark;
+use crate::health::acts::{ActReason, ActTarget, Intervention};
+use crate::health::capacity::Capacity;
+use crate::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
+
+/// The search for new room looks at this many of the allocations that had to wait, beginning with the last.
+const LAST_PLACEMENTS: usize = 4;
+
+pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSituation {
+    let has_recovered = has_recovered(ended, job);
+    let mut candidates = versions::candidates(ended, job);
+    // The requests during a mere interruption are its causes.
+    if !ended.checks().all(CheckId::is_replacement) {
+        candidates.extend(interventions(ended, job));
+    }
+    if has_recovered {
+        candidates.extend(on_objects_of_causes(ended, job));
+        candidates.extend(variable_writes(ended, job));
+    }
+    let room = placed_after_waiting(ended, job)
+        .into_iter()
+        .rev()
+        .take(LAST_PLACEMENTS)
+        .find_map(|alloc| new_room(ended, job, alloc));
+    candidates.extend(room.map(|act| EndingCandidate::new(act, EndingEvidence::MetNeed)));
+    let own = ChangedObject::Job(job.row.key.clone());
+    for candidate in candidates.iter_mut().filter(|one| one.evidence < EndingEvidence::SetState) {
+        // The old allocations of a rolling update go on failing until they are replaced.
+        let is_rollout = candidate.act.what.object == own && candidate.evidence != EndingEvidence::Retried;
+        let last = if is_rollout { None } else { last_trouble(ended, job) };
+        candidate.trouble_went_on = last.and_then(|last| last.elapsed(candidate.act.at())).unwrap_or_default();
+    }
+    let was_only_interrupted = ended.checks().all(|check| {
+        check.is_replacement() || matches!(check, CheckId::AllocsLost | CheckId::Preempted | CheckId::TaskFailed)
+    });
+    // A version that came while the job had yet to run steadily may be the reason why it did. Room can also come
+    // from acts that this search does not follow, such as the end of a batch run.
+    let are_all_acts_known = job.cluster.tracker.heard_after < ended.problem.since.index
+        && !ended.problem.since.or_earlier
+        && !ended.has_stage(CheckId::Unplaceable)
+        && job.row.job_modify_index <= ended.until.index;
+    EndingSituation { candidates, has_recovered, was_only_interrupted, are_all_acts_known }
+}
+
+fn has_recovered(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> bool {
+    if ended.has_stage(CheckId::RunsFailing) {
+        return job.tracked.runs().succeeded_at.is_some_and(|at| ended.until.is_within(REPORT_DELAY, at));
+    }
+    let capacity = Capacity::of(job.row, &job.tracked.allocs.groups);
+    let has_passed_checks = ended.has_stage(CheckId::DeploymentStalled)
+        && job.allocs().any(|alloc| alloc.tracked.healthy.is_some_and(|at| at.index == ended.until.index));
+    (ended.problem.is_outage() || has_passed_checks)
+        && capacity.is_some_and(|capacity| capacity.working > 0 && !capacity.is_short())
+}
+
+/// Returns the live allocations that were placed after the job had found no room, or had lacked one on a node.
+fn placed_after_waiting<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Vec<CheckedAlloc<'e>> {
+    if !ended.has_stage(CheckId::Unplaceable) && !job.is_on_every_node() {
+        return Vec::new();
+    }
+    let mut allocs =
+        Vec::from_iter(job.allocs().filter(|alloc| !alloc.row.is_terminal() && ended.covers(alloc.tracked.placed)));
+    allocs.sort_by_key(|alloc| (alloc.row.indexes.create, &alloc.row.id));
+    allocs
+}
+
+/// Returns the last moment at which a task failed, or at which the job still waited for room or for a value.
+fn last_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> Option<Mark> {
+    let tasks = job.allocs().flat_map(|alloc| &alloc.tracked.tasks);
+    let mut moments = Vec::from_iter(tasks.filter_map(|task| task.last_failure.as_deref().copied()));
+    moments.extend(job.tracked.runs().last_failed.as_ref().map(|run| run.end.at));
+    let waits = ended
+        .problem
+        .stage_facts()
+        .filter(|stage| matches!(stage.symptom.check(), CheckId::Unplaceable | CheckId::TemplateWaiting));
+    moments.extend(waits.filter_map(|stage| stage.until));
+    moments.into_iter().filter(|at| at.index <= ended.until.index).max_by_key(|at| at.time)
+}
+
+fn interventions(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+    let mut candidates = Vec::new();
+    for act in job.cluster.health.acts.on(&ActTarget::Interventions(job.row.key.clone())) {
+        let Some(ActReason::Intervention(how)) = act.reason else { continue };
+        let has_placed = job
+            .allocs()
+            .map(|alloc| alloc.tracked.placed)
+            .any(|at| at.is_after(act.at) && at.is_within(TIME_TO_PLACE, act.at));
+        let evidence = match how {
+            _ if !ended.covers(act.at) => continue,
+            Intervention::Promotion | Intervention::Resumption if act.at.index == ended.until.index => {
+                EndingEvidence::SetState
+            }
+            Intervention::Restart if ended.until.is_within(REPORT_DELAY, act.at) => EndingEvidence::Retried,
+            _ if has_placed => EndingEvidence::Retried,
+            _ => continue,
+        };
+        let object = ChangedObject::Job(job.row.key.clone());
+        candidates.push(EndingCandidate::new(
+            job.cluster.act(act.at, act.by.as_ref(), object, ActChange::Intervened { how }),
+            evidence,
+        ));
+    }
+    candidates
+}
+
+/// Proposes the last act on each other object that a cause had changed.
+fn on_objects_of_causes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+    let causes = ended.problem.stage_facts().filter_map(|stage| stage.cause());
+    let mut candidates = Vec::new();
+    for cause in causes.flat_map(|cause| [Some(cause), cause.alternative.as_deref()]).flatten() {
+        let Some(object) = cause.act.as_ref().map(|act| &act.object) else { continue };
+        let can_help = match object {
+            ChangedObject::Job(key) => *key != job.row.key,
+            // The return of a node does nothing for a job that has moved elsewhere.
+            ChangedObject::Node { id, .. } if cause.through.is_none() => {
+                job.row.is_parent() || job.rows().any(|alloc| !alloc.is_terminal() && alloc.node_id == Id::new(id))
+            }
+            _ => true,
+        };
+        if can_help && let Some(act) = objects::last_act(ended, object).filter(|act| act.index > cause.index) {
+            candidates.push(EndingCandidate::new(act, EndingEvidence::ChangedCause));
+        }
+    }
+    candidates
+}
+
+fn variable_writes(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+    let spec = job.spec();
+    let mut candidates = Vec::new();
+    for group in spec.list("TaskGroups") {
+        let read = group
+            .list("Tasks")
+            .iter()
+            .flat_map(|task| variables_read(&job.row.key, &spec, group.text("Name"), task.text("Name")));
+        for write in read.filter_map(|key| objects::last_act(ended, &ChangedObject::Variable(key))) {
+            let was_awaited = ended.has_stage(CheckId::TemplateWaiting) && write.what.change == ActChange::Created;
+            let evidence = if was_awaited { EndingEvidence::MetNeed } else { EndingEvidence::BearsOnSymptom };
+            candidates.push(EndingCandidate::new(write, evidence));
+        }
+    }
+    candidates
+}
+
+/// Returns the act that opened a node to a waiting allocation, or that took another job off that node.
+fn new_room<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>) -> Option<KnownAct> {
+    let cluster = ended.cluster;
+    let placed = alloc.tracked.placed;
+    let until_placed = EndedProblem { until: placed, ..ended };
+    let of_node = objects::on_node(until_placed, cluster.node(&alloc.row.node_id)?.into());
+    let of_node = of_node.filter(|act| placed.is_within(TIME_TO_PLACE, act.at()));
+    // The runs in a queue wait for each other.
+    if of_node.is_some() || job.is_child() || !ended.has_stage(CheckId::Unplaceable) {
+        return of_node;
+    }
+    let mut acts = Vec::new();
+    for other in cluster.health.acts.jobs().filter(|other| **other != job.row.key) {
+        let neighbours =
+            Vec::from_iter(cluster.state.allocs_of(other).filter(|other| other.node_id == alloc.row.node_id));
+        for stop in neighbours.iter().filter_map(|other| cluster.health.alloc(&other.id).stopped) {
+            let is_replaced = neighbours.iter().any(|other| other.indexes.create >= stop.index);
+            if !is_replaced && until_placed.covers(stop) && placed.is_within(TIME_TO_PLACE, stop) {
+                let act = objects::last_act(EndedProblem { until: stop, ..ended }, &ChangedObject::Job(other.clone()));
+                acts.extend(act.filter(|act| stop.is_within(TIME_TO_PLACE, act.at())));
+            }
+        }
+    }
+    acts.into_iter().max_by_key(|act| act.index)
+}

@@ -1,0 +1,72 @@
+//! How a problem ended: after which act, or by itself.
+//!
+//! The search runs once, when the doctor closes the problem. `jobs.rs`, `versions.rs` and `objects.rs` propose the acts
+//! that came while it was open, each with its evidence, and `decision.rs` chooses among them.
+
+mod decision;
+mod jobs;
+mod objects;
+mod versions;
+
+use crate::doctor::checks::CheckId;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::view::{ClusterView, Occasion};
+use crate::doctor::problems::ending::ProblemEnding;
+use crate::doctor::problems::problem::Problem;
+use crate::health::Mark;
+use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
+
+/// A problem that the doctor is closing.
+#[derive(Clone, Copy)]
+struct EndedProblem<'e> {
+    problem: &'e Problem,
+    until: Mark,
+    cluster: &'e ClusterView<'e>,
+}
+
+impl EndedProblem<'_> {
+    fn checks(self) -> impl Iterator<Item = CheckId> {
+        self.problem.stage_facts().map(|stage| stage.symptom.check())
+    }
+
+    fn has_stage(self, check: CheckId) -> bool {
+        self.checks().any(|own| own == check)
+    }
+
+    /// Returns true if a moment is after the problem's start and its cause, and not after its end.
+    fn covers(self, at: Mark) -> bool {
+        let is_after_cause = self.problem.cause.as_ref().is_none_or(|cause| cause.index < at.index);
+        is_after_cause && at.is_after(self.problem.since) && at.index <= self.until.index
+    }
+}
+
+/// Returns `None` if the evidence does not show how the problem ended. `target` is the last object that had it.
+pub fn ending_of<'e>(
+    problem: &'e Problem,
+    target: &CheckTarget,
+    cluster: &'e ClusterView<'e>,
+) -> Option<ProblemEnding> {
+    let ended = EndedProblem { problem, until: problem.until?, cluster };
+    let mut situation = EndingSituation::default();
+    match (cluster.occasion, target) {
+        (Occasion::Snapshot, _) => return None,
+        (Occasion::Restore, _) => {
+            let restore = cluster.event(cluster.now, ChangedObject::Cluster, ActChange::Restored);
+            situation.candidates.push(EndingCandidate::new(restore, EndingEvidence::SetState));
+            situation.candidates.retain(|restore| ended.covers(restore.act.at()));
+        }
+        (_, CheckTarget::Job(key)) => match cluster.job_removal(key) {
+            Some(removal)
+                if removal.index > problem.since.index && (problem.is_outage() || ended.covers(removal.at())) =>
+            {
+                situation.candidates.push(EndingCandidate::new(removal, EndingEvidence::WantsLess));
+            }
+            Some(_) => return None,
+            None => situation = jobs::situation(ended, &CheckedJob::new(cluster, cluster.state.job(key)?)),
+        },
+        _ => situation.candidates.extend(objects::of_target(ended, target)),
+    }
+    decide(situation)
+}

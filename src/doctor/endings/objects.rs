@@ -1,0 +1,79 @@
+//! Finds the last act that may have put an object right while a problem was open.
+
+use super::EndedProblem;
+use super::decision::{EndingCandidate, EndingEvidence};
+use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
+use crate::doctor::cluster::nodes::{self, KnownNode};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::cluster::versions::VersionHistory;
+use crate::fsm::id::Id;
+use crate::fsm::table::{RowKey, TableName};
+use crate::health::acts::ActTarget;
+use crate::health::nodes::NodeTurnKind;
+
+/// Proposes the act whose own entry ended the problem of a node, a variable or the scheduler.
+pub fn of_target(ended: EndedProblem<'_>, target: &CheckTarget) -> Option<EndingCandidate> {
+    let cluster = ended.cluster;
+    let act = match target {
+        CheckTarget::Node(id) => match cluster.node(id) {
+            Some(node) => on_node(ended, node.into()),
+            None => nodes::purge(cluster, id, cluster.former_name(id)),
+        },
+        CheckTarget::Scheduler => last_act(ended, &ChangedObject::SchedulerConfig),
+        CheckTarget::Row(TableName::Variables, key) => last_act(ended, &ChangedObject::Variable(key.clone())),
+        _ => None,
+    }?;
+    let evidence =
+        if act.what.change == ActChange::Deleted { EndingEvidence::WantsLess } else { EndingEvidence::SetState };
+    (act.index == ended.until.index).then(|| EndingCandidate::new(act, evidence))
+}
+
+pub fn last_act(ended: EndedProblem<'_>, object: &ChangedObject) -> Option<KnownAct> {
+    let cluster = ended.cluster;
+    let target = match object {
+        ChangedObject::Job(key) => {
+            let version = || {
+                Some(super::versions::act_of(
+                    VersionHistory::of(cluster, key).until(ended.until.index).next()?,
+                    key,
+                    cluster,
+                ))
+            };
+            return cluster.job_removal(key).or_else(version).filter(|act| ended.covers(act.at()));
+        }
+        ChangedObject::Node { id, .. } => return on_node(ended, cluster.node(&Id::new(id))?.into()),
+        ChangedObject::Variable(key) => ActTarget::Variable(key.clone()),
+        ChangedObject::Policy { name } => ActTarget::Policy(name.clone()),
+        ChangedObject::Volume { namespace, name, .. } => ActTarget::NamedVolume(RowKey::new(&**namespace, &**name)),
+        ChangedObject::SchedulerConfig => ActTarget::SchedulerConfig,
+        ChangedObject::Deployment { .. } | ChangedObject::RootKey { .. } | ChangedObject::Cluster => return None,
+    };
+    let act = cluster.health.acts.on(&target).iter().rfind(|act| act.is_certain && ended.covers(act.at))?;
+    let change = match act {
+        _ if act.is_deletion => ActChange::Deleted,
+        _ if act.is_creation() => ActChange::Created,
+        _ => ActChange::Changed,
+    };
+    Some(cluster.act(act.at, act.by.as_ref(), object.clone(), change))
+}
+
+/// Returns the last act by which a node began to take work, or changed what it offers.
+pub fn on_node(ended: EndedProblem<'_>, node: KnownNode<'_>) -> Option<KnownAct> {
+    let acts = [nodes::last_change(node, |_| true), arrival(node)].into_iter().flatten();
+    acts.filter(|act| ended.covers(act.at())).max_by_key(|act| act.index)
+}
+
+fn arrival(node: KnownNode<'_>) -> Option<KnownAct> {
+    let turn = node.tracked.last_arrival()?;
+    let change = match turn.kind {
+        NodeTurnKind::Joined => ActChange::Created,
+        NodeTurnKind::Returned => ActChange::Returned,
+        NodeTurnKind::MadeEligible => ActChange::MadeEligible,
+        _ if node.cluster.state.node(node.id)?.drain.is_none() => ActChange::DrainEnded,
+        _ => return None,
+    };
+    let request = node.cluster.health.acts.at(&ActTarget::Node(node.id.clone()), turn.at.index);
+    let at =
+        if turn.at.index == node.cluster.now.index { node.cluster.now } else { request.map_or(turn.at, |act| act.at) };
+    Some(node.cluster.act(at, request.and_then(|act| act.by.as_ref()), node.object(), change))
+}

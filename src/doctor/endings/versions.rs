@@ -1,0 +1,174 @@
+//! Proposes the versions that a job got while it had a problem.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::EndedProblem;
+use super::decision::{EndingCandidate, EndingEvidence};
+use crate::acts::versions::is_same;
+use crate::doctor::checks::{CheckId, CheckRole};
+use crate::doctor::cluster::acts::{ActChange, KnownAct};
+use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, PLACEMENT};
+use crate::doctor::cluster::job::CheckedJob;
+use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
+use crate::doctor::cluster::view::ClusterView;
+use crate::health::acts::ActTarget;
+use crate::health::thresholds::TIME_TO_PLACE;
+use crate::rows::Row;
+use crate::types::JobKey;
+
+pub fn candidates(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCandidate> {
+    if job.is_child() || job.row.job_modify_index <= ended.problem.since.index {
+        return Vec::new();
+    }
+    let history = job.history();
+    let mut candidates = Vec::new();
+    for version in history.until(ended.until.index).filter(|version| ended.covers(version.at())) {
+        let act = act_of(version, &job.row.key, job.cluster);
+        if let Some(evidence) = evidence_for(version, &act, ended, job, &history) {
+            candidates.push(EndingCandidate::new(act, evidence));
+        }
+    }
+    candidates
+}
+
+/// Returns the act that made a version. A rollback is the act of whoever failed the deployment, or else of Nomad.
+pub fn act_of(version: JobVersion<'_>, job: &JobKey, cluster: &ClusterView<'_>) -> KnownAct {
+    let mut act = version.act();
+    let mut deployments = cluster.state.deployments_of(job);
+    if let Some(failure) =
+        deployments.find_map(|one| cluster.health.acts.at(&ActTarget::Deployment(one.id.clone()), act.index))
+    {
+        act = cluster.act(failure.at, failure.by.as_ref(), act.what.object.clone(), act.what.change.clone());
+        if act.by.is_none() {
+            act.label = Some("Nomad".to_owned());
+        }
+    } else if version.previous().is_some_and(|previous| previous["Stop"] == Row::Bool(true)) {
+        Arc::make_mut(&mut act.what).change = ActChange::Started;
+    }
+    act
+}
+
+fn evidence_for(
+    version: JobVersion<'_>,
+    act: &KnownAct,
+    ended: EndedProblem<'_>,
+    job: &CheckedJob<'_>,
+    history: &VersionHistory<'_>,
+) -> Option<EndingEvidence> {
+    let is_outage = ended.problem.is_outage();
+    let changes =
+        |aspect: Aspect| job.row.groups.iter().any(|group| !version.changed_fields(&group.name, aspect).is_empty());
+    if act.index == ended.until.index {
+        let is_scaling = matches!(act.what.change, ActChange::Scaled { .. });
+        return Some(if is_outage && (is_scaling || job.wanted() == 0) {
+            EndingEvidence::WantsLess
+        } else {
+            EndingEvidence::SetState
+        });
+    }
+    // A new version cancels a deployment as soon as the scheduler has seen it.
+    if !is_outage && is_about_deployment(ended) && ended.until.is_within(TIME_TO_PLACE, act.at()) {
+        return Some(EndingEvidence::SetState);
+    }
+    if !was_tried_without_failure(version, job) || (!is_outage && job.has_failed_deployment()) {
+        return None;
+    }
+    let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(PLACEMENT);
+    let first_placement =
+        job.allocs().map(|alloc| alloc.tracked.placed).filter(|at| at.index > act.index).min_by_key(|at| at.index);
+    if is_placement && first_placement.is_some_and(|at| at.is_within(TIME_TO_PLACE, act.at())) {
+        return Some(EndingEvidence::MetNeed);
+    }
+    if (changes(HEALTH) || is_placement) && changes_a_cause(version, act, ended, history) {
+        return Some(EndingEvidence::ChangedCause);
+    }
+    if is_placement || (changes(EXECUTION) && ended.problem.check != CheckId::Unplaceable.name()) {
+        return Some(EndingEvidence::BearsOnSymptom);
+    }
+    first_placement?.is_within(TIME_TO_PLACE, act.at()).then_some(EndingEvidence::Retried)
+}
+
+fn is_about_deployment(ended: EndedProblem<'_>) -> bool {
+    ended.checks().any(|check| {
+        check.info().role == CheckRole::Deployment
+            || matches!(check, CheckId::DeploymentStalled | CheckId::DeploymentPaused | CheckId::AwaitingPromotion)
+    })
+}
+
+/// Returns true if the version has reached an allocation or a run, and none that began after it has failed.
+fn was_tried_without_failure(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
+    let made = version.at().index;
+    if job.row.is_parent() {
+        let runs = job.tracked.runs();
+        return made < runs.last_success && runs.last_failed.as_ref().is_none_or(|run| run.launch < made);
+    }
+    let allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.version() >= version.number()));
+    let mut new_tasks =
+        allocs.iter().filter(|alloc| alloc.row.indexes.create > made).flat_map(|alloc| &alloc.tracked.tasks);
+    !allocs.is_empty() && !new_tasks.any(|task| task.has_failed_here)
+}
+
+/// Returns true if the version goes back behind a suspect version, or changes a value that the suspect had changed.
+fn changes_a_cause(
+    version: JobVersion<'_>,
+    act: &KnownAct,
+    ended: EndedProblem<'_>,
+    history: &VersionHistory<'_>,
+) -> bool {
+    ended.problem.stage_facts().filter_map(|stage| stage.cause()?.version).any(|suspect| {
+        if let ActChange::Reverted { to, .. } = act.what.change {
+            return to < suspect;
+        }
+        let Some(suspect) = history.until(act.index.prev()).find(|older| older.number() == suspect) else {
+            return false;
+        };
+        let (Some(good), Some(last)) = (suspect.previous(), version.previous()) else { return false };
+        let mut fields = ["TaskGroups"].iter().chain(HEALTH.job).chain(PLACEMENT.job);
+        fields.any(|key| change_same_value([good, suspect.row(), last, version.row()].map(|job| &job[*key])))
+    })
+}
+
+/// Takes a field before and after one update, and before and after another.
+fn change_same_value(rows: [&Row; 4]) -> bool {
+    let [a, b, c, d] = rows;
+    if is_same(a, b) || is_same(c, d) {
+        return false;
+    }
+    let mut keys = BTreeSet::new();
+    let mut length = 0;
+    for row in rows {
+        match row {
+            Row::Object(fields) => keys.extend(fields.iter().map(|(key, _)| &**key)),
+            Row::List(items) => length = length.max(items.len()),
+            Row::Null => {}
+            _ => return true,
+        }
+    }
+    keys.into_iter().any(|key| change_same_value(rows.map(|row| &row[key])))
+        || (0..length).any(|position| change_same_value(rows.map(|row| item(row, position))))
+}
+
+fn item(list: &Row, position: usize) -> &Row {
+    match list {
+        Row::List(items) => items.get(position).unwrap_or(&Row::Null),
+        _ => &Row::Null,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn two_updates_must_change_the_same_value_and_not_only_the_same_block() {
+        let [good, bad, fixed, unrelated] =
+            [json!(null), json!({"URL": 1}), json!({"URL": 2}), json!({"URL": 1, "LOG": 1})]
+                .map(|env| Row::from(json!([{"Name": "web", "Env": env}])));
+        assert!(change_same_value([&good, &bad, &bad, &fixed]));
+        assert!(change_same_value([&good, &bad, &unrelated, &good]));
+        assert!(!change_same_value([&good, &bad, &bad, &unrelated]));
+    }
+}

@@ -1,0 +1,48 @@
+//! How a problem ended. Ledgers store these types, and JSON shows them, so their names must stay.
+
+use serde::{Deserialize, Serialize};
+
+use crate::health::Mark;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ProblemEnding {
+    pub kind: EndingKind,
+    /// The job had everything working again, or a run of it had succeeded.
+    pub recovered: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub act: Option<EndingAct>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum EndingKind {
+    /// The log links the act to the end.
+    Repaired,
+    /// A new version took the place of the one that had the problem, and had yet to show that it works.
+    Superseded,
+    /// The act may have helped, but nothing links it to the end.
+    AfterAct,
+    /// The act stopped or removed the object, or made the job ask for no more than it had.
+    GivenUp,
+    /// The job only had to wait until Nomad had started its tasks again.
+    ByItself,
+    /// The fault went away, and the log has no act that bears on it.
+    NoAct,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct EndingAct {
+    #[serde(flatten)]
+    pub at: Mark,
+    pub by: Option<String>,
+    pub accessor: Option<String>,
+    /// A clause that includes the sender, such as `ci reverted web to version 0`.
+    pub text: String,
+}
+
+impl ProblemEnding {
+    /// Returns the act if the log links it to the end of the fault.
+    pub fn repair(&self) -> Option<&EndingAct> {
+        if self.kind == EndingKind::Repaired { self.act.as_ref() } else { None }
+    }
+}

@@ -1,0 +1,87 @@
+//! What every output says of how a problem or an incident ended.
+
+use jiff::Timestamp;
+
+use crate::doctor::checks::support::terms::ProblemObject;
+use crate::doctor::incidents::Incident;
+use crate::doctor::problems::ending::{EndingAct, EndingKind, ProblemEnding};
+use crate::doctor::problems::problem::Problem;
+use crate::words::{capitalized, time_span};
+
+#[derive(Clone, Copy, Debug)]
+pub struct EndingView<'p> {
+    problem: &'p Problem,
+    pub(crate) ending: &'p ProblemEnding,
+    /// The other objects of the incident ended in other ways, so the sentence must name this one.
+    names_object: bool,
+}
+
+impl<'p> EndingView<'p> {
+    pub(crate) fn of(problem: &'p Problem) -> Option<Self> {
+        Some(EndingView { problem, ending: problem.ending.as_deref()?, names_object: false })
+    }
+
+    /// An incident ends as its last outage did, or else as its last problem did. Jobs count before other objects.
+    pub(super) fn of_incident(incident: &Incident<'p>) -> Option<Self> {
+        if incident.problems.iter().any(|problem| problem.open) {
+            return None;
+        }
+        let weight = |problem: &Problem| (problem.is_outage(), problem.object_kind == ProblemObject::Job);
+        let last = *incident
+            .problems
+            .iter()
+            .max_by_key(|problem| (weight(problem), problem.until.map(|until| until.index)))?;
+        let view = EndingView::of(last)?;
+        let names_object =
+            incident.problems.iter().any(|other| other.object_key() != last.object_key() && !view.holds_for(other));
+        Some(EndingView { names_object, ..view })
+    }
+
+    fn holds_for(self, other: &Problem) -> bool {
+        let entry = |ending: &ProblemEnding| ending.act.as_ref().map(|act| act.at.index);
+        other.ending.as_ref().is_some_and(|own| own.kind == self.ending.kind && entry(own) == entry(self.ending))
+    }
+
+    /// Returns true if a reader of this sentence knows how the other problem ended.
+    pub(super) fn speaks_for(self, other: &Problem) -> bool {
+        self.holds_for(other) && (!self.names_object || other.object_key() == self.problem.object_key())
+    }
+
+    /// Returns the statement with the moment of its act, and without a full stop. Times of `today` need no date.
+    pub fn sentence(self, today: Option<Timestamp>) -> String {
+        self.words(|act| format!("{} ({})", act.text, act.at.words(today)))
+    }
+
+    /// Returns the statement without the moment of its act, and without a full stop.
+    pub(crate) fn short_sentence(self) -> String {
+        self.words(|act| act.text.clone())
+    }
+
+    fn words(self, describe: impl Fn(&EndingAct) -> String) -> String {
+        let ProblemEnding { kind, recovered, act } = self.ending;
+        let act = act.as_ref().map(|act| format!("{} {}", self.delay(act), describe(act))).unwrap_or_default();
+        let verb = if *recovered { "recovered" } else { "ended" };
+        let predicate = match kind {
+            EndingKind::Repaired | EndingKind::Superseded => format!("{verb} {act}"),
+            EndingKind::AfterAct => format!("{verb} {act}; the log does not show whether that helped"),
+            EndingKind::GivenUp => format!("ended without a recovery {act}"),
+            EndingKind::ByItself => "recovered by itself, once Nomad had started its tasks again".to_owned(),
+            EndingKind::NoAct => {
+                "recovered by itself or through a change outside Nomad, as far as the log shows".to_owned()
+            }
+        };
+        match (self.names_object, recovered) {
+            (false, _) => capitalized(&predicate),
+            (true, true) => format!("{} {predicate}", self.problem.object_name()),
+            (true, false) => format!("The problem of {} {predicate}", self.problem.object_name()),
+        }
+    }
+
+    /// `when`, or `2 s after`.
+    fn delay(self, act: &EndingAct) -> String {
+        let Some(until) = self.problem.until.filter(|until| until.index > act.at.index) else {
+            return "when".to_owned();
+        };
+        until.since(act.at).map_or_else(|| "after".to_owned(), |nanos| format!("{} after", time_span(nanos)))
+    }
+}
