@@ -17,7 +17,7 @@ use clap::{Args, ValueEnum};
 use raftscope::audit::report::{AuditPlan, AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
-use raftscope::doctor::{DoctorReport, Mark};
+use raftscope::doctor::DoctorReport;
 use raftscope::entry::redact::Redactor;
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
@@ -26,7 +26,7 @@ use raftscope::ledger::{LedgerFile, OutputFile};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Purpose, Replay, Subscriber};
 use raftscope::report::acts::PersonActReader;
-use raftscope::report::postmortem::PostMortem;
+use raftscope::report::postmortem::{PostMortem, start_at};
 use raftscope::report::track::Tracks;
 use raftscope::report::{Chart, ExplainedEntry, LogView, ReportPage, html, markdown};
 use raftscope::rows::LogBodies;
@@ -175,13 +175,13 @@ impl ReportCommand {
         let Selection { filter, types, limit, .. } = &self.query.rows;
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
-        let mut history = PersonActReader::new(replay, &bodies);
+        let mut history = PersonActReader::new(replay, &bodies, filter);
         let plan = AuditPlan { fail_on: FailOn::default(), filter, types };
         let run =
             &mut |replay: &mut Replay, own: &mut [&mut dyn Subscriber]| reporter.run_with(replay, own, &mut history);
         let source = DiagnosisSource::Log { replay, plan: &plan, prove: self.prove, run };
         let ClusterDiagnosis { report: mut diagnosis, unlisted, audit, .. } =
-            diagnose(source, &DiagnosisQuestion::about_problems(filter, path), reporter)?;
+            diagnose(source, &DiagnosisQuestion::for_report(filter, path), reporter)?;
         let mut report = audit.map_or_else(|| audit::of_nothing(path), Ok)?;
         let open = |diagnosis: &DoctorReport| diagnosis.problems.iter().filter(|problem| problem.open).count();
         let all_open = unlisted + open(&diagnosis) + report.wrong_outside_filter.len();
@@ -193,12 +193,16 @@ impl ReportCommand {
         let start = match evidence.log.bounds() {
             Some((first, _)) => {
                 let index = replay.since().unwrap_or_default().max(first);
-                Some(Mark { index, time: EntryTime::at(&*evidence.log, index)?.map(|at| at.time), ..Mark::default() })
+                Some(start_at(index, |index| EntryTime::at(&*evidence.log, index).map(|at| at.map(|at| at.time)))?)
             }
             None => None,
         };
         let unlisted = all_open - open(&diagnosis);
-        Ok((report, PostMortem::of_person_acts(diagnosis, unlisted, history.finish(), start)))
+        Ok((
+            report,
+            PostMortem::of_person_acts(diagnosis, unlisted, history.finish(), start)
+                .about(filter, self.query.rows.limit),
+        ))
     }
 
     /// The second replay: the charts, and the entries that the page links to.

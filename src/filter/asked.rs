@@ -69,6 +69,11 @@ impl Filter {
         self.one_value(Key::Namespace)
     }
 
+    /// The value of `by=`, if there is exactly one, it has no wildcard, and the filter asks for nothing else.
+    pub(crate) fn only_sender(&self) -> Option<&str> {
+        if self.conditions.len() == 1 && self.subject().is_none() { self.one_value(Key::By) } else { None }
+    }
+
     fn one_value(&self, key: Key) -> Option<&str> {
         match &self.conditions.iter().find(|condition| condition.key == key && !condition.negated)?.values[..] {
             [Value::Text(pieces)] if pieces.len() == 1 => pieces.first().map(String::as_str),

@@ -11,6 +11,7 @@ use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding, Action, JobAction};
 use crate::doctor::Mark;
 use crate::evidence::Record;
+use crate::filter::{EntryType, Filter};
 use crate::fsm::state::State;
 use crate::history::{ActHistory, Folding, OperationList, Summaries, Wanted};
 use crate::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -27,6 +28,9 @@ pub struct PersonActs {
     acts: Vec<UnsignedAct>,
     /// The operations among all acts, including those of clients.
     pub operations: OperationList,
+    /// Selects the acts that the reader asked about, in a log that ends at the entry `last`.
+    filter: Filter,
+    last: Index,
     namesakes: Namesakes,
     /// The acts share one copy of each sender and each target.
     senders: HashSet<Arc<SenderName>>,
@@ -40,6 +44,7 @@ struct UnsignedAct {
     sentence: Box<str>,
     verb: Cow<'static, str>,
     is_registration: bool,
+    is_asked: bool,
     target: Arc<LaneKey>,
 }
 
@@ -58,6 +63,10 @@ fn shared<T: Clone + Eq + Hash>(known: &mut HashSet<T>, value: T) -> T {
 }
 
 impl PersonActs {
+    pub fn new(filter: &Filter, last: Index) -> Self {
+        PersonActs { filter: filter.clone(), last, ..PersonActs::default() }
+    }
+
     /// Acts at one index stay in the order in which they are added.
     pub fn add(&mut self, act: &Act) {
         if matches!(act.sender, Sender::Server | Sender::Client) {
@@ -76,6 +85,7 @@ impl PersonActs {
             sentence: event.sentence().as_str().into(),
             verb: event.kind,
             is_registration: matches!(act.action, Action::Job(_, JobAction::Registered(_))),
+            is_asked: !self.filter.is_empty() && self.filter.matches_act(act, EntryType::Snapshot, self.last),
             sender: shared(&mut self.senders, Arc::new(SenderName { by: event.by, accessor: event.accessor })),
             target: shared(&mut self.targets, Arc::new(LaneKey::of_target(act.target()))),
         });
@@ -84,7 +94,10 @@ impl PersonActs {
     /// The acts up to the entry `last`, each with its sender, and one line for each operation.
     pub(super) fn finish(&mut self, last: Index) -> Vec<PersonAct> {
         let mut names = HashSet::new();
-        let signed = |UnsignedAct { at, sender, sentence, verb, is_registration, target }| {
+        let asked = self.acts.iter().filter(|act| act.is_asked);
+        let asked_operations: HashSet<Index> =
+            asked.filter_map(|act| Some(self.operations.of_entry(act.at.index)?.id())).collect();
+        let signed = |UnsignedAct { at, sender, sentence, verb, is_registration, is_asked, target }| {
             let (role, remark) = match self.operations.of_entry(at.index) {
                 None => (ActRole::Single, String::new()),
                 // The dispatches all belong to one lane, where the line of the burst stands for them.
@@ -93,15 +106,20 @@ impl PersonActs {
             };
             let by: Arc<str> = shared(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());
             let text = [if by.is_empty() { "sender unknown" } else { &by }, ": ", &sentence, &remark].concat().into();
-            Some(PersonAct { at, by, text, verb, is_registration, target, role })
+            Some(PersonAct { at, by, text, verb, is_registration, is_asked, target, role })
         };
         let acts = std::mem::take(&mut self.acts).into_iter().filter(|act| act.at.index <= last);
         let mut acts = Vec::from_iter(acts.filter_map(signed));
-        acts.extend(self.operations.all().filter(|operation| operation.id() <= last).map(|one| self.line_of(one)));
+        acts.extend(
+            self.operations
+                .all()
+                .filter(|operation| operation.id() <= last)
+                .map(|one| self.line_of(one, asked_operations.contains(&one.id()))),
+        );
         acts
     }
 
-    fn line_of(&self, operation: &Operation) -> PersonAct {
+    fn line_of(&self, operation: &Operation, is_asked: bool) -> PersonAct {
         let sender = operation.distinct_sender(&self.namesakes).unwrap_or_default();
         let (by, target) = match &operation.kind {
             OperationKind::Dispatches { parent } => (sender, LaneKey::Job(parent.clone())),
@@ -114,6 +132,7 @@ impl PersonActs {
             text: self.operations.summary(operation, &self.namesakes).into(),
             verb: Cow::default(),
             is_registration: false,
+            is_asked,
             target: Arc::new(target),
             role: ActRole::Operation { last: operation.last.index },
         }
@@ -134,14 +153,14 @@ pub struct PersonActReader<'b> {
 
 impl<'b> PersonActReader<'b> {
     /// For a replay that has not run yet.
-    pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
+    pub fn new(replay: &Replay, bodies: &'b dyn Bodies, filter: &Filter) -> Self {
         let wanted = Wanted::default();
         let mut history = ActHistory::answering(&wanted, replay, bodies);
         history.operations = Some(OperationList::default());
         PersonActReader {
             history,
             folding: Folding::of(&wanted, replay.since().unwrap_or_default()),
-            acts: PersonActs::default(),
+            acts: PersonActs::new(filter, replay.last()),
             possible_steps: Vec::new(),
             runs: Vec::new(),
             entries: 0,

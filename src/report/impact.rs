@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::fit::Allowance;
+use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, check_words, numbers};
-use crate::doctor::{LowestCapacity, Mark, Problem, ProblemObject};
-use crate::words::{counted, time_span};
+use crate::doctor::{JobStop, LowestCapacity, Mark, Problem, ProblemObject};
+use crate::words::counted;
 
-const SECOND: i64 = 1_000_000_000;
 const ROWS: usize = 80;
 /// If more jobs are affected, only the `WORST_JOBS` of each incident get their own rows, and its other jobs share one.
 /// The minor incidents count as one.
@@ -33,33 +33,15 @@ struct AffectedJob<'p> {
     serious_incident: Option<usize>,
 }
 
-/// A length of time. If the evidence has only a part of it, the whole can be longer.
-#[derive(Clone, Copy, Default)]
-struct Length {
-    nanos: i64,
-    is_partial: bool,
-}
-
-impl Length {
-    fn words(self) -> String {
-        // Like every other length of a problem, this counts whole seconds only.
-        let length = time_span(self.nanos / SECOND * SECOND);
-        match self {
-            Length { nanos: ..SECOND, is_partial: true } => "unknown".to_owned(),
-            Length { is_partial: true, .. } => format!("at least {length}"),
-            Length { is_partial: false, .. } => length,
-        }
-    }
-}
-
 /// The jobs that have had a problem, in the order of their first incidents. The worst of each incident comes first.
 pub(super) struct JobImpact<'p> {
     jobs: Vec<(String, AffectedJob<'p>)>,
+    stops: &'p [JobStop],
     clock: ReportClock,
 }
 
 impl<'p> JobImpact<'p> {
-    pub fn of(incidents: &[NumberedIncident<'p>], clock: ReportClock) -> Self {
+    pub fn of(incidents: &[NumberedIncident<'p>], stops: &'p [JobStop], clock: ReportClock) -> Self {
         let mut by_name = BTreeMap::<String, AffectedJob<'p>>::new();
         for NumberedIncident { number, incident, is_minor, .. } in incidents {
             for problem in incident.problems.iter().filter(|problem| problem.object_kind == ProblemObject::Job) {
@@ -78,7 +60,17 @@ impl<'p> JobImpact<'p> {
             let nanos = lowest.map_or_else(|| job.length(now), |lowest| job.length_at(lowest, now)).nanos;
             (job.incidents.first().copied(), !job.was_down(), lowest.is_none(), Reverse(nanos))
         });
-        JobImpact { jobs, clock }
+        JobImpact { jobs, stops, clock }
+    }
+
+    pub fn job_count(&self) -> usize {
+        self.jobs.len()
+    }
+
+    /// `api was down for 3 min 11 s`, if one job was affected and its problems have ended.
+    pub fn past_outages_of_only_job(&self) -> Option<String> {
+        let [(name, job)] = &self.jobs[..] else { return None };
+        Some(format!("{name} {}", job.past_outages(self.clock.today)?))
     }
 
     /// The sentence for the summary, after a space. It is empty if no job was affected.
@@ -98,7 +90,7 @@ impl<'p> JobImpact<'p> {
 
     /// `None` if no job was affected.
     pub fn table(&self, parts: usize) -> Option<ImpactTable> {
-        if self.jobs.is_empty() {
+        if self.jobs.is_empty() && self.stops.is_empty() {
             return None;
         }
         let mut rows = Vec::new();
@@ -108,6 +100,7 @@ impl<'p> JobImpact<'p> {
             rows.extend(own.iter().map(|(name, job)| job.row(name, self.clock)));
             rows.extend(is_folded.then(|| self.shared_row(&Vec::from_iter(folded.iter().map(|(_, job)| job)))));
         }
+        rows.extend(self.stops.iter().map(|stop| stop.impact_row(self.clock)));
         let (shown, rest) = Allowance::new(ROWS, parts).take(&rows);
         let mut notes = "An allocation works while it runs and its main tasks and sidecars have started.".to_owned();
         if self.jobs.iter().any(|(_, job)| job.lowest().is_none()) {
@@ -116,7 +109,7 @@ impl<'p> JobImpact<'p> {
         if !rest.is_empty() {
             notes += &format!(" There is no room for {}.", counted(rest.len(), "more row"));
         }
-        if shown.len() < self.jobs.len() {
+        if shown.len() < self.jobs.len() + self.stops.len() {
             notes += " `raftscope report NAME` has the figures of any one job.";
         }
         Some(ImpactTable { rows: shown.to_vec(), notes })
@@ -191,17 +184,36 @@ impl AffectedJob<'_> {
         periods
     }
 
-    fn length(&self, now: Mark) -> Length {
-        self.periods(now, |_| true).iter().fold(Length::default(), |sum, (problems, end)| {
-            let since = problems.first().map_or(*end, |problem| problem.since);
-            let nanos = end.since(since);
-            let is_partial = sum.is_partial || since.or_earlier || nanos.is_none();
-            Length { nanos: sum.nanos.saturating_add(nanos.unwrap_or_default().max(0)), is_partial }
+    fn length(&self, now: Mark) -> ReportLength {
+        self.periods(now, |_| true).iter().fold(ReportLength::default(), |sum, (problems, end)| {
+            sum.plus(ReportLength::between(problems.first().map_or(*end, |problem| problem.since), *end))
+        })
+    }
+
+    /// `was down for 3 min 11 s`. It returns `None` if the job has no counts, or if a gap hides the end of an outage.
+    fn past_outages(&self, now: Mark) -> Option<String> {
+        let lowest = self.lowest().filter(|lowest| lowest.capacity.is_short())?;
+        if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
+            return None;
+        }
+        let outages = Vec::from_iter(self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()));
+        let outages = AffectedJob { problems: outages, ..AffectedJob::default() };
+        let (whole, down) = (outages.length(now), outages.length_at(lowest, now));
+        let several = match outages.periods(now, |_| true).len() {
+            1 => String::new(),
+            count => format!(", in {count} outages"),
+        };
+        Some(if !self.was_down() {
+            format!("was degraded{}{several}", whole.after("for"))
+        } else if several.is_empty() && whole.nanos - down.nanos >= SECOND {
+            format!("had an outage{}, with nothing working{}", whole.after("of"), down.after("for"))
+        } else {
+            format!("was down{}{several}", down.after("for"))
         })
     }
 
     /// Sums the times at the lowest count. Outages that overlap have seen the same allocations, so the longest counts.
-    fn length_at(&self, lowest: LowestCapacity, now: Mark) -> Length {
+    fn length_at(&self, lowest: LowestCapacity, now: Mark) -> ReportLength {
         let is_as_low =
             |problem: &Problem| problem.links.lowest.is_some_and(|own| own.capacity.working == lowest.capacity.working);
         let of_problem = |problem: &&Problem| {
@@ -210,15 +222,12 @@ impl AffectedJob<'_> {
             // As in `shortfall`, the time before the problem began does not count.
             let end = problem.until.unwrap_or(now);
             let nanos = own.nanos_by(end).min(end.since(problem.since).unwrap_or(i64::MAX)).max(0);
-            Some(Length { nanos, is_partial })
+            Some(ReportLength { nanos, is_partial })
         };
         let longest =
             |(problems, _): &(Vec<&Problem>, Mark)| problems.iter().filter_map(of_problem).max_by_key(|one| one.nanos);
         let periods = self.periods(now, is_as_low);
-        periods.iter().filter_map(longest).fold(Length::default(), |sum, one| Length {
-            nanos: sum.nanos.saturating_add(one.nanos),
-            is_partial: sum.is_partial || one.is_partial,
-        })
+        periods.iter().filter_map(longest).fold(ReportLength::default(), ReportLength::plus)
     }
 
     fn row(&self, name: &str, clock: ReportClock) -> [String; 7] {

@@ -2,14 +2,15 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
+use super::outline::{ReportOutline, worst_first};
 use super::postmortem::{LaneKey, PersonAct, PostMortem};
-use crate::doctor::{Incident, Problem};
+use crate::doctor::Problem;
 use crate::types::Index;
 
 pub(super) struct TimelineLane<'p> {
     pub target: LaneKey,
-    /// The position of the first incident that it has a problem in.
-    pub incident: usize,
+    /// The number of the first incident that it has a problem in; `None` for a node that was only drained.
+    pub incident: Option<usize>,
     pub problems: Vec<&'p Problem>,
     pub marks: Vec<ActMark<'p>>,
 }
@@ -23,10 +24,13 @@ pub(super) struct ActMark<'p> {
 }
 
 /// One lane for each object, most urgent first. A lane has the acts on its object, and the causes of its problems.
-pub(super) fn of(mortem: &PostMortem) -> Vec<TimelineLane<'_>> {
+pub(super) fn of<'p>(mortem: &'p PostMortem, outline: &ReportOutline<'p>) -> Vec<TimelineLane<'p>> {
     let (mut lanes, mut positions) = (Vec::new(), HashMap::new());
-    let incidents = [true, false].into_iter().flat_map(|open| mortem.doctor.incidents(open));
-    for (incident, Incident { problems, .. }) in incidents.enumerate() {
+    let numbered = outline.incidents.iter().map(|one| (Some(one.number), one.incident.problems.clone()));
+    for (incident, mut problems) in
+        numbered.chain(outline.routine_drains.iter().map(|drain| (None, drain.problems.clone())))
+    {
+        problems.sort_by_key(|problem| worst_first(problem));
         for problem in problems {
             let position = *positions.entry(LaneKey::of(problem)).or_insert_with_key(|target| {
                 lanes.push(TimelineLane { target: target.clone(), incident, problems: Vec::new(), marks: Vec::new() });

@@ -20,12 +20,16 @@ pub mod html;
 mod impact;
 pub mod junit;
 mod lanes;
+mod length;
 #[doc(hidden)]
 pub mod markdown;
 mod outline;
 pub mod postmortem;
 pub mod sarif;
+mod stops;
 mod thinning;
+mod timeline;
+mod title;
 pub mod track;
 
 use track::{CountChange, EntryTally};

@@ -1,7 +1,10 @@
 //! Decides which incidents a post-mortem describes in full, and how it refers to incidents and to points in the log.
 
+use std::cmp::Reverse;
+
+use super::impact::JobImpact;
 use super::postmortem::PostMortem;
-use crate::doctor::{Incident, IncidentView, Mark, ProblemSeverity, ViewPeriod};
+use crate::doctor::{EndingView, Incident, IncidentView, Mark, Problem, ProblemSeverity, ViewPeriod};
 use crate::words::{first_of, times};
 
 /// If a report has more incidents than this, only the serious ones get a section.
@@ -11,7 +14,9 @@ pub(super) struct ReportOutline<'p> {
     pub incidents: Vec<NumberedIncident<'p>>,
     /// The drains that ended without harm. They get no number.
     pub routine_drains: Vec<Incident<'p>>,
+    pub impact: JobImpact<'p>,
     pub clock: ReportClock,
+    pub is_filtered: bool,
 }
 
 /// An incident with all its listed problems, open or not, and the number by which the report refers to it.
@@ -28,11 +33,46 @@ impl<'p> ReportOutline<'p> {
     pub fn of(mortem: &'p PostMortem, is_filtered: bool) -> Self {
         let all = mortem.doctor.whole_incidents().into_iter();
         let (routine_drains, others) = all.partition(|one| !is_filtered && one.is_routine_drain());
-        ReportOutline {
-            incidents: numbered(others, mortem),
-            routine_drains,
-            clock: ReportClock { today: mortem.doctor.at },
+        let incidents = numbered(others, mortem);
+        let clock = ReportClock { today: mortem.doctor.at };
+        let impact = JobImpact::of(&incidents, &mortem.doctor.stops, clock);
+        ReportOutline { incidents, routine_drains, impact, clock, is_filtered }
+    }
+
+    /// Returns at most `most` serious incidents, or minor ones if there are no others.
+    pub fn shown_first(&self, most: usize) -> &[NumberedIncident<'p>] {
+        let (([], shown) | (shown, _)) = self.split();
+        shown.get(..most).unwrap_or(shown)
+    }
+
+    /// Returns the serious incidents, and then the minor ones.
+    pub fn split(&self) -> (&[NumberedIncident<'p>], &[NumberedIncident<'p>]) {
+        self.incidents.split_at(self.incidents.partition_point(|one| !one.is_minor))
+    }
+}
+
+impl NumberedIncident<'_> {
+    /// The headline of several objects says how they stand now, which need not have been so from the start.
+    pub fn when(&self, clock: ReportClock) -> String {
+        if self.view.is_open && !self.view.names.is_empty() {
+            return format!("the incident began at {}", clock.time(self.view.period.since));
         }
+        clock.span(self.view.period)
+    }
+
+    /// Returns the sentences that follow the headline in a summary, without their full stops.
+    pub fn explanation(&self, clock: ReportClock) -> Vec<String> {
+        let mut sentences = Vec::new();
+        if self.view.cause_in_headline.is_none() {
+            // The cause of a lesser stage must not pass for that of the whole incident.
+            if self.view.attributions.first().is_none_or(|first| first.act().is_none()) {
+                sentences.extend(self.view.reason.iter().map(|reason| format!("Reason: {reason}")));
+            }
+            sentences
+                .extend(self.view.telling_attributions().next().map(|cause| cause.words(clock.today.time).sentence));
+        }
+        sentences.extend(self.view.ending.map(EndingView::short_sentence));
+        sentences
     }
 }
 
@@ -54,6 +94,15 @@ fn numbered<'p>(mut incidents: Vec<Incident<'p>>, mortem: &PostMortem) -> Vec<Nu
 fn is_serious(incident: &Incident<'_>) -> bool {
     let mut problems = incident.problems.iter().filter(|problem| !problem.never_worked);
     problems.any(|problem| problem.severity == ProblemSeverity::Error || (problem.open && problem.links.is_fault))
+}
+
+/// Sorts the open problems first, and then by the share and the number of the allocations that were lacking.
+pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {
+    let lacking = problem.shortfall.map_or((0, 0), |lowest| {
+        let count = lowest.wanted.saturating_sub(lowest.working);
+        (count.saturating_mul(100) / lowest.wanted.max(1), count)
+    });
+    (!problem.open, !problem.outage, problem.severity, Reverse(lacking))
 }
 
 /// `crash loop` for `crash_loop`.

@@ -8,23 +8,34 @@ use jiff::Timestamp;
 
 use super::acts::PersonActs;
 use crate::acts::object::ObjectKind;
-use crate::acts::{Act, Target, TargetKind};
+use crate::acts::{Act, Subject, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
+use crate::filter::Filter;
 use crate::types::{Index, JobKey};
-use crate::words::Event;
 use crate::words::times::{self, TimeStyle};
+use crate::words::{Event, counted};
 
 #[derive(Debug)]
 pub struct PostMortem {
     pub(super) doctor: DoctorReport,
     /// Open problems that a filter or a limit left out.
     pub(super) unlisted: usize,
+    pub(super) subject: ReportSubject,
     /// In order of index.
     pub(super) acts: Vec<PersonAct>,
     /// The first entry of the operation of each cause that is part of one.
     operations_of_causes: HashMap<Index, Index>,
     /// The timeline begins no earlier.
     pub(super) start: Option<Mark>,
+}
+
+/// What the reader asked about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum ReportSubject {
+    /// The report is about the cluster, or about whatever a filter and a limit leave of it.
+    Cluster,
+    Job(JobKey),
+    Sender(String),
 }
 
 /// What a person or a tool did.
@@ -39,6 +50,8 @@ pub(super) struct PersonAct {
     pub verb: Cow<'static, str>,
     /// The act registered a job that did not exist.
     pub is_registration: bool,
+    /// The report has a filter, and the act passes it.
+    pub is_asked: bool,
     pub target: Arc<LaneKey>,
     pub role: ActRole,
 }
@@ -138,13 +151,39 @@ impl PostMortem {
                     text: cause.text.as_str().into(),
                     verb: Cow::default(),
                     is_registration: false,
+                    is_asked: false,
                     target: Arc::new(LaneKey::of(problem)),
                     role: ActRole::Single,
                 });
             }
         }
         acts.sort_by_key(|act| act.at.index);
-        PostMortem { doctor, unlisted, acts, operations_of_causes, start }
+        PostMortem { doctor, unlisted, subject: ReportSubject::Cluster, acts, operations_of_causes, start }
+    }
+
+    /// Makes the report one about the job or the sender that `filter` names, unless a limit has cut its problems.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn about(mut self, filter: &Filter, limit: Option<usize>) -> Self {
+        self.subject = match (filter.subject(), filter.only_sender()) {
+            _ if limit.is_some() => ReportSubject::Cluster,
+            (Some(Subject::Job(job)), _) if filter.has_only_names() => ReportSubject::Job(job.clone()),
+            (_, Some(sender)) => ReportSubject::Sender(sender.to_owned()),
+            _ => ReportSubject::Cluster,
+        };
+        let asked: HashSet<Index> = self.acts.iter().filter(|act| act.is_asked).map(|act| act.at.index).collect();
+        let first = self.start.unwrap_or_default().index;
+        self.doctor.stops.retain(|stop| match &self.subject {
+            ReportSubject::Job(job) => stop.job == *job && stop.until.is_none_or(|until| until.index >= first),
+            _ => stop.act.at.index >= first && asked.contains(&stop.act.at.index),
+        });
+        self
+    }
+
+    /// Returns the sentence about the open problems that a reader of this report could miss.
+    pub(super) fn omission(&self) -> Option<String> {
+        (self.unlisted > 0 && self.subject == ReportSubject::Cluster)
+            .then(|| format!("The filter or limit leaves out {}.", counted(self.unlisted, "open problem")))
     }
 
     pub fn diagnosis(&self) -> &DoctorReport {
@@ -188,6 +227,11 @@ impl PostMortem {
         self.operations_of_causes.get(&index).copied().unwrap_or(index)
     }
 
+    /// Returns the act of this entry, even if it is a step of an operation.
+    pub(super) fn own_act_at(&self, index: Index) -> Option<&PersonAct> {
+        self.acts.get(self.acts.partition_point(|act| act.at.index < index)).filter(|act| act.at.index == index)
+    }
+
     /// The single act or the operation that is listed at this entry.
     pub(super) fn act_at(&self, index: Index) -> Option<&PersonAct> {
         let later = self.acts.get(self.acts.partition_point(|act| act.at.index < index)..)?;
@@ -197,4 +241,13 @@ impl PostMortem {
 
 pub(super) fn mark(index: Index, time: Option<Timestamp>) -> Mark {
     Mark { index, time, ..Mark::default() }
+}
+
+/// Returns the start of a report. The first entry of a cluster has no time, so it gets that of the second.
+#[doc(hidden)]
+pub fn start_at<E>(index: Index, time_of: impl Fn(Index) -> Result<Option<Timestamp>, E>) -> Result<Mark, E> {
+    match time_of(index)? {
+        None if index == Index(1) => Ok(mark(index, time_of(index.next())?)),
+        time => Ok(mark(index, time)),
+    }
 }

@@ -10,7 +10,7 @@ use raftscope::ledger::LedgerFile;
 use raftscope::report::acts::PersonActs;
 use raftscope::report::html::{self, LedgerEvidence};
 use raftscope::report::markdown::{self, ReportSource};
-use raftscope::report::postmortem::PostMortem;
+use raftscope::report::postmortem::{PostMortem, start_at};
 
 use super::text::not_listed_before;
 use super::{MadePage, ReportCommand, fitted};
@@ -25,20 +25,21 @@ impl ReportCommand {
         let span = ledger::asked_span(ledger, &self.query, reporter)?;
         let source = DiagnosisSource::Ledger { ledger, span: &span, has_ended_too: true };
         let ClusterDiagnosis { mut report, unlisted, doubts, .. } =
-            diagnose(source, &DiagnosisQuestion::about_problems(&self.query.rows.filter, path), reporter)?;
+            diagnose(source, &DiagnosisQuestion::for_report(&self.query.rows.filter, path), reporter)?;
         let (rows, first) = (&self.query.rows, span.entries.unwrap_or_default().0);
         let open = |report: &DoctorReport| report.problems.iter().filter(|problem| problem.open).count();
         let all_open = unlisted + open(&report);
         report.problems.retain(|problem| problem.until.is_none_or(|until| until.index >= first));
         report.problems.truncate(rows.limit.unwrap_or(usize::MAX));
-        let (wanted, mut acts) = (Wanted::default(), PersonActs::default());
+        let (wanted, mut acts) = (Wanted::default(), PersonActs::new(&rows.filter, report.at.index));
         acts.operations = ledger.operations(None, &span)?;
         ledger.acts(&wanted, &span, &mut |page| {
             page.iter().filter(|act| wanted.takes_act(act)).for_each(|act| acts.add(act));
             Ok(())
         })?;
         let (unlisted, complete) = (all_open - open(&report), report.complete);
-        let mortem = PostMortem::of_person_acts(report, unlisted, acts, Some(ledger.mark(first)?));
+        let start = start_at(first, |index| ledger.mark(index).map(|mark| mark.time))?;
+        let mortem = PostMortem::of_person_acts(report, unlisted, acts, Some(start)).about(&rows.filter, rows.limit);
         let is_filtered = !rows.filter.is_empty();
         let text = if self.is_markdown() {
             let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));

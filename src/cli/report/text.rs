@@ -15,14 +15,15 @@ use crate::cli::terminal::Reporter;
 
 impl ReportCommand {
     pub(super) fn markdown_of_log(&self, path: &Path, reporter: &Reporter) -> Result<MadePage, Error> {
-        let is_filtered = !self.query.rows.filter.is_empty();
-        let mut source = ReportSource { doubts: Vec::new(), is_filtered };
+        let mut source = ReportSource { doubts: Vec::new(), is_filtered: false };
         let Some(mut replay) = self.db.open(&self.query, path, Purpose::History, reporter)? else {
             source.doubts.push("nothing was checked, because there are no entries".to_owned());
             let nothing =
                 PostMortem::of_acts(DoctorReport::new(Vec::new(), &[], Mark::default(), false, path), 0, &[], None);
             return Ok(MadePage { text: markdown::post_mortem(&nothing, &source), complete: false, is_empty: true });
         };
+        // A name becomes part of the filter when the log is opened.
+        source.is_filtered = !self.query.rows.filter.is_empty();
         let (audit, mortem) = self.examine(&mut replay, path, reporter)?;
         let complete = mortem.diagnosis().complete;
         if !audit.evidence.altered.is_empty() {

@@ -2,16 +2,18 @@
 
 use maud::{Markup, html};
 
-use super::text::{counted, folding, visible};
+use super::text::{folding, visible};
 use crate::audit::finding::Finding;
 use crate::audit::words;
 use crate::report::ReportPage;
-use crate::report::postmortem::PostMortem;
+use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::types::Index;
 use crate::words::times;
 
 enum Outlook {
     Good,
+    /// Something happened, and no problem is open now.
+    Over,
     Unknown,
     Warning,
     Error,
@@ -27,53 +29,53 @@ pub fn of_audit(page: &ReportPage) -> Markup {
     let ends = page.log.times.first().zip(page.log.times.last());
     let times = ends.map(|((_, first), (_, last))| format!(" {}.", times::span(*first, *last)));
     let more = words::totals_after_answer(report) + &times.unwrap_or_default();
-    head(page, outlook, &words::answer(report, words::ALL_RIGHT), &more)
+    html! { (head(page, outlook, &words::answer(report, words::ALL_RIGHT), &more)) (filter_warning(page)) }
 }
 
-pub fn of_problems(page: &ReportPage, mortem: &PostMortem) -> Markup {
+pub fn of_problems(page: &ReportPage, mortem: &PostMortem, title: &str) -> Markup {
     let (report, doctor) = (&page.report, &mortem.doctor);
     let is_unchecked = report.nothing_checked.is_some() && doctor.problems.is_empty();
     html! {
-        @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem)) }
+        @if is_unchecked || mortem.is_about_counts() { (of_audit(page)) } @else { (diagnosis(page, mortem, title)) }
         @if report.complete && !doctor.complete {
             p.warn { strong { "Some stored rows cannot be read." } " A problem could hide there." }
         }
-        @if mortem.unlisted > 0 {
-            p.warn { "The filter or limit leaves out " (counted(mortem.unlisted, "open problem")) "." }
-        }
+        @if let Some(omission) = mortem.omission() { p.warn { (omission) } }
         @if report.evidence.base.index > Index(0) {
             p.quiet { "Problems that ended before entry " (report.evidence.base.index) " are not listed." }
-        }
-        @if !doctor.problems.is_empty() && !mortem.is_about_counts() {
-            nav { a href="#problems" { "Problems" } a href="#timeline" { "Timeline" } }
         }
     }
 }
 
-pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem) -> Markup {
+pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> Markup {
     let doctor = &mortem.doctor;
     let totals = doctor.totals();
-    let hides_some = mortem.unlisted > 0 || !page.report.wrong_outside_filter.is_empty();
-    let (outlook, mut answer) = match totals.open_words() {
-        None if !doctor.complete => (Outlook::Unknown, "The evidence is incomplete".to_owned()),
-        None if hides_some => (Outlook::Unknown, "No matching problem is open".to_owned()),
-        None => (Outlook::Good, "No problem is open".to_owned()),
-        Some(problems) => {
-            let outlook = if totals.errors == 0 { Outlook::Warning } else { Outlook::Error };
-            (outlook, format!("{problems} {} open", if totals.open() == 1 { "is" } else { "are" }))
-        }
+    let is_on_cluster = mortem.subject == ReportSubject::Cluster;
+    let hides_some = is_on_cluster && (mortem.unlisted > 0 || !page.report.wrong_outside_filter.is_empty());
+    let outlook = if totals.errors > 0 {
+        Outlook::Error
+    } else if totals.warnings > 0 {
+        Outlook::Warning
+    } else if !doctor.complete || hides_some {
+        Outlook::Unknown
+    } else if totals.ended > 0 || !doctor.stops.is_empty() {
+        Outlook::Over
+    } else {
+        Outlook::Good
     };
-    if totals.incidents < totals.open() {
-        answer += &format!(", in {}", counted(totals.incidents, "incident"));
-    }
     let mut more = format!("This report {}.", mortem.extent());
-    if let Some(ended) = totals.ended_words() {
-        more += &format!(" {ended}.");
+    if let Some(problems) = totals.open_words() {
+        more += &format!(" {problems} {} open.", if totals.open() == 1 { "is" } else { "are" });
     }
-    if page.report.nothing_checked.is_none() {
-        more += &format!(" {}", page.totals);
+    html! { (head(page, outlook, title, &more)) @if is_on_cluster { (filter_warning(page)) } }
+}
+
+fn filter_warning(page: &ReportPage) -> Markup {
+    html! {
+        @if page.is_filtered {
+            p.warn { strong { "Filtered." } " Jobs and nodes that are not on this page may have problems too." }
+        }
     }
-    head(page, outlook, &answer, &more)
 }
 
 /// The answer, and what could be wrong with it.
@@ -81,13 +83,14 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
     let report = &page.report;
     let (sign, class) = match outlook {
         Outlook::Good => ("✓", "good"),
+        Outlook::Over => ("–", "over"),
         Outlook::Unknown => ("?", "warning"),
         Outlook::Warning => ("!", "warning"),
         Outlook::Error => ("✗", "error"),
     };
     html! {
         p.quiet { (super::TITLE) }
-        h1.(class) { span { (sign) } " " (answer.trim_end_matches('.')) }
+        h1.(class) { span { (sign) } " " (visible(answer.trim_end_matches('.'))) }
         p { (more) }
         @if !report.complete && report.nothing_checked.is_none() { (incomplete(page)) }
         @if !report.evidence.altered.is_empty() {
@@ -95,9 +98,6 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
                 strong { "Not evidence." } " The log was altered: "
                 (visible(&report.evidence.altered.join("; ")))
             }
-        }
-        @if page.is_filtered {
-            p.warn { strong { "Filtered." } " Jobs and nodes that are not on this page may have problems too." }
         }
         @if page.secrets_shown {
             p.warn { strong { "With secrets." } " This page shows tokens and keys as they are in the log." }

@@ -2,11 +2,12 @@
 
 use maud::html;
 
-use super::{frame, header, impact, problems, text, timeline};
+use super::{frame, header, story, text};
 use crate::audit::report::{AuditReport, EvidenceSummary, FailOn, MissingEntries, NothingChecked};
 use crate::ledger::LedgerGap;
+use crate::report::outline::ReportOutline;
 use crate::report::postmortem::PostMortem;
-use crate::report::{LogView, ReportPage};
+use crate::report::{LogView, ReportPage, title};
 
 /// What the page says about the ledger itself.
 pub struct LedgerEvidence<'e> {
@@ -26,18 +27,13 @@ pub fn of_ledger(evidence: &LedgerEvidence<'_>, mortem: &PostMortem, parts: usiz
     report.nothing_checked = Some(NothingChecked::NoEntries);
     let page = ReportPage { is_filtered: evidence.is_filtered, ..ReportPage::new(report, LogView::default()) };
     let moments = text::Moments { explained: &text::EntrySet::default(), today: mortem.doctor.at.time };
+    let outline = ReportOutline::of(mortem, evidence.is_filtered);
+    let title = title::of(mortem, &outline);
     let header = html! {
-        (header::diagnosis(&page, mortem))
+        (header::diagnosis(&page, mortem, &title))
         @for gap in evidence.gaps { p.warn { "The ledger lacks " (gap) ". A problem could hide there." } }
         @for doubt in evidence.doubts { p.warn { strong { "Incomplete: " } (doubt) "." } }
         p.quiet { "This page was made from a ledger. The charts and the changes of single entries need the log." }
     };
-    let main = html! {
-        @if !mortem.doctor.problems.is_empty() {
-            (problems::section(mortem, &moments, parts))
-            (timeline::section(&page, mortem, &moments, parts))
-            (impact::section(mortem, evidence.is_filtered, parts))
-        }
-    };
-    frame(&page, header, main)
+    frame(&page, &title, header, story(&page, mortem, &outline, &moments, parts))
 }

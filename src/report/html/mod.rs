@@ -10,16 +10,20 @@ use sha2::{Digest, Sha256};
 
 use crate::report::ReportPage;
 use crate::report::fit::fitted;
+use crate::report::outline::ReportOutline;
 use crate::report::postmortem::PostMortem;
+use crate::report::title;
 
 mod appendix;
 mod chart;
 mod cluster;
 mod counts;
 mod data;
+mod grid;
 mod header;
 mod impact;
 mod ledger;
+mod overview;
 mod problems;
 mod text;
 mod timeline;
@@ -39,7 +43,7 @@ pub const MARK: &str = "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"u
 /// The audit alone.
 pub fn page(page: &ReportPage) -> String {
     let explained = explained(page);
-    document(page, header::of_audit(page), counts::faults(page, &explained), &explained)
+    document(page, TITLE, header::of_audit(page), counts::faults(page, &explained), &explained)
 }
 
 /// Problems and their timeline above the audit, in the room of a page divided by `parts`.
@@ -48,28 +52,47 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
     let explained = explained(page);
     let moments = text::Moments { explained: &explained, today: mortem.doctor.at.time };
     let counts = counts::faults(page, &explained);
-    let problems = html! {
-        @if !mortem.doctor.problems.is_empty() {
-            (problems::section(mortem, &moments, parts))
-            (timeline::section(full, mortem, &moments, parts))
-            (impact::section(mortem, full.is_filtered, parts))
-        }
-    };
+    let outline = ReportOutline::of(mortem, full.is_filtered);
+    let problems = story(full, mortem, &outline, &moments, parts);
     let findings = html! {
         @if mortem.is_about_counts() { (counts) (problems) } @else {
             (problems)
-            @if !page.report.faults.is_empty() { h2 { "Wrong counts" } }
+            @if page.report.nothing_checked.is_none() {
+                h2 { @if page.report.faults.is_empty() { "Nomad's counts" } @else { "Wrong counts" } }
+                p { "The counts in Nomad's job summaries were compared with the jobs and allocations that exist. " (page.totals) }
+            }
             (counts)
         }
     };
-    document(page, header::of_problems(page, mortem), findings, &explained)
+    let title = title::of(mortem, &outline);
+    document(page, &title, header::of_problems(page, mortem, &title), findings, &explained)
+}
+
+/// The sections that the pages of a log and of a ledger share. The picture comes first.
+fn story(
+    page: &ReportPage,
+    mortem: &PostMortem,
+    outline: &ReportOutline<'_>,
+    moments: &text::Moments<'_>,
+    parts: usize,
+) -> Markup {
+    let sections = [
+        ("#impact", "Impact by job", impact::section(&outline.impact, parts)),
+        ("#problems", "Incidents", problems::section(mortem, outline, moments, parts)),
+        ("#timeline", "Timeline", timeline::section(page, mortem, outline, moments, parts)),
+    ];
+    html! {
+        nav { @for (link, name, section) in &sections { @if !section.0.is_empty() { a href=(link) { (name) } } } }
+        (overview::section(page, mortem, outline))
+        @for (_, _, section) in sections { (section) }
+    }
 }
 
 fn explained(page: &ReportPage) -> text::EntrySet {
     page.log.entries.iter().map(|entry| entry.index).collect()
 }
 
-fn document(page: &ReportPage, header: Markup, findings: Markup, explained: &text::EntrySet) -> String {
+fn document(page: &ReportPage, title: &str, header: Markup, findings: Markup, explained: &text::EntrySet) -> String {
     let main = html! {
         (findings)
         (cluster::section(&page.log))
@@ -77,10 +100,10 @@ fn document(page: &ReportPage, header: Markup, findings: Markup, explained: &tex
         (appendix::entries(page))
         (appendix::about(page))
     };
-    frame(page, header, main)
+    frame(page, title, header, main)
 }
 
-fn frame(page: &ReportPage, header: Markup, main: Markup) -> String {
+fn frame(page: &ReportPage, title: &str, header: Markup, main: Markup) -> String {
     let generator = concat!("raftscope ", env!("CARGO_PKG_VERSION"));
     let policy = format!(
         "default-src 'none'; style-src '{}'; script-src '{}'; img-src data:; base-uri 'none'; form-action 'none'",
@@ -98,7 +121,7 @@ fn frame(page: &ReportPage, header: Markup, main: Markup) -> String {
                 meta name="color-scheme" content="light dark";
                 meta name="referrer" content="no-referrer";
                 link rel="icon" href="data:,";
-                title { (TITLE) }
+                title { (text::visible(title)) }
                 style { (PreEscaped(STYLE)) }
             }
             body {

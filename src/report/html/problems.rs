@@ -3,12 +3,13 @@
 use maud::{Markup, html};
 
 use super::text::{Moments, counted, more, visible};
-use crate::doctor::{Incident, Problem, ProblemSeverity, ProblemView, ViewClock, ViewHeadline, ViewPeriod};
+use crate::doctor::{IncidentView, Problem, ProblemSeverity, ProblemView, ViewHeadline, ViewPeriod};
 use crate::report::fit::Allowance;
+use crate::report::outline::{ReportOutline, worst_first};
 use crate::report::postmortem::PostMortem;
 
 /// Further incidents, and further problems of one incident, are folded.
-const INCIDENTS: usize = 15;
+pub const INCIDENTS: usize = 40;
 const PER_INCIDENT: usize = 4;
 
 /// How a problem is drawn. The sign repeats what the colour says.
@@ -26,7 +27,7 @@ pub fn look(problem: &Problem) -> ProblemLook {
     look_of(problem.open, problem.severity)
 }
 
-fn look_of(is_open: bool, severity: ProblemSeverity) -> ProblemLook {
+pub fn look_of(is_open: bool, severity: ProblemSeverity) -> ProblemLook {
     match severity {
         _ if !is_open => ENDED,
         ProblemSeverity::Error => ERROR,
@@ -34,55 +35,45 @@ fn look_of(is_open: bool, severity: ProblemSeverity) -> ProblemLook {
     }
 }
 
-pub fn section(mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Markup {
-    let (open, ended) = (mortem.doctor.incidents(true), mortem.doctor.incidents(false));
-    let list = |incidents| list(incidents, mortem.doctor.clock(), moments, parts);
-    html! {
-        section #problems {
-            div.columns {
-                h2 { @if open.is_empty() { "Problems that ended" } @else { "Open problems" } }
-                span.quiet { "Cause, or what came before" }
-            }
-            @if open.is_empty() {
-                (list(ended.as_slice()))
-            } @else {
-                (list(open.as_slice()))
-                @if !ended.is_empty() {
-                    (more(&format!("{} ended", counted(size(&ended), "earlier problem")), list(ended.as_slice())))
-                }
-            }
-        }
+pub fn section(mortem: &PostMortem, outline: &ReportOutline<'_>, moments: &Moments<'_>, parts: usize) -> Markup {
+    if mortem.doctor.problems.is_empty() {
+        return html! {};
     }
-}
-
-fn size(incidents: &[Incident<'_>]) -> usize {
-    incidents.iter().map(|incident| incident.problems.len()).sum()
-}
-
-fn list(incidents: &[Incident<'_>], clock: ViewClock, moments: &Moments<'_>, parts: usize) -> Markup {
-    let (shown, rest) = incidents.split_at(incidents.len().min(INCIDENTS));
-    let (folded, left_out) = Allowance::new(400, parts).take(rest);
+    let (shown, rest) = outline.incidents.split_at(outline.shown_first(INCIDENTS).len());
+    let mut allowance = Allowance::new(400, parts);
+    let (folded, left_out) = allowance.take(rest);
+    let (drains, drains_left_out) = allowance.take(&outline.routine_drains);
     let mut room = Allowance::new(800, parts);
     html! {
-        @for one in shown { (incident(one, clock, moments, &mut room)) }
-        @if !rest.is_empty() {
-            (more(&counted(size(rest), "more problem"), html! {
-                @for one in folded { (incident(one, clock, moments, &mut room)) }
-                (not_listed(size(left_out)))
-            }))
+        section #problems {
+            div.columns { h2 { "Incidents" } span.quiet { "How each began and ended" } }
+            @for one in shown { (incident(&one.view, Some(one.number), moments, &mut room)) }
+            @if !rest.is_empty() {
+                (more(&counted(rest.len(), "more incident"), html! {
+                    div #more-incidents { @for one in folded { (incident(&one.view, Some(one.number), moments, &mut room)) } }
+                    (not_listed(left_out.len(), "more incident"))
+                }))
+            }
+            @if !outline.routine_drains.is_empty() {
+                (more(&counted(outline.routine_drains.len(), "routine drain"), html! {
+                    @for drain in drains { (incident(&drain.view(mortem.doctor.clock()), None, moments, &mut room)) }
+                    (not_listed(drains_left_out.len(), "more drain"))
+                }))
+            }
         }
     }
 }
 
-fn incident(incident: &Incident<'_>, clock: ViewClock, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
-    let view = incident.view(clock);
-    let members = Vec::from_iter(view.members());
+fn incident(view: &IncidentView<'_>, number: Option<usize>, moments: &Moments<'_>, room: &mut Allowance) -> Markup {
+    let mut members = Vec::from_iter(view.members());
+    members.sort_by_key(|member| worst_first(member.problem));
     let (shown, rest) = members.split_at(members.len().min(PER_INCIDENT));
     let (folded, left_out) = room.take(rest);
     let look = look_of(view.is_open, view.severity);
     html! {
         article.incident {
             div {
+                @if let Some(number) = number { h3.quiet id={ "incident-" (number) } { "Incident " (number) } }
                 div.problem.(look.class) {
                     (account(&look, &view.headline, view.reason.as_deref(), view.lead))
                     p.quiet {
@@ -97,7 +88,7 @@ fn incident(incident: &Incident<'_>, clock: ViewClock, moments: &Moments<'_>, ro
                 @if !rest.is_empty() {
                     (more(&format!("{} of this incident", counted(rest.len(), "more problem")), html! {
                         div.problem { @for one in folded { (member(one, moments)) } }
-                        (not_listed(left_out.len()))
+                        (not_listed(left_out.len(), "more problem"))
                     }))
                 }
             }
@@ -112,27 +103,24 @@ fn incident(incident: &Incident<'_>, clock: ViewClock, moments: &Moments<'_>, ro
                         None => p.quiet { (words.sentence) "." },
                     }
                 }
+                @if let Some(ending) = view.ending { p { strong { "End:" } " " (visible(&ending.sentence(moments.today))) "." } }
             }
         }
     }
 }
 
 fn member(view: &ProblemView<'_>, moments: &Moments<'_>) -> Markup {
-    let problem = view.problem;
-    let look = look(problem);
-    let repair = problem.repair.as_ref().map(|repair| &repair.command);
+    let look = look(view.problem);
     html! {
         div.problem.(look.class) {
-            (account(&look, &view.headline, view.reason.as_deref(), Some(problem)))
-            p.quiet {
-                (period(view.period, moments))
-                @if problem.open && repair != Some(&problem.next) { ". Next: " code { (visible(&problem.next)) } }
-            }
+            (account(&look, &view.headline, view.reason.as_deref(), Some(view.problem)))
+            p.quiet { (period(view.period, moments)) }
             @for attribution in &view.attributions {
                 @let words = attribution.words(moments.today);
                 p.quiet { (visible(&words.sentence)) @if let Some(at) = words.at { " (" (moments.at(at)) ")" } "." }
             }
-            (advice(problem))
+            @if let Some(ending) = view.ending { p.quiet { (visible(&ending.sentence(moments.today))) "." } }
+            (advice(view.problem))
         }
     }
 }
@@ -172,10 +160,10 @@ fn period(period: ViewPeriod, moments: &Moments<'_>) -> Markup {
     }
 }
 
-fn not_listed(problems: usize) -> Markup {
+fn not_listed(count: usize, noun: &str) -> Markup {
     html! {
-        @if problems > 0 {
-            p.quiet { "This page has no room for " (counted(problems, "more problem")) "; see " code { "raftscope doctor --all" } "." }
+        @if count > 0 {
+            p.quiet { "This page has no room for " (counted(count, noun)) "; see " code { "raftscope doctor --all" } "." }
         }
     }
 }

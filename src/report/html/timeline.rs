@@ -1,20 +1,24 @@
 //! The timeline: a lane for each affected object, with its problems as bars and people's acts as dots.
 //!
-//! A lane unfolds into the same facts as a list, for keyboards, touch screens and screen readers.
+//! A lane unfolds into the same facts as a list, for keyboards, touch screens and screen readers. A report on a part of
+//! the cluster also has the timeline as a table, and the report on one job needs no lanes.
 
 use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
+use super::grid::{SHORTEST, TimeGrid, percent};
 use super::problems::{ENDED, ERROR, WARNING, look};
-use super::text::{Moments, counted, more, visible};
-use crate::audit::report::MissingEntries;
+use super::text::{Moments, counted, more, visible, with_code};
 use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
 use crate::report::ReportPage;
-use crate::report::axis::{AxisTick, TimeAxis};
+use crate::report::axis::TimeAxis;
 use crate::report::fit::Allowance;
 use crate::report::lanes::{self, ActMark, TimelineLane};
-use crate::report::postmortem::{PostMortem, mark};
+use crate::report::outline::{ReportClock, ReportOutline};
+use crate::report::postmortem::{PostMortem, ReportSubject};
+use crate::report::timeline::problems::turns;
+use crate::report::timeline::{RowKind, TimelineTable};
 
 /// Further incidents, and further lanes of one incident, are folded.
 const INCIDENTS: usize = 40;
@@ -24,15 +28,13 @@ const PER_CAUSE: usize = 6;
 const DOTS: usize = 14;
 const ROW: usize = 18;
 
-/// Widths in percent: the shortest bar, and a letter in a narrow window and in a wide one.
-const SHORTEST: f64 = 0.5;
+/// Widths in percent: a letter in a narrow window and in a wide one.
 const NARROW_LETTER: f64 = 2.0;
 const WIDE_LETTER: f64 = 0.68;
 
 struct Drawing<'d> {
-    axis: TimeAxis,
-    ticks: Vec<AxisTick>,
-    gaps: &'d [MissingEntries],
+    grid: &'d TimeGrid<'d>,
+    axis: &'d TimeAxis,
     moments: &'d Moments<'d>,
     parts: usize,
 }
@@ -44,23 +46,51 @@ struct Bar<'p> {
     row: usize,
 }
 
-pub fn section(page: &ReportPage, mortem: &PostMortem, moments: &Moments<'_>, parts: usize) -> Markup {
+pub fn section(
+    page: &ReportPage,
+    mortem: &PostMortem,
+    outline: &ReportOutline<'_>,
+    moments: &Moments<'_>,
+    parts: usize,
+) -> Markup {
+    let table =
+        outline.is_filtered.then(|| TimelineTable::of(mortem, outline, parts)).filter(|table| !table.rows.is_empty());
+    let has_lanes = !mortem.doctor.problems.is_empty() && !matches!(mortem.subject, ReportSubject::Job(_));
+    html! {
+        @if table.is_some() || has_lanes {
+            section #timeline {
+                h2 { "Timeline" }
+                @if let Some(table) = &table { (rows(table, outline.clock)) }
+                @if has_lanes { (all_lanes(page, mortem, outline, moments, parts)) }
+            }
+        }
+    }
+}
+
+fn rows(table: &TimelineTable, clock: ReportClock) -> Markup {
+    html! {
+        div.wide.events tabindex="0" role="region" aria-label="Timeline" { table {
+            thead { tr { @for heading in TimelineTable::headings(clock) { th { (heading) } } } }
+            tbody { @for row in &table.rows {
+                tr.decisive[row.kind.is_emphasized()] { @for cell in row.cells(clock) { td { (visible(&cell)) } } }
+            } }
+        } }
+        @if let Some(note) = &table.note { p.quiet { (with_code(note)) } }
+    }
+}
+
+fn all_lanes(
+    page: &ReportPage,
+    mortem: &PostMortem,
+    outline: &ReportOutline<'_>,
+    moments: &Moments<'_>,
+    parts: usize,
+) -> Markup {
     let ends = |problem: &Problem| [Some(problem.since), problem.until, problem.cause.as_ref().map(ProblemCause::at)];
     let points: Vec<Mark> = mortem.doctor.problems.iter().flat_map(ends).flatten().chain([mortem.doctor.at]).collect();
-    // A snapshot has no first entry, and its causes can be months older than its problems.
-    let first_problem = || {
-        mortem
-            .doctor
-            .problems
-            .iter()
-            .map(|problem| problem.since)
-            .min_by_key(|at| (at.time.is_none(), at.time, at.index))
-    };
-    let axis =
-        TimeAxis::spanning(&points, mortem.start.or_else(first_problem), page.log.times.iter().copied().collect());
-    let (gaps, _) = Allowance::new(64, parts).take(&page.report.evidence.gaps);
-    let drawing = Drawing { ticks: axis.ticks(), axis, gaps, moments, parts };
-    let lanes = lanes::of(mortem);
+    let grid = &TimeGrid::spanning(&points, page, mortem, parts);
+    let drawing = Drawing { grid, axis: &grid.axis, moments, parts };
+    let lanes = lanes::of(mortem, outline);
     let mut others = lanes::other_marks(&lanes, mortem);
     others.retain(|mark| !page.is_filtered && !drawing.axis.begins_after(mark.act.at));
     let groups: Vec<_> = lanes.chunk_by(|a, b| a.incident == b.incident).collect();
@@ -69,36 +99,24 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, moments: &Moments<'_>, pa
     let size = |groups: &[&[TimelineLane<'_>]]| groups.iter().map(|group| group.len()).sum();
     let mut room = Allowance::new(400, parts);
     html! {
-        section #timeline {
-            h2 { "Timeline" }
-            p.legend {
-                @for look in [ERROR, WARNING, ENDED] { span { span.key.(look.class) {} (look.sign) " " (look.name) } }
-                span { span.dot { "●" } " proven cause of a problem" }
-                span { span.dot { "○" } " other act" }
-                span { "… may have begun earlier" }
-                @if !gaps.is_empty() { span { "dashed box: missing entries" } }
-                span { "Open a lane to read it." }
-            }
-            div.ruler aria-hidden="true" {
-                span.quiet { (drawing.axis.unit()) }
-                svg width="100%" height="20" {
-                    @for tick in &drawing.ticks { text.tick x=(percent(tick.percent)) y="14" { (tick.label) } }
-                }
-            }
-            @for group in shown { (drawing.group(group, &mut room)) }
-            @if !rest.is_empty() {
-                (more(&counted(size(rest), "more lane"), html! {
-                    @for group in folded { (drawing.group(group, &mut room)) }
-                    (not_drawn(size(left_out)))
-                }))
-            }
-            @if !others.is_empty() { (drawing.lane(&[], &others)) }
+        p.legend {
+            @for look in [ERROR, WARNING, ENDED] { span { span.key.(look.class) {} (look.sign) " " (look.name) } }
+            span { span.dot { "●" } " proven cause of a problem" }
+            span { span.dot { "○" } " other act" }
+            span { "… may have begun earlier" }
+            @if grid.has_gaps() { span { "dashed box: missing entries" } }
+            span { "Open a lane to read it." }
         }
+        (grid.ruler())
+        @for group in shown { (drawing.group(group, &mut room)) }
+        @if !rest.is_empty() {
+            (more(&counted(size(rest), "more lane"), html! {
+                @for group in folded { (drawing.group(group, &mut room)) }
+                (not_drawn(size(left_out)))
+            }))
+        }
+        @if !others.is_empty() { (drawing.lane(&[], &others)) }
     }
-}
-
-fn percent(value: f64) -> String {
-    format!("{value:.1}%")
 }
 
 fn not_drawn(lanes: usize) -> Markup {
@@ -127,6 +145,9 @@ impl Drawing<'_> {
         let (shown, rest) = lanes.split_at(lanes.len().min(PER_CAUSE));
         let (folded, left_out) = room.take(rest);
         html! {
+            h3.quiet {
+                @if let Some(number) = lanes.first().and_then(|lane| lane.incident) { "Incident " (number) } @else { "Routine drains" }
+            }
             @for lane in shown { (self.lane(&lane.problems, &lane.marks)) }
             @if !rest.is_empty() {
                 (more(&format!("{} of this incident", counted(rest.len(), "more lane")), html! {
@@ -151,7 +172,7 @@ impl Drawing<'_> {
                         @if left_out > 0 { span.quiet { " (in part)" } }
                     }
                     svg width="100%" height=(height) aria-hidden="true" {
-                        (self.background())
+                        (self.grid.background())
                         @for bar in &bars { (self.bar(bar, &bars)) }
                         (self.dots(&marks))
                     }
@@ -173,16 +194,6 @@ impl Drawing<'_> {
         let mut items = Allowance::new(128, self.parts).take(&items).0.to_vec();
         items.sort_by_key(|item| at(item).index);
         items
-    }
-
-    fn background(&self) -> Markup {
-        html! {
-            @for x in self.ticks.iter().map(|tick| percent(tick.percent)) { line x1=(x) x2=(x) y2="100%" {} }
-            @for gap in self.gaps {
-                @let [left, right] = [gap.first_index, gap.last_index.next()].map(|index| self.axis.percent(mark(index, None)));
-                rect.gap x=(percent(left)) width=(percent((right - left).max(SHORTEST))) height="100%" {}
-            }
-        }
     }
 
     /// Problems that overlap get separate rows.
@@ -256,8 +267,10 @@ impl Drawing<'_> {
         };
         let mut lines: Vec<(Mark, Markup)> = marks.iter().map(|mark| (mark.act.at, act(mark))).collect();
         for Bar { problem, .. } in bars {
-            lines.push((problem.since, html! { (look(problem).sign) " " (visible(&problem.local_text())) }));
-            lines.extend(problem.until.map(|until| (until, html! { "ended: " (problem.check.replace('_', " ")) })));
+            lines.extend(turns(problem).into_iter().map(|turn| {
+                let sign = if turn.kind == RowKind::Ended { "ended:" } else { look(problem).sign };
+                (turn.at, html! { (sign) " " (turn.words) })
+            }));
         }
         lines.sort_by_key(|(at, _)| at.index);
         html! { @for (at, line) in lines { li { span.quiet { (self.moments.at(at)) } " " (line) } } }

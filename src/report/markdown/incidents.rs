@@ -7,7 +7,7 @@ use crate::doctor::{
     CauseAttribution, Incident, IncidentView, ProblemCause, ProblemObject, ProblemRepair, ProblemSeverity, ViewPeriod,
 };
 use crate::report::fit::Allowance;
-use crate::report::outline::{NumberedIncident, ReportClock};
+use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::words::{counted, first_of};
 
 /// At most this many incidents get a section, and as many get a line.
@@ -17,17 +17,12 @@ const PROBLEMS: usize = 5;
 const NAMES: usize = 30;
 const REPAIRS: usize = 3;
 
-/// `drains` are the routine drains, which are only counted.
-pub(super) fn section(
-    incidents: &[NumberedIncident<'_>],
-    drains: &[Incident<'_>],
-    clock: ReportClock,
-    parts: usize,
-) -> String {
+pub(super) fn section(outline: &ReportOutline<'_>, parts: usize) -> String {
+    let &ReportOutline { ref incidents, routine_drains: ref drains, clock, .. } = outline;
     if incidents.is_empty() && drains.is_empty() {
         return String::new();
     }
-    let (major, minor) = incidents.split_at(incidents.partition_point(|one| !one.is_minor));
+    let (major, minor) = outline.split();
     let [(major, more_major), (minor, more_minor)] =
         [major, minor].map(|all| Allowance::new(INCIDENTS, parts).take(all));
     let mut text = "## Causes\n".to_owned();
@@ -73,6 +68,7 @@ fn details(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
     let earlier = view.earlier_start.map(|start| format!("; the incident began at {}", clock.at(start)));
     items.push(format!("**When:** {}{}", period(view.period, clock), earlier.unwrap_or_default()));
     items.extend(view.attributions.iter().map(|attribution| cause(attribution, clock)));
+    items.extend(view.ending.map(|ending| format!("**End:** {}", plain(&ending.sentence(clock.today.time)))));
     match view.members().len() {
         0 => {}
         1..=PROBLEMS => {
@@ -93,6 +89,7 @@ fn line(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
     let mut sentences = vec![format!("{} ({})", plain(&view.headline.to_string()), clock.span(view.period))];
     sentences.extend(view.reason.iter().map(|reason| format!("**Reason:** {}", plain(reason))));
     sentences.extend(view.telling_attributions().map(|attribution| cause(attribution, clock)));
+    sentences.extend(view.ending.map(|ending| plain(&ending.short_sentence())));
     if names(&one.incident).len() > 1 {
         sentences.push(affected(&one.incident, PROBLEMS));
     }
@@ -148,6 +145,7 @@ fn problems(view: &IncidentView<'_>, clock: ReportClock) -> String {
         let is_proven = matches!(&member.attributions[..], [one] if one.act().is_some_and(ProblemCause::is_proven));
         text += if is_proven && causes == last_causes { ". It has the same cause" } else { &causes };
         last_causes = causes;
+        text.extend(member.ending.map(|ending| format!(". {}", plain(&ending.short_sentence()))));
     }
     text
 }

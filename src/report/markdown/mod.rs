@@ -1,6 +1,5 @@
 //! The post-mortem as Markdown, short enough to paste into a ticket.
 
-mod acts;
 mod incidents;
 mod summary;
 mod text;
@@ -10,8 +9,9 @@ mod unknown;
 use super::impact::{self, JobImpact};
 use super::outline::ReportOutline;
 use super::postmortem::PostMortem;
+use super::title;
 use crate::words::times::TimeStyle;
-use text::{cell, table};
+use text::{cell, plain, table};
 
 /// The first bytes of every report. Only files that begin like this may be overwritten.
 pub const MARK: &str = "# raftscope report on ";
@@ -27,21 +27,28 @@ pub struct ReportSource {
 }
 
 pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
-    let ReportOutline { incidents, routine_drains, clock } = ReportOutline::of(mortem, source.is_filtered);
-    let impact = JobImpact::of(&incidents, clock);
-    let date = clock.today.time.map(|time| format!(", {}", TimeStyle::Date.of(time))).unwrap_or_default();
+    let outline = ReportOutline::of(mortem, source.is_filtered);
+    let heading = format!("{MARK}{}: {}\n", days(mortem), plain(&title::of(mortem, &outline)));
     let write = |parts: usize| {
         let sections = [
-            format!("{MARK}a Nomad cluster{date}\n"),
-            summary::section(mortem, source, &incidents, &impact),
-            impact_section(&impact, parts),
-            incidents::section(&incidents, &routine_drains, clock, parts),
-            timeline::section(mortem, source, &incidents, parts),
-            unknown::section(source, &incidents),
+            heading.clone(),
+            summary::section(mortem, &outline),
+            impact_section(&outline.impact, parts),
+            incidents::section(&outline, parts),
+            timeline::section(mortem, &outline, parts),
+            unknown::section(mortem, source, &outline.incidents),
         ];
         Vec::from_iter(sections.into_iter().filter(|section| !section.is_empty())).join("\n")
     };
     [1, 2, 4, 8].into_iter().map(write).find(|text| text.len() < LARGEST).unwrap_or_else(|| write(16))
+}
+
+/// `2026-11-30`, or `2026-11-23 to 2026-11-30`. A log without times has no days to name.
+fn days(mortem: &PostMortem) -> String {
+    let ends = mortem.start.iter().chain([&mortem.doctor.at]);
+    let mut days = Vec::from_iter(ends.filter_map(|end| Some(TimeStyle::Date.of(end.time?))));
+    days.dedup();
+    if days.is_empty() { "a Nomad cluster".to_owned() } else { days.join(" to ") }
 }
 
 fn impact_section(impact: &JobImpact<'_>, parts: usize) -> String {

@@ -1,27 +1,19 @@
 //! The summary: how the cluster stands, how much was affected, and the serious incidents.
 
-use super::ReportSource;
 use super::text::plain;
-use crate::report::impact::JobImpact;
-use crate::report::outline::{NumberedIncident, ReportClock};
-use crate::report::postmortem::PostMortem;
-use crate::words::counted;
+use crate::acts::job_name;
+use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
+use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::words::times::TimeStyle;
 
 /// The summary lists at most this many incidents.
 const INCIDENTS: usize = 10;
 
-pub(super) fn section(
-    mortem: &PostMortem,
-    source: &ReportSource,
-    incidents: &[NumberedIncident<'_>],
-    impact: &JobImpact<'_>,
-) -> String {
-    let clock = ReportClock { today: mortem.doctor.at };
-    let serious = incidents.partition_point(|one| !one.is_minor);
-    let listed = if (1..INCIDENTS).contains(&serious) { serious } else { INCIDENTS };
-    let items = Vec::from_iter(incidents.iter().take(listed).map(|one| item(one, clock)));
-    let mut answer = answer(mortem, source) + &impact.totals();
+pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
+    let (incidents, clock) = (&outline.incidents, outline.clock);
+    let serious = outline.split().0.len();
+    let items = Vec::from_iter(outline.shown_first(INCIDENTS).iter().map(|one| item(one, clock)));
+    let mut answer = answer(mortem, outline);
     if items.len() < incidents.len() {
         answer += &match items.len() {
             1 => " This is the only serious incident:".to_owned(),
@@ -38,39 +30,36 @@ pub(super) fn section(
         scope += " In commands, `PATH` stands for the log, backup or ledger from which the report was made.";
     }
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };
-    format!("## Summary\n\n{answer}\n\n{list}{scope}\n")
+    let stops = mortem.doctor.stops.iter().take(INCIDENTS);
+    let stops =
+        String::from_iter(stops.map(|stop| format!("{} ({}).\n\n", plain(&stop.headline(clock)), stop.span(clock))));
+    format!("## Summary\n\n{answer}\n\n{list}{stops}{scope}\n")
 }
 
 /// The counts are those of the last line of `doctor`.
-fn answer(mortem: &PostMortem, source: &ReportSource) -> String {
+fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let totals = mortem.doctor.totals();
     let mut answer = match totals.open_words() {
         None if !mortem.doctor.complete => "**The evidence is incomplete.** It shows no open incident.".to_owned(),
-        None if source.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
+        None if let ReportSubject::Job(job) = &mortem.subject => {
+            format!("**No incident of {} is open.**", plain(&job_name(job)))
+        }
+        None if outline.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
         None => "**No incident is open.**".to_owned(),
         Some(problems) if totals.incidents == 1 => format!("**1 incident is open**, with {problems}."),
         Some(problems) => format!("**{} incidents are open**, with {problems}.", totals.incidents),
     };
+    if matches!(mortem.subject, ReportSubject::Job(_)) {
+        return answer;
+    }
     if let Some(ended) = totals.ended_words() {
         answer += &format!(" {ended}.");
     }
-    if mortem.unlisted > 0 {
-        answer += &format!(" The filter or limit leaves out {}.", counted(mortem.unlisted, "open problem"));
-    }
-    answer
+    answer.extend(mortem.omission().map(|omission| format!(" {omission}")));
+    answer + &outline.impact.totals()
 }
 
-fn item(NumberedIncident { number, view, .. }: &NumberedIncident<'_>, clock: ReportClock) -> String {
-    // The headline of several objects says how they stand now, which need not have been so from the start.
-    let when = match view.is_open && !view.names.is_empty() {
-        true => format!("the incident began at {}", clock.time(view.period.since)),
-        false => clock.span(view.period),
-    };
-    let mut text = format!("{number}. {} ({when}).", plain(&view.headline.to_string()));
-    let cause = view.telling_attributions().next().map(|cause| cause.words(clock.today.time).sentence);
-    let explanation = cause.or_else(|| Some(format!("Reason: {}", view.reason.as_ref()?)));
-    if let Some(sentence) = explanation.filter(|_| view.cause_in_headline.is_none()) {
-        text += &format!(" {}.", plain(&sentence));
-    }
-    text + "\n"
+fn item(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
+    let sentences = String::from_iter(one.explanation(clock).iter().map(|sentence| format!(" {}.", plain(sentence))));
+    format!("{}. {} ({}).{sentences}\n", one.number, plain(&one.view.headline.to_string()), one.when(clock))
 }

@@ -4,12 +4,13 @@ use super::ReportSource;
 use super::text::plain;
 use crate::doctor::Incident;
 use crate::report::outline::NumberedIncident;
+use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::words::capitalized;
 use crate::words::first_of;
 
 const DOUBTS: usize = 20;
 
-pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
+pub(super) fn section(mortem: &PostMortem, source: &ReportSource, incidents: &[NumberedIncident<'_>]) -> String {
     let those = |test: fn(&Incident<'_>) -> bool| {
         let matching = incidents.iter().filter(|one| !one.is_minor && test(&one.incident));
         let numbers = Vec::from_iter(matching.map(|one| one.number.to_string()));
@@ -43,11 +44,14 @@ pub(super) fn section(source: &ReportSource, incidents: &[NumberedIncident<'_>])
         without_sender
             .map(|those| format!("Who, if anyone, is behind the cause of {those}: the evidence names no sender.")),
     );
+    let without_ending =
+        those(|incident| incident.problems.iter().all(|problem| !problem.open && problem.ending.is_none()));
+    lines.extend(without_ending.map(|those| format!("What ended {those}: the evidence links no act to the end.")));
     let without_start = those(|incident| incident.since.or_earlier);
     lines.extend(
         without_start.map(|those| format!("When {those} began: the evidence gives only the latest possible time.")),
     );
-    if source.is_filtered {
+    if source.is_filtered && mortem.subject == ReportSubject::Cluster {
         lines.push("The state of the jobs and nodes that the name or the filter leaves out.".to_owned());
     }
     lines.push(

@@ -1,0 +1,210 @@
+//! The acts on the timeline. Causes, repairs and acts on affected objects get their own rows. Routine work is folded,
+//! and a report on a part of the cluster leaves it out.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use jiff::SignedDuration;
+
+use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
+use crate::doctor::{Incident, Mark, Problem, ProblemCause};
+use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
+use crate::report::postmortem::{ActRole, LaneKey, PersonAct, PostMortem, ReportSubject};
+use crate::types::Index;
+use crate::words::counted;
+
+/// One row stands for a series of acts that has more than these.
+const RELATED_ACTS: usize = 8;
+const ROUTINE_ACTS: usize = 2;
+/// An act on an object is related to a problem that begins within this time.
+const LEAD_TIME: SignedDuration = SignedDuration::from_mins(30);
+
+/// The acts of one sender that can share a row.
+#[derive(PartialEq, Eq, Hash)]
+enum ActSeries<'a> {
+    /// All acts on one affected object.
+    Related(&'a LaneKey),
+    /// The registrations of jobs that had been removed.
+    Returns,
+    /// The acts with this verb on jobs.
+    OnJobs(&'a str),
+    /// The acts with this verb on anything else.
+    OnObjects(&'a str),
+}
+
+struct AffectedObjects<'p> {
+    problems: HashMap<LaneKey, Vec<&'p Problem>>,
+}
+
+/// The row of a cause or a repair, whose text is used only if nobody sent the act.
+struct KeyAct<'p> {
+    at: Mark,
+    kind: RowKind,
+    text: &'p str,
+    incidents: BTreeSet<usize>,
+}
+
+impl<'p> AffectedObjects<'p> {
+    /// A problem affects its own object, and those that its causes changed.
+    fn of(mortem: &PostMortem, incidents: &[NumberedIncident<'p>]) -> Self {
+        let mut problems = HashMap::<LaneKey, Vec<&Problem>>::new();
+        for problem in incidents.iter().flat_map(|one| &one.incident.problems) {
+            let causes = problem.all_causes().filter_map(|cause| mortem.own_act_at(cause.index));
+            let changed = causes.filter(|act| act.role == ActRole::Single).map(|act| LaneKey::clone(&act.target));
+            for object in changed.chain([LaneKey::of(problem)]) {
+                problems.entry(object).or_default().push(problem);
+            }
+        }
+        AffectedObjects { problems }
+    }
+
+    /// The first registration of a job causes nothing, so it is related only to a problem that it could repair.
+    fn is_related(&self, act: &PersonAct) -> bool {
+        let is_near = |problem: &&Problem| match act.at.index <= problem.since.index {
+            true => !act.is_registration && (act.at.time.is_none() || problem.since.is_within(LEAD_TIME, act.at)),
+            false => problem.until.is_none_or(|until| act.at.index <= until.index),
+        };
+        act.is_asked || self.problems.get(&*act.target).is_some_and(|problems| problems.iter().any(is_near))
+    }
+}
+
+pub(super) fn rows(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Vec<PostMortemRow> {
+    let incidents = outline.split().0;
+    let affected = AffectedObjects::of(mortem, incidents);
+    // The report on one job has that job's step of an operation, in place of the whole operation.
+    let is_on_job = matches!(mortem.subject, ReportSubject::Job(_));
+    let is_listed = |act: &PersonAct| match act.role {
+        ActRole::Step(_) => is_on_job && act.is_asked,
+        _ => !(is_on_job && act.is_asked && *act.target == LaneKey::Several),
+    };
+    let mut key_acts = key_acts(incidents, |index| match mortem.own_act_at(index) {
+        Some(act) if is_listed(act) => index,
+        _ => mortem.line_of_cause(index),
+    });
+    let (mut rows, mut asked, mut others) = (Vec::new(), Vec::new(), Vec::new());
+    for act in mortem.acts.iter().filter(|act| is_listed(act)) {
+        match key_acts.remove(&act.at.index) {
+            Some(key) => rows.push(KeyAct { at: act.at, text: &act.text, ..key }.into_row()),
+            None if mortem.start.is_some_and(|start| act.last_entry() < start.index) => {}
+            None if act.is_asked => asked.push(act),
+            None if act.role != ActRole::Single => {
+                rows.push(operation_row(act, mortem, &affected, outline.is_filtered))
+            }
+            None => others.push(act),
+        }
+    }
+    // Nobody sent the causes and repairs that remain, such as a missed heartbeat.
+    rows.extend(key_acts.into_values().map(KeyAct::into_row));
+    for repeats in asked.chunk_by(|a, b| (&a.by, &a.verb, &a.target) == (&b.by, &b.verb, &b.target)) {
+        rows.extend(folded(repeats, &affected, outline.clock));
+    }
+    rows.extend(folded(&others, &affected, outline.clock));
+    rows.retain(|row| row.kind != RowKind::OtherAct || !outline.is_filtered);
+    rows
+}
+
+impl KeyAct<'_> {
+    fn into_row(self) -> PostMortemRow {
+        PostMortemRow {
+            at: self.at,
+            kind: self.kind,
+            text: self.text.to_owned(),
+            incidents: Vec::from_iter(self.incidents),
+        }
+    }
+}
+
+/// Returns the causes and the repairs by the entries of their rows, which `line_of` gives.
+fn key_acts<'p>(incidents: &[NumberedIncident<'p>], line_of: impl Fn(Index) -> Index) -> BTreeMap<Index, KeyAct<'p>> {
+    let mut acts = BTreeMap::new();
+    for NumberedIncident { number, incident, view, .. } in incidents {
+        let mut add = |at: Mark, kind, text| {
+            let new = || KeyAct { at, kind, text, incidents: BTreeSet::new() };
+            let known = acts.entry(line_of(at.index)).or_insert_with(new);
+            // The row of a proven cause lists only the incidents for which it is proven.
+            if kind < known.kind {
+                *known = new();
+            }
+            known.incidents.extend((kind == known.kind).then_some(*number));
+        };
+        for cause in causes(incident) {
+            add(cause.at(), if cause.is_proven() { RowKind::Cause } else { RowKind::Suspect }, &cause.text);
+        }
+        let mut endings = Vec::from_iter(view.ending.map(|view| view.ending));
+        let problems = incident.notable_problems();
+        if problems.len() <= FEW_PROBLEMS {
+            endings.extend(problems.into_iter().filter_map(|problem| problem.ending.as_deref()));
+        }
+        for ending in endings {
+            let Some(act) = &ending.act else { continue };
+            add(act.at, if ending.repair().is_some() { RowKind::Repair } else { RowKind::RelatedAct }, &act.text);
+        }
+    }
+    acts
+}
+
+/// A large incident has its own cause on the timeline. Without one, it has the requests behind its first problems.
+fn causes<'p>(incident: &Incident<'p>) -> Vec<&'p ProblemCause> {
+    let problems = incident.notable_problems();
+    let own = problems.iter().flat_map(|problem| problem.all_causes());
+    match incident.cause {
+        _ if problems.len() <= FEW_PROBLEMS || incident.objects == 1 => incident.cause.into_iter().chain(own).collect(),
+        Some(cause) => vec![cause],
+        None => own.filter(|cause| cause.by.is_some()).take(FEW_PROBLEMS).collect(),
+    }
+}
+
+fn operation_row(
+    operation: &PersonAct,
+    mortem: &PostMortem,
+    affected: &AffectedObjects<'_>,
+    is_filtered: bool,
+) -> PostMortemRow {
+    let from_first = mortem.acts.iter().skip(mortem.acts.partition_point(|act| act.at.index < operation.at.index));
+    let during = from_first.take_while(|act| act.at.index <= operation.last_entry());
+    let mut steps = during.filter(|act| act.role == ActRole::Step(operation.at.index)).peekable();
+    // No person sends the acts of an upgrade or a replacement of nodes, and either can affect any job.
+    let is_of_clients = steps.peek().is_none() && *operation.target == LaneKey::Several;
+    let is_related = (is_of_clients && !is_filtered) || steps.chain([operation]).any(|act| affected.is_related(act));
+    let kind = if is_related { RowKind::RelatedAct } else { RowKind::OtherAct };
+    PostMortemRow { at: operation.at, kind, text: operation.text.to_string(), incidents: Vec::new() }
+}
+
+/// Routine work, such as that of an autoscaler, would bury the rest.
+fn folded(acts: &[&PersonAct], affected: &AffectedObjects<'_>, clock: ReportClock) -> Vec<PostMortemRow> {
+    let mut series = HashMap::<_, Vec<&PersonAct>>::new();
+    let mut known_targets = HashSet::new();
+    for act in acts {
+        // A job that returns after a purge must not disappear into the row of the first registrations.
+        let is_return = !known_targets.insert(&act.target) && act.is_registration;
+        let key = match &*act.target {
+            target if affected.is_related(act) => ActSeries::Related(target),
+            _ if is_return => ActSeries::Returns,
+            LaneKey::Job(_) => ActSeries::OnJobs(&act.verb),
+            _ => ActSeries::OnObjects(&act.verb),
+        };
+        series.entry((&act.by, key)).or_default().push(act);
+    }
+    let rows = series.into_iter().flat_map(|((_, series), acts)| {
+        let (kind, most) = match series {
+            ActSeries::Related(_) => (RowKind::RelatedAct, RELATED_ACTS),
+            _ => (RowKind::OtherAct, ROUTINE_ACTS),
+        };
+        let row = |at, text| PostMortemRow { at, kind, text, incidents: Vec::new() };
+        match &acts[..] {
+            [first, later @ .., last] if acts.len() > most => {
+                let targets = HashSet::<&LaneKey>::from_iter(later.iter().chain([last]).map(|act| &*act.target));
+                let objects = match series {
+                    _ if targets.len() == 1 && last.target == first.target => "on it".to_owned(),
+                    ActSeries::OnJobs(_) if targets.len() <= later.len() => {
+                        format!("of this kind on {}", counted(targets.len(), "job"))
+                    }
+                    _ => "of this kind".to_owned(),
+                };
+                let (more, until) = (acts.len() - 1, clock.time(last.at));
+                vec![row(first.at, format!("{} (then {more} more acts {objects}, the last at {until})", first.text))]
+            }
+            _ => acts.iter().map(|act| row(act.at, act.text.to_string())).collect(),
+        }
+    });
+    rows.collect()
+}

@@ -1,0 +1,62 @@
+//! The starts, the new symptoms and the ends of problems on a timeline.
+//!
+//! A problem is known by its most telling symptom, which can come long after its start. So each moment is described by
+//! the stage that began then.
+
+use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
+use crate::doctor::{Mark, Problem, ProblemStage};
+use crate::report::outline::{NumberedIncident, check_words};
+use crate::words::counted;
+
+/// A moment in the course of one problem.
+pub(in crate::report) struct ProblemTurn {
+    pub at: Mark,
+    pub kind: RowKind,
+    pub words: String,
+}
+
+/// Returns the start, the later symptoms and the end of a problem, in that order.
+pub(in crate::report) fn turns(problem: &Problem) -> Vec<ProblemTurn> {
+    let (first, later): (Vec<&ProblemStage>, _) =
+        problem.telling_stages().partition(|stage| !stage.since.is_after(problem.since));
+    let words = match first.first() {
+        Some(stage) => check_words(&stage.check),
+        None if problem.is_outage() && !later.is_empty() => "too few allocations working".to_owned(),
+        None => check_words(&problem.check),
+    };
+    let mut turns = vec![ProblemTurn { at: problem.since, kind: RowKind::Began, words }];
+    if problem.is_outage() {
+        turns.extend(later.iter().map(|stage| ProblemTurn {
+            at: stage.since,
+            kind: RowKind::Changed,
+            words: check_words(&stage.check),
+        }));
+    }
+    let has_recovered = problem.ending.as_ref().is_some_and(|ending| ending.recovered);
+    let words = if has_recovered { "recovered".to_owned() } else { check_words(&problem.check) };
+    turns.extend(problem.until.map(|at| ProblemTurn { at, kind: RowKind::Ended, words }));
+    turns
+}
+
+pub(super) fn rows(NumberedIncident { number, incident, .. }: &NumberedIncident<'_>) -> Vec<PostMortemRow> {
+    let problems = incident.notable_problems();
+    let mut rows = Vec::new();
+    for problem in &problems {
+        rows.extend(turns(problem).into_iter().map(|ProblemTurn { at, kind, words }| PostMortemRow {
+            at,
+            kind,
+            text: format!("{}: {words}", problem.object_name()),
+            incidents: vec![*number],
+        }));
+    }
+    if problems.len() <= FEW_PROBLEMS {
+        return rows;
+    }
+    let all = counted(problems.len(), "problem");
+    let (ends, others): (Vec<_>, _) = rows.into_iter().partition(|row| row.kind == RowKind::Ended);
+    let first = others.into_iter().min_by_key(|row| (row.kind, row.at.time, row.at.index));
+    let last = if ends.len() == problems.len() { ends.into_iter().max_by_key(|row| row.at.index) } else { None };
+    let noted =
+        |row: PostMortemRow, which| PostMortemRow { text: format!("{} (the {which} of {all})", row.text), ..row };
+    first.map(|row| noted(row, "first")).into_iter().chain(last.map(|row| noted(row, "last"))).collect()
+}

@@ -1,0 +1,55 @@
+//! The title of a report says what happened to whatever the reader asked about.
+
+use super::outline::ReportOutline;
+use super::postmortem::{PostMortem, ReportSubject};
+use crate::acts::job_name;
+use crate::words::counted;
+
+/// Returns a sentence without its full stop. It is not escaped.
+pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
+    let stops = match &mortem.doctor.stops[..] {
+        [] => None,
+        [stop] => Some(stop.headline(outline.clock)),
+        [first, others @ ..] if others.iter().all(|other| other.job == first.job) => {
+            Some(format!("{} was stopped {} times", job_name(&first.job), others.len() + 1))
+        }
+        stops => Some(format!("{} stops of services were requested", stops.len())),
+    };
+    let clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops));
+    match &mortem.subject {
+        _ if !clauses.is_empty() => clauses.join("; "),
+        _ if !mortem.doctor.complete => "The evidence is incomplete".to_owned(),
+        ReportSubject::Job(job) => format!("The evidence shows no incident of {}", job_name(job)),
+        ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),
+        ReportSubject::Cluster if outline.is_filtered || mortem.unlisted > 0 => {
+            "The evidence shows no matching incident".to_owned()
+        }
+        ReportSubject::Cluster => "No problem is open".to_owned(),
+    }
+}
+
+fn incidents(subject: &ReportSubject, ReportOutline { incidents, impact, .. }: &ReportOutline<'_>) -> Option<String> {
+    let first = incidents.iter().find(|one| one.view.is_open).or(incidents.first())?;
+    let count = counted(incidents.len(), "incident");
+    let open = match incidents.iter().filter(|one| one.view.is_open).count() {
+        0 => String::new(),
+        open if open < incidents.len() => {
+            format!("; {open} of the incidents {} still open", if open == 1 { "is" } else { "are" })
+        }
+        1 => ", and is still open".to_owned(),
+        _ => ", and are still open".to_owned(),
+    };
+    let headline = first.view.headline.to_string();
+    Some(match subject {
+        ReportSubject::Sender(sender) => format!("{count} followed acts of {sender}{open}"),
+        _ if incidents.len() == 1 && !first.view.is_open => impact.past_outages_of_only_job().unwrap_or(headline),
+        ReportSubject::Job(job) if !first.view.is_open => {
+            impact.past_outages_of_only_job().unwrap_or_else(|| format!("{} had {count}", job_name(job)))
+        }
+        ReportSubject::Cluster if incidents.len() > 1 && impact.job_count() > 0 => {
+            format!("{count} affected {}{open}", counted(impact.job_count(), "job"))
+        }
+        ReportSubject::Cluster if incidents.len() > 1 => format!("{count} occurred{open}"),
+        _ => headline,
+    })
+}
