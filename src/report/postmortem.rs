@@ -190,10 +190,13 @@ impl PostMortem {
         &self.doctor
     }
 
-    /// The entries at which problems began, and their causes; the most urgent first.
+    /// The entries at which problems began, with their causes and repairs; the most urgent first.
     pub fn entries(&self) -> impl Iterator<Item = Index> {
         let problems = self.doctor.problems.iter().filter(|problem| problem.check != Problem::WRONG_COUNT);
-        let marks = problems.flat_map(|problem| [problem.cause.as_ref().map(|cause| cause.at()), Some(problem.since)]);
+        let marks = problems.flat_map(|problem| {
+            let repair = problem.ending.as_ref().and_then(|ending| ending.repair());
+            [problem.cause.as_ref().map(|cause| cause.at()), Some(problem.since), repair.map(|act| act.at)]
+        });
         marks.flatten().filter(|mark| !mark.or_earlier).map(|mark| mark.index)
     }
 

@@ -83,7 +83,7 @@ fn head(page: &ReportPage, outlook: Outlook, answer: &str, more: &str) -> Markup
     let report = &page.report;
     let (sign, class) = match outlook {
         Outlook::Good => ("✓", "good"),
-        Outlook::Over => ("–", "over"),
+        Outlook::Over => ("", "over"),
         Outlook::Unknown => ("?", "warning"),
         Outlook::Warning => ("!", "warning"),
         Outlook::Error => ("✗", "error"),

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use crate::report::ReportPage;
 use crate::report::fit::fitted;
 use crate::report::outline::ReportOutline;
-use crate::report::postmortem::PostMortem;
+use crate::report::postmortem::{PostMortem, ReportSubject};
 use crate::report::title;
 
 mod appendix;
@@ -43,7 +43,13 @@ pub const MARK: &str = "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"u
 /// The audit alone.
 pub fn page(page: &ReportPage) -> String {
     let explained = explained(page);
-    document(page, TITLE, header::of_audit(page), counts::faults(page, &explained), &explained)
+    document(
+        page,
+        TITLE,
+        header::of_audit(page),
+        html! { (counts::faults(page, &explained)) (cluster::section(&page.log)) },
+        &explained,
+    )
 }
 
 /// Problems and their timeline above the audit, in the room of a page divided by `parts`.
@@ -63,6 +69,7 @@ pub fn post_mortem(full: &ReportPage, mortem: &PostMortem, parts: usize) -> Stri
             }
             (counts)
         }
+        @if mortem.subject == ReportSubject::Cluster { (cluster::section(&page.log)) }
     };
     let title = title::of(mortem, &outline);
     document(page, &title, header::of_problems(page, mortem, &title), findings, &explained)
@@ -95,7 +102,6 @@ fn explained(page: &ReportPage) -> text::EntrySet {
 fn document(page: &ReportPage, title: &str, header: Markup, findings: Markup, explained: &text::EntrySet) -> String {
     let main = html! {
         (findings)
-        (cluster::section(&page.log))
         (counts::other_parents(page, explained))
         (appendix::entries(page))
         (appendix::about(page))

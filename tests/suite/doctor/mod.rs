@@ -8,6 +8,7 @@ mod collected_jobs;
 mod command;
 mod counts;
 mod coverage;
+mod endings;
 mod fleets;
 mod grouping;
 mod headlines;

@@ -245,3 +245,21 @@ fn a_lane_opens_by_keyboard_and_200_jobs_take_two_screens() {
     assert_eq!(browser.eval("document.images.length"), 0, "a job and a token are named like an image tag");
     no_complaints(&mut browser, &file);
 }
+
+#[test]
+#[ignore = "needs Chromium"]
+fn the_first_screen_has_every_serious_incident_and_links_to_its_details() {
+    let mut browser = Browser::start();
+    let (_dir, file) = page_of(0, &fixture("incidents/fleet-operations/raft.tar.zst"), &[]);
+    browser.resize(1280, 800);
+    browser.open(&file);
+    let seen = browser.eval(SEEN);
+    for words in ["autoscaler drained", "pool edge", "prod/reco-ranker", "task otel", "kernel.version", "upload-hook"] {
+        assert!(seen.as_str().unwrap().contains(words), "{words}: {seen}");
+    }
+    assert_eq!(browser.eval("document.querySelectorAll('#overview .span rect').length"), 6);
+    browser.eval("document.querySelectorAll('#overview .span')[1].click()");
+    let details = browser.eval("document.querySelector(':target').closest('article').innerText");
+    assert!(["prod/waf", "prod/ws-gateway"].iter().all(|job| details.as_str().unwrap().contains(job)), "{details}");
+    no_complaints(&mut browser, &file);
+}

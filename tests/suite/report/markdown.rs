@@ -13,7 +13,7 @@ use crate::support::commands::{fixture, refused, run, run_to};
 const DRAIN: &str = "post-mortem/acl.tar.xz";
 
 #[track_caller]
-fn markdown(args: &[&str]) -> String {
+pub fn markdown(args: &[&str]) -> String {
     run_to(0, &[&["report", "--format", "markdown"], args].concat()).stdout
 }
 
@@ -58,8 +58,8 @@ fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
     let story = [
         "19:18:29 | 171 | cause | alice@example.com: node worker-b began draining: kernel patch CHG-1234",
         "19:18:30 | 181 | problem began | shop/cart: crash loop",
-        "19:20:46 | 266 | act | alice@example.com: node worker-b made eligible",
-        "19:20:47 | 281 | problem ended | shop/orders-db: unplaceable",
+        "19:20:46 | 266 | repair | alice@example.com: node worker-b made eligible",
+        "19:20:47 | 281 | problem ended | shop/orders-db: recovered",
     ];
     assert_eq!(Vec::from_iter(timeline.iter().filter(|row| story.contains(&row.as_str()))), story);
     assert!(section(&report, "What is unknown").contains("the evidence names no sender"));

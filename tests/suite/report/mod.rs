@@ -4,3 +4,4 @@
 mod browser;
 pub mod markdown;
 pub mod page;
+mod subjects;

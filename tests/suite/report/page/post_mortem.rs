@@ -48,7 +48,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
                 |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
             assert!(incidents.iter().any(has_both), "{problem}");
         }
-        let parts = ["<h1 class=\"error\"", "<h2>Open problems", "<h2>Timeline", "<h2>About this page"];
+        let parts = ["<h1 class=\"error\"", "id=\"overview\"", "<h2>Incidents", "<h2>Timeline", "<h2>About this page"];
         assert!(parts.map(|part| page.find(part).unwrap()).is_sorted());
     }
 }

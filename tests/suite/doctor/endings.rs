@@ -1,0 +1,76 @@
+//! How problems ended, on recordings of real repairs.
+
+use serde_json::Value;
+
+use crate::support::commands::{fixture, run, run_to};
+
+/// Returns the object, the start, the kind of ending and the entry of its act, for each problem that has ended.
+fn endings(path: &str) -> Vec<String> {
+    let answer = run(&["doctor", "--all", "--json", path]).json();
+    let line = |problem: &Value| {
+        let ending = &problem["ending"];
+        format!("{} {} {} {}", problem["object"], problem["since"]["index"], ending["kind"], ending["act"]["index"])
+            .replace('"', "")
+    };
+    answer["problems"].as_array().unwrap().iter().filter(|problem| problem["open"] == false).map(line).collect()
+}
+
+#[track_caller]
+fn assert_endings(recording: &str, expected: &[&str]) {
+    let found = endings(&fixture(recording));
+    for line in expected {
+        assert!(found.iter().any(|own| own == line), "{line}: {found:#?}");
+    }
+}
+
+#[test]
+fn the_revert_that_ended_an_outage_is_named_with_its_sender() {
+    let text = run_to(0, &["doctor", "--all", "api", &fixture("incidents/first-week/raft.tar.xz")]).stdout;
+    assert!(text.contains(" after Bootstrap Token reverted api to version 0 (11:06:20, entry 347)."), "{text}");
+}
+
+#[test]
+fn each_kind_of_act_can_end_a_problem() {
+    assert_endings(
+        "incidents/night-2/server.tar.gz",
+        &[
+            // These are a revert, a rollback by Nomad, a new version and a promotion.
+            "basket 230 repaired 1170",
+            "reviews 267 repaired 291",
+            "search 264 repaired 1196",
+            "wishlist 310 repaired 1232",
+            // These are acts on a variable, another job, the scheduler and three nodes.
+            "loyalty 308 repaired 1226",
+            "archiver 209 repaired 1163",
+            "coupons 496 repaired 1100",
+            "redis 378 repaired 1157",
+            "zookeeper 470 repaired 1109",
+            "arm-builder 206 repaired 1248",
+            // None of these is a repair that the log shows.
+            "grafana 192 given_up 1133",
+            "dogwood 356 given_up 1116",
+            "compact 338 superseded 1216",
+            "notifier 230 after_act 1173",
+            "geoip 361 by_itself null",
+            "pricing 288 no_act null",
+        ],
+    );
+}
+
+#[test]
+fn a_run_that_fails_for_good_and_a_deployment_that_times_out_have_not_recovered() {
+    assert_endings(
+        "incidents/docker-deploys/later.tar.xz",
+        &["dump 651 null null", "checkout 337 null null", "checkout 331 repaired 1132"],
+    );
+}
+
+#[test]
+fn a_ledger_keeps_the_endings_of_its_log() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture("incidents/night-2/server.tar.gz"));
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    // The first run stops between most repairs and their effects.
+    run(&["audit", "--db", &ledger, "--until", "1200", &log]);
+    run(&["audit", "--db", &ledger, &log]);
+    assert_eq!(endings(&ledger), endings(&log));
+}

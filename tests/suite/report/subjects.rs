@@ -1,0 +1,63 @@
+//! A report is about the job, the sender or the period that was asked for.
+
+use super::markdown::{markdown, rows, section};
+use crate::support::commands::{fixture, run_to};
+
+const WEEK: &str = "incidents/first-week/raft.tar.xz";
+
+fn title(report: &str) -> &str {
+    report.lines().next().unwrap().split_once(": ").unwrap().1
+}
+
+/// Returns the entry and the kind of each row.
+fn timeline(report: &str) -> Vec<String> {
+    rows(section(report, "Timeline")).iter().map(|row| row[1..3].join(" ")).collect()
+}
+
+#[test]
+fn the_report_on_a_repaired_job_has_its_outage_and_no_other_job() {
+    let report = markdown(&["api", &fixture(WEEK)]);
+    assert!(title(&report).starts_with("api had an outage of 3 min 11 s"), "{report}");
+    assert_eq!(
+        timeline(&report),
+        ["22 act", "154 came before", "155 problem began", "184 symptom", "347 repair", "358 problem ended"]
+    );
+    assert!(report.contains("covers 2026-12-27 11:01:57 to 11:09:08 UTC"), "{report}");
+    let page = run_to(0, &["report", "-o", "-", "api", &fixture(WEEK)]).stdout;
+    assert!(page.contains(&format!("<title>{}</title>", title(&report))));
+    for unwanted in ["cart", "leaves out", "Filtered"] {
+        assert!(!report.contains(unwanted) && !page.contains(unwanted), "{unwanted}");
+    }
+}
+
+#[test]
+fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
+    let (dir, log) = (tempfile::tempdir().unwrap(), fixture(WEEK));
+    let ledger = dir.path().join("ledger.db").display().to_string();
+    run_to(0, &["audit", "--db", &ledger, &log]);
+    for path in [&log, &ledger] {
+        let report = markdown(&["web", path]);
+        assert_eq!(title(&report), "web was purged by ines, and was started again after 86 s");
+        assert_eq!(rows(section(&report, "Impact by job"))[0][..3], ["web", "0 of 3 (purged)", "86 s"]);
+        assert!(timeline(&report).ends_with(&["378 act", "394 act"].map(String::from)), "{report}");
+        assert!(title(&markdown(&["web", "--until", "390", path])).ends_with("has not been started again"));
+        assert_eq!(title(&markdown(&["web", "--since", "403", path])), "The evidence shows no incident of web");
+    }
+    assert!(timeline(&markdown(&[&log])).contains(&"394 act".to_owned()));
+}
+
+#[test]
+fn the_report_on_a_sender_has_the_acts_that_caused_no_problem() {
+    let report = markdown(&["--by", "contractor", &fixture("night-1/server.tar.gz")]);
+    assert!(title(&report).starts_with("2 incidents followed acts of contractor"), "{report}");
+    assert!(report.contains("| 258 | act | contractor: data/etl purged |"), "{report}");
+}
+
+/// `doctor` names a problem after its most telling symptom, such as a deployment that failed minutes after the start.
+#[test]
+fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
+    let log = fixture("incidents/docker-deploys/later.tar.xz");
+    let table = rows(section(&markdown(&["web", &log]), "Timeline"));
+    let failures = table.iter().filter(|row| row[2] != "problem ended" && row[3].contains("deployment"));
+    assert_eq!(Vec::from_iter(failures.map(|row| &row[1])), ["1019"], "{table:#?}");
+}
