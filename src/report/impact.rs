@@ -199,17 +199,20 @@ impl AffectedJob<'_> {
         let outages = Vec::from_iter(self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()));
         let outages = AffectedJob { problems: outages, ..AffectedJob::default() };
         let (whole, down) = (outages.length(now), outages.length_at(lowest, now));
-        let several = match outages.periods(now, |_| true).len() {
-            1 => String::new(),
-            count => format!(", in {count} outages"),
+        let count = outages.periods(now, |_| true).len();
+        let is_all_down = whole.nanos - down.nanos < SECOND;
+        let words = match count {
+            1 if !self.was_down() => format!("was degraded{}", whole.after("for")),
+            1 if is_all_down => format!("was down{}", down.after("for")),
+            1 => format!("had an outage{}, with nothing working{}", whole.after("of"), down.after("for")),
+            _ if !self.was_down() => format!("was degraded {count} times{}", whole.after("for a total of")),
+            _ if is_all_down => format!("was down {count} times{}", down.after("for a total of")),
+            _ => {
+                format!("had {count} outages{}, with nothing working{}", whole.after("that lasted"), down.after("for"))
+            }
         };
-        Some(if !self.was_down() {
-            format!("was degraded{}{several}", whole.after("for"))
-        } else if several.is_empty() && whole.nanos - down.nanos >= SECOND {
-            format!("had an outage{}, with nothing working{}", whole.after("of"), down.after("for"))
-        } else {
-            format!("was down{}{several}", down.after("for"))
-        })
+        let ending = outages.problems.last()?.ending.as_ref();
+        Some(if ending.is_some_and(|ending| ending.is_given_up()) { words + ", and did not recover" } else { words })
     }
 
     /// Sums the times at the lowest count. Outages that overlap have seen the same allocations, so the longest counts.

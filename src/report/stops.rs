@@ -43,7 +43,10 @@ impl JobStop {
     pub(super) fn impact_row(&self, clock: ReportClock) -> [String; 7] {
         [
             job_name(&self.job),
-            format!("0 of {} ({})", self.wanted, self.participle()),
+            self.wanted.map_or_else(
+                || self.participle().to_owned(),
+                |wanted| format!("0 of {wanted} ({})", self.participle()),
+            ),
             self.length(clock).words(),
             String::new(),
             clock.time(self.act.at),

@@ -9,17 +9,19 @@ use crate::words::counted;
 pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let stops = match &mortem.doctor.stops[..] {
         [] => None,
-        [stop] => Some(stop.headline(outline.clock)),
-        [first, others @ ..] if others.iter().all(|other| other.job == first.job) => {
-            Some(format!("{} was stopped {} times", job_name(&first.job), others.len() + 1))
+        [first, others @ ..] if others.iter().all(|other| (&other.job, other.until) == (&first.job, first.until)) => {
+            Some(first.headline(outline.clock))
         }
-        stops => Some(format!("{} stops of services were requested", stops.len())),
+        [first, others @ ..] if others.iter().all(|other| other.job == first.job) => {
+            Some(format!("{} was stopped or purged {} times", job_name(&first.job), others.len() + 1))
+        }
+        stops => Some(format!("jobs were stopped or purged {} times", stops.len())),
     };
     let clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops));
     match &mortem.subject {
         _ if !clauses.is_empty() => clauses.join("; "),
         _ if !mortem.doctor.complete => "The evidence is incomplete".to_owned(),
-        ReportSubject::Job(job) => format!("The evidence shows no incident of {}", job_name(job)),
+        ReportSubject::Job(job) => format!("The evidence shows no incident of {} in this period", job_name(job)),
         ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),
         ReportSubject::Cluster if outline.is_filtered || mortem.unlisted > 0 => {
             "The evidence shows no matching incident".to_owned()

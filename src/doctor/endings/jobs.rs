@@ -10,7 +10,7 @@ use crate::fsm::id::Id;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, Intervention};
 use crate::health::capacity::Capacity;
-use crate::health::thresholds::{REPORT_DELAY, TIME_TO_PLACE};
+use crate::health::thresholds::{FAIL_AFTER, REPORT_DELAY, TIME_TO_PLACE};
 
 /// The search for new room looks at this many of the allocations that had to wait, beginning with the last.
 const LAST_PLACEMENTS: usize = 4;
@@ -25,6 +25,9 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
     if has_recovered {
         candidates.extend(on_objects_of_causes(ended, job));
         candidates.extend(variable_writes(ended, job));
+        let setting = objects::last_act(ended, &ChangedObject::SchedulerConfig)
+            .filter(|act| job.was_placed_right_after(act.at()));
+        candidates.extend(setting.map(|act| EndingCandidate::new(act, EndingEvidence::Retried)));
     }
     let room = placed_after_waiting(ended, job)
         .into_iter()
@@ -32,13 +35,7 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
         .take(LAST_PLACEMENTS)
         .find_map(|alloc| new_room(ended, job, alloc));
     candidates.extend(room.map(|act| EndingCandidate::new(act, EndingEvidence::MetNeed)));
-    let own = ChangedObject::Job(job.row.key.clone());
-    for candidate in candidates.iter_mut().filter(|one| one.evidence < EndingEvidence::SetState) {
-        // The old allocations of a rolling update go on failing until they are replaced.
-        let is_rollout = candidate.act.what.object == own && candidate.evidence != EndingEvidence::Retried;
-        let last = if is_rollout { None } else { last_trouble(ended, job) };
-        candidate.trouble_went_on = last.and_then(|last| last.elapsed(candidate.act.at())).unwrap_or_default();
-    }
+    measure_trouble(ended, job, &mut candidates);
     let was_only_interrupted = ended.checks().all(|check| {
         check.is_replacement() || matches!(check, CheckId::AllocsLost | CheckId::Preempted | CheckId::TaskFailed)
     });
@@ -49,6 +46,25 @@ pub fn situation<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>) -> EndingSit
         && !ended.has_stage(CheckId::Unplaceable)
         && job.row.job_modify_index <= ended.until.index;
     EndingSituation { candidates, has_recovered, was_only_interrupted, are_all_acts_known }
+}
+
+/// Notes how long the trouble outlasted each act. The need for another version counts as trouble.
+fn measure_trouble<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, candidates: &mut [EndingCandidate]) {
+    let own = ChangedObject::Job(job.row.key.clone());
+    let is_version = |one: &EndingCandidate| one.act.what.object == own && one.evidence != EndingEvidence::Retried;
+    let last_version =
+        candidates.iter().filter(|one| is_version(one)).map(|one| one.act.at()).reduce(Mark::max_by_entry);
+    for candidate in candidates.iter_mut().filter(|one| one.evidence < EndingEvidence::SetState) {
+        let at = candidate.act.at();
+        // The old allocations of a rolling update go on failing until they are replaced.
+        let trouble = if is_version(candidate) { None } else { last_trouble(ended, job) };
+        let lengths = trouble.into_iter().chain(last_version).filter_map(|last| last.elapsed(at));
+        candidate.trouble_went_on = lengths.max().unwrap_or_default();
+        // Only a schedule explains why a repair would take this long to show.
+        if !job.row.is_parent() && ended.until.elapsed(at).is_some_and(|delay| delay > FAIL_AFTER) {
+            candidate.evidence = candidate.evidence.min(EndingEvidence::BearsOnSymptom);
+        }
+    }
 }
 
 fn has_recovered(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> bool {
@@ -90,17 +106,13 @@ fn interventions(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCan
     let mut candidates = Vec::new();
     for act in job.cluster.health.acts.on(&ActTarget::Interventions(job.row.key.clone())) {
         let Some(ActReason::Intervention(how)) = act.reason else { continue };
-        let has_placed = job
-            .allocs()
-            .map(|alloc| alloc.tracked.placed)
-            .any(|at| at.is_after(act.at) && at.is_within(TIME_TO_PLACE, act.at));
         let evidence = match how {
             _ if !ended.covers(act.at) => continue,
             Intervention::Promotion | Intervention::Resumption if act.at.index == ended.until.index => {
                 EndingEvidence::SetState
             }
             Intervention::Restart if ended.until.is_within(REPORT_DELAY, act.at) => EndingEvidence::Retried,
-            _ if has_placed => EndingEvidence::Retried,
+            _ if job.was_placed_right_after(act.at) => EndingEvidence::Retried,
             _ => continue,
         };
         let object = ChangedObject::Job(job.row.key.clone());
@@ -163,6 +175,10 @@ fn new_room<'e>(ended: EndedProblem<'e>, job: &CheckedJob<'e>, alloc: CheckedAll
     }
     let mut acts = Vec::new();
     for other in cluster.health.acts.jobs().filter(|other| **other != job.row.key) {
+        let requests = cluster.health.acts.on(&ActTarget::Job(other.clone()));
+        if !requests.iter().any(|act| until_placed.covers(act.at) && placed.is_within(REPORT_DELAY, act.at)) {
+            continue;
+        }
         let neighbours =
             Vec::from_iter(cluster.state.allocs_of(other).filter(|other| other.node_id == alloc.row.node_id));
         for stop in neighbours.iter().filter_map(|other| cluster.health.alloc(&other.id).stopped) {

@@ -16,6 +16,7 @@ use crate::doctor::cluster::view::{ClusterView, Occasion};
 use crate::doctor::problems::ending::ProblemEnding;
 use crate::doctor::problems::problem::Problem;
 use crate::health::Mark;
+use crate::health::thresholds::TIME_TO_PLACE;
 use decision::{EndingCandidate, EndingEvidence, EndingSituation, decide};
 
 /// A problem that the doctor is closing.
@@ -39,6 +40,12 @@ impl EndedProblem<'_> {
     fn covers(self, at: Mark) -> bool {
         let is_after_cause = self.problem.cause.as_ref().is_none_or(|cause| cause.index < at.index);
         is_after_cause && at.is_after(self.problem.since) && at.index <= self.until.index
+    }
+}
+
+impl CheckedJob<'_> {
+    fn was_placed_right_after(&self, act: Mark) -> bool {
+        self.allocs().map(|alloc| alloc.tracked.placed).any(|at| at.is_after(act) && at.is_within(TIME_TO_PLACE, act))
     }
 }
 

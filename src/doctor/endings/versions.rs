@@ -60,33 +60,34 @@ fn evidence_for(
     let changes =
         |aspect: Aspect| job.row.groups.iter().any(|group| !version.changed_fields(&group.name, aspect).is_empty());
     if act.index == ended.until.index {
-        let is_scaling = matches!(act.what.change, ActChange::Scaled { .. });
-        return Some(if is_outage && (is_scaling || job.wanted() == 0) {
-            EndingEvidence::WantsLess
-        } else {
-            EndingEvidence::SetState
-        });
+        let wanted = |number| {
+            job.version(number).map_or(0, |job| job.groups.iter().map(|group| group.count).fold(0, i64::saturating_add))
+        };
+        let wants_less = wanted(version.number()) < wanted(version.number().saturating_sub(1));
+        return Some(if is_outage && wants_less { EndingEvidence::WantsLess } else { EndingEvidence::SetState });
     }
     // A new version cancels a deployment as soon as the scheduler has seen it.
     if !is_outage && is_about_deployment(ended) && ended.until.is_within(TIME_TO_PLACE, act.at()) {
         return Some(EndingEvidence::SetState);
     }
-    if !was_tried_without_failure(version, job) || (!is_outage && job.has_failed_deployment()) {
+    if !is_outage && job.has_failed_deployment() {
         return None;
     }
     let is_placement = ended.has_stage(CheckId::Unplaceable) && changes(PLACEMENT);
-    let first_placement =
-        job.allocs().map(|alloc| alloc.tracked.placed).filter(|at| at.index > act.index).min_by_key(|at| at.index);
-    if is_placement && first_placement.is_some_and(|at| at.is_within(TIME_TO_PLACE, act.at())) {
+    let changes_cause = (changes(HEALTH) || is_placement) && changes_a_cause(version, act, ended, history);
+    if !worked_at_once(version, job) {
+        return changes_cause.then_some(EndingEvidence::BearsOnSymptom);
+    }
+    if is_placement && job.was_placed_right_after(act.at()) {
         return Some(EndingEvidence::MetNeed);
     }
-    if (changes(HEALTH) || is_placement) && changes_a_cause(version, act, ended, history) {
+    if changes_cause {
         return Some(EndingEvidence::ChangedCause);
     }
     if is_placement || (changes(EXECUTION) && ended.problem.check != CheckId::Unplaceable.name()) {
         return Some(EndingEvidence::BearsOnSymptom);
     }
-    first_placement?.is_within(TIME_TO_PLACE, act.at()).then_some(EndingEvidence::Retried)
+    job.was_placed_right_after(act.at()).then_some(EndingEvidence::Retried)
 }
 
 fn is_about_deployment(ended: EndedProblem<'_>) -> bool {
@@ -96,17 +97,20 @@ fn is_about_deployment(ended: EndedProblem<'_>) -> bool {
     })
 }
 
-/// Returns true if the version has reached an allocation or a run, and none that began after it has failed.
-fn was_tried_without_failure(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
+/// Returns true if the version has reached an allocation or a run, and the first that began after it did not all fail.
+fn worked_at_once(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
     let made = version.at().index;
     if job.row.is_parent() {
         let runs = job.tracked.runs();
         return made < runs.last_success && runs.last_failed.as_ref().is_none_or(|run| run.launch < made);
     }
     let allocs = Vec::from_iter(job.allocs().filter(|alloc| alloc.version() >= version.number()));
-    let mut new_tasks =
-        allocs.iter().filter(|alloc| alloc.row.indexes.create > made).flat_map(|alloc| &alloc.tracked.tasks);
-    !allocs.is_empty() && !new_tasks.any(|task| task.has_failed_here)
+    let Some(first_plan) = allocs.iter().map(|alloc| alloc.row.indexes.create).filter(|placed| *placed > made).min()
+    else {
+        return !allocs.is_empty();
+    };
+    let mut first = allocs.iter().filter(|alloc| alloc.row.indexes.create == first_plan);
+    first.any(|alloc| alloc.tracked.tasks.iter().all(|task| !task.has_failed_here))
 }
 
 /// Returns true if the version goes back behind a suspect version, or changes a value that the suspect had changed.

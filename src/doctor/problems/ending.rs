@@ -41,6 +41,10 @@ pub(crate) struct EndingAct {
 }
 
 impl ProblemEnding {
+    pub fn is_given_up(&self) -> bool {
+        self.kind == EndingKind::GivenUp
+    }
+
     /// Returns the act if the log links it to the end of the fault.
     pub fn repair(&self) -> Option<&EndingAct> {
         if self.kind == EndingKind::Repaired { self.act.as_ref() } else { None }

@@ -1,4 +1,7 @@
-//! Reads the stops of services and system jobs from a ledger's record of health.
+//! Reads the stops of jobs from a ledger's record of health.
+
+use rusqlite::Error::FromSqlConversionFailure;
+use rusqlite::types::Type;
 
 use super::LedgerFile;
 use crate::doctor::{JobStop, Mark, StopLog};
@@ -10,8 +13,8 @@ use crate::types::{Index, JobKey};
 impl LedgerFile {
     pub(crate) fn stops(&self, last: Index) -> Result<Vec<JobStop>, LedgerError> {
         let sql = "SELECT idx, time, idx IN (SELECT idx FROM snapshot WHERE role = 'gap'), namespace, object,
-                          coalesce(wanted, 0), facts
-                     FROM health WHERE idx <= ? AND object_kind = 'job' AND (wanted > 0 OR condition = 'idle')
+                          wanted, iif(condition = 'idle', facts, NULL)
+                     FROM health WHERE idx <= ? AND object_kind = 'job'
                     ORDER BY idx, id";
         self.read(|conn| {
             if Unrecorded::Health.through(conn)?.is_some_and(|through| through >= last) {
@@ -23,8 +26,11 @@ impl LedgerFile {
             while let Some(row) = rows.next()? {
                 let at = Mark { index: index(row.get(0)?), time: time_at(row, 1)?, or_earlier: row.get(2)? };
                 let job = JobKey::new(row.get::<_, String>(3)?, row.get::<_, String>(4)?);
-                let facts: String = row.get(6)?;
-                log.note(&job, at, row.get(5)?, || serde_json::from_str(&facts).ok());
+                match row.get::<_, Option<String>>(6)?.as_deref().map(serde_json::from_str) {
+                    Some(idle) => log
+                        .note_idle(&job, idle.map_err(|error| FromSqlConversionFailure(6, Type::Text, error.into()))?),
+                    None => log.note_active(&job, at, row.get(5)?),
+                }
             }
             Ok(log.finish())
         })

@@ -41,7 +41,10 @@ fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
         assert_eq!(rows(section(&report, "Impact by job"))[0][..3], ["web", "0 of 3 (purged)", "86 s"]);
         assert!(timeline(&report).ends_with(&["378 act", "394 act"].map(String::from)), "{report}");
         assert!(title(&markdown(&["web", "--until", "390", path])).ends_with("has not been started again"));
-        assert_eq!(title(&markdown(&["web", "--since", "403", path])), "The evidence shows no incident of web");
+        assert_eq!(
+            title(&markdown(&["web", "--since", "403", path])),
+            "The evidence shows no incident of web in this period"
+        );
     }
     assert!(timeline(&markdown(&[&log])).contains(&"394 act".to_owned()));
 }

@@ -34,7 +34,7 @@ pub(super) fn of_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding 
     }
 }
 
-fn has_only_zeros(job: &Job) -> bool {
+pub(super) fn has_only_zeros(job: &Job) -> bool {
     job.groups.iter().all(|group| group.count == 0)
 }
 

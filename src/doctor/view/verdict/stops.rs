@@ -1,4 +1,4 @@
-//! The times in which a service or a system job was stopped, purged or scaled to 0.
+//! The times in which a job was stopped, purged or scaled to 0.
 //!
 //! A stop is deliberate, so it is not a problem. It still belongs to the report on its job.
 
@@ -6,6 +6,7 @@ use foldhash::HashMap;
 
 use super::{HealthStanding, IdleAct, IdleReason, standing};
 use crate::acts::operations::StopMethod;
+use crate::acts::parent_by_name;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::view::ClusterView;
 use crate::health::Mark;
@@ -17,9 +18,9 @@ pub(crate) struct JobStop {
     pub job: JobKey,
     pub method: StopMethod,
     pub act: IdleAct,
-    /// How many allocations the job had wanted.
-    pub wanted: i64,
-    /// When the job asked for allocations again.
+    /// How many allocations the job had wanted, if it is a service or a system job and the evidence shows that.
+    pub wanted: Option<i64>,
+    /// When the job was started again.
     pub until: Option<Mark>,
 }
 
@@ -27,43 +28,49 @@ pub(crate) struct JobStop {
 #[derive(Default)]
 pub(crate) struct StopLog {
     wanted: HashMap<JobKey, i64>,
-    open: HashMap<JobKey, JobStop>,
+    /// A job that was stopped and then purged has two stops, which end together.
+    open: HashMap<JobKey, Vec<JobStop>>,
     ended: Vec<JobStop>,
 }
 
 impl StopLog {
     pub fn examine(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(key) = target else { return };
-        let capacity = cluster.state.job(key).and_then(|job| Capacity::of(job, &cluster.health.job(key).allocs.groups));
-        self.note(key, cluster.by_now(), capacity.map_or(0, |capacity| capacity.wanted), || {
-            Some(standing::of_job(key, cluster))
-        });
+        match cluster.state.job(key).filter(|job| !job.stop && !standing::has_only_zeros(job)) {
+            Some(job) => {
+                let capacity = Capacity::of(job, &cluster.health.job(key).allocs.groups);
+                self.note_active(key, cluster.by_now(), capacity.map(|capacity| capacity.wanted));
+            }
+            None => self.note_idle(key, standing::of_job(key, cluster)),
+        }
     }
 
-    /// Takes the number of allocations that a job wants at some moment. The standing is needed only after a stop.
-    pub fn note(&mut self, job: &JobKey, at: Mark, wanted: i64, standing: impl FnOnce() -> Option<HealthStanding>) {
-        if wanted > 0 {
-            self.wanted.insert(job.clone(), wanted);
-            self.ended.extend(self.open.remove(job).map(|stop| JobStop { until: Some(at), ..stop }));
-            return;
-        }
-        let Some(&wanted) = self.wanted.get(job) else { return };
-        let Some(HealthStanding::Idle(idle)) = standing() else { return };
-        self.wanted.remove(job);
+    pub fn note_active(&mut self, job: &JobKey, at: Mark, wanted: Option<i64>) {
+        self.wanted.extend(wanted.map(|wanted| (job.clone(), wanted)));
+        let stops = self.open.remove(job).unwrap_or_default();
+        self.ended.extend(stops.into_iter().map(|stop| JobStop { until: Some(at), ..stop }));
+    }
+
+    /// The stops of single runs do not count.
+    pub fn note_idle(&mut self, job: &JobKey, standing: HealthStanding) {
+        let (HealthStanding::Idle(idle), None) = (standing, parent_by_name(job)) else { return };
         let method = match idle.reason {
             IdleReason::Stopped => StopMethod::Stopped,
             IdleReason::Purged => StopMethod::Purged,
             IdleReason::ScaledToZero => StopMethod::ScaledToZero,
             _ => return,
         };
-        if let Some(act) = idle.act {
-            self.open.insert(job.clone(), JobStop { job: job.clone(), method, act, wanted, until: None });
+        let stops = self.open.entry(job.clone()).or_default();
+        if let Some(act) = idle.act
+            && stops.iter().all(|stop| stop.method != method)
+        {
+            stops.push(JobStop { job: job.clone(), method, act, wanted: self.wanted.remove(job), until: None });
         }
     }
 
     /// Returns all stops, the oldest first.
     pub fn finish(mut self) -> Vec<JobStop> {
-        self.ended.extend(self.open.into_values());
+        self.ended.extend(self.open.into_values().flatten());
         self.ended.sort_by_cached_key(|stop| (stop.act.at.index, stop.job.clone()));
         self.ended
     }
