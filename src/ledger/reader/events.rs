@@ -24,6 +24,10 @@ use crate::words::{Event, kind};
 /// A page has the acts of so many entries.
 const PAGE: usize = 4096;
 
+/// These rows are most of a busy ledger, and the history of the cluster lists none of them.
+const ROUTINE: &str = "scope = 'job' AND sender_kind IN ('server', 'client')
+    AND verb IN ('launched', 'launched_late', 'run_ended', 'collected', 'task_restart', 'task_trouble')";
+
 /// An act that is not a row of `event`, and the index of the current history at which it is listed.
 pub(super) struct PlacedAct {
     pub place: Index,
@@ -102,7 +106,7 @@ impl LedgerFile {
         };
         let others = others.chain(silences).map(|act| PlacedAct { place: act.at.index, act });
         more.splice(0..0, others.filter(|other| (from..=to).contains(&other.place)));
-        self.each_page(subject, from..=to, more, &mut |mut page| {
+        self.each_page(subject, wanted.scope(), from..=to, more, &mut |mut page| {
             page.retain(|act| act.standing != ActStanding::Current || !summaries.stand_for(act));
             for act in page.iter_mut().filter(|act| act.standing == ActStanding::Current && !act.is_gap()) {
                 if unproven.iter().any(|entries| entries.contains(&act.at.index)) {
@@ -118,7 +122,7 @@ impl LedgerFile {
         let summaries = self.query(|_| self.summaries(None, Folding::Restarts, Index(0), self.last))?;
         let acts = summaries.listed.acts;
         let more = acts.into_iter().map(|act| PlacedAct { place: act.at.index, act }).collect();
-        self.each_page(None, all, more, &mut |page| {
+        self.each_page(None, Scope::Object, all, more, &mut |page| {
             kept.extend(page.into_iter().filter(&mut *keep));
             Ok::<_, LedgerError>(())
         })?;
@@ -130,6 +134,7 @@ impl LedgerFile {
     fn each_page<E: From<LedgerError>>(
         &self,
         subject: Option<&Subject>,
+        scope: Scope,
         entries: RangeInclusive<Index>,
         mut more: Vec<PlacedAct>,
         take: &mut dyn FnMut(Vec<Act>) -> Result<(), E>,
@@ -158,11 +163,13 @@ impl LedgerFile {
             }
             return pass(Vec::new(), Index(u64::MAX));
         }
+        let skipped = if scope == Scope::Cluster { ROUTINE } else { "FALSE" };
+        let condition = format!("idx BETWEEN ? AND ? AND ({skipped}) IS NOT TRUE");
         loop {
             let sql = "SELECT idx FROM event WHERE idx >= ? AND idx < ? ORDER BY idx LIMIT 1 OFFSET ?";
             let page_end = |conn: &Connection| conn.value(sql, [int(first.0), int(end.0), int(PAGE as u64)]);
             let last = self.query(page_end)?.map_or(end, index);
-            let stored = |_: &Connection| self.act_rows("event", "idx BETWEEN ? AND ?", [int(first.0), int(last.0)]);
+            let stored = |_: &Connection| self.act_rows("event", &condition, [int(first.0), int(last.0)]);
             pass(self.query(stored)?, if last == end { Index(u64::MAX) } else { last })?;
             if last == end {
                 return Ok(());

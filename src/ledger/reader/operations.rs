@@ -11,7 +11,7 @@ use crate::ledger::sql::{CachedQueries, index, int, time_text};
 use crate::types::Index;
 
 /// The acts of so many entries are read at a time.
-const PAGE: u64 = 65_536;
+const PAGE: u64 = 8192;
 
 // These conditions save the time of reading rows that cannot be part of an operation.
 const GAPS: &str = "verb IN ('missing', 'restored', 'restore_unexplained')";
