@@ -43,6 +43,8 @@ pub use export::ExportTable;
 pub use output::OutputFile;
 #[doc(hidden)]
 pub use reader::StoredEntry;
+pub(crate) use reader::course::{CourseStep, JobPhase};
+pub(crate) use reader::period::{RecordedPeriod, RecordedStretch};
 pub use reader::{LedgerFile, LedgerReader, LedgerSpan, SpecDoubts};
 pub use retention::Retention;
 #[doc(hidden)]

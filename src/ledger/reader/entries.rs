@@ -52,7 +52,12 @@ impl LedgerFile {
     pub fn acts_at(&self, at: Index) -> Result<Vec<Act>, Error> {
         let mut acts = self.query(|_| {
             let all = Range::default();
-            self.undone_acts(&super::LedgerSpan { entries: Some((Index(0), self.last)), gaps: Vec::new(), range: all })
+            self.undone_acts(&super::LedgerSpan {
+                entries: Some((Index(0), self.last)),
+                gaps: Vec::new(),
+                range: all,
+                cutoffs: [None; 2],
+            })
         })?;
         acts.retain(|placed| placed.act.at.index == at);
         let mut acts: Vec<Act> = acts.into_iter().map(|placed| placed.act).collect();

@@ -97,7 +97,10 @@ pub(super) fn next_change(
 }
 
 fn health_row(row: &Row<'_>) -> Sqlite<HealthRow> {
-    let standing = serde_json::from_str(&row.get::<_, String>("facts")?);
-    let standing = standing.map_err(|error| rusqlite::Error::FromSqlConversionFailure(1, Type::Text, error.into()))?;
-    Ok(HealthRow { idx: row.get("idx")?, standing })
+    Ok(HealthRow { idx: row.get(0)?, standing: standing_at(row, 1)? })
+}
+
+pub(super) fn standing_at(row: &Row<'_>, column: usize) -> Sqlite<HealthStanding> {
+    let standing = serde_json::from_str(&row.get::<_, String>(column)?);
+    standing.map_err(|error| rusqlite::Error::FromSqlConversionFailure(column, Type::Text, error.into()))
 }

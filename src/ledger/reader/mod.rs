@@ -1,5 +1,6 @@
 //! Answers from a ledger alone, for what the log has lost.
 
+pub(super) mod course;
 mod entries;
 mod errors;
 mod events;
@@ -8,6 +9,7 @@ pub(super) mod health;
 mod names;
 mod older_health;
 mod operations;
+pub(super) mod period;
 pub(super) mod problems;
 mod specs;
 mod standing;
@@ -18,6 +20,7 @@ mod whole;
 
 use std::path::Path;
 
+use jiff::Timestamp;
 use rusqlite::Connection;
 
 use super::coverage::{self, LedgerGap, LedgerInfo};
@@ -51,6 +54,8 @@ pub struct LedgerSpan {
     pub gaps: Vec<LedgerGap>,
     /// As it was asked for.
     range: Range,
+    /// The last instant before the range and its own last instant, for the ends that were given as times.
+    cutoffs: [Option<Timestamp>; 2],
 }
 
 impl LedgerFile {
@@ -99,8 +104,9 @@ impl LedgerFile {
         let times = self.read(|_| Ok(self.times_for(*range)?))?;
         let copy = &mut || Ok(LogTimes { times: times.times.clone(), last: times.last });
         let (asked, entries) = (*range, range.among(copy, oldest, self.last, &mut notes)?);
+        let cutoffs = range.cutoffs(&times);
         let mut gaps = self.gaps_around_times(range, &times);
-        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps, range: asked }) };
+        let Some((from, to)) = entries else { return Ok(LedgerSpan { entries, gaps, range: asked, cutoffs }) };
         gaps.retain(|gap| gap.first_index > to);
         gaps.splice(0..0, self.gaps.iter().filter(|gap| gap.touches(from, to)).copied());
         if to < self.first {
@@ -108,7 +114,7 @@ impl LedgerFile {
         } else if range.since.is_some() && from < self.first {
             notes.note(format!("the ledger begins at entry {}", self.first));
         }
-        Ok(LedgerSpan { entries, gaps, range: asked })
+        Ok(LedgerSpan { entries, gaps, range: asked, cutoffs })
     }
 
     /// As [`LedgerFile::read`], for what can only fail in SQLite.

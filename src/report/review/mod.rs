@@ -1,0 +1,123 @@
+//! The review of a period: how much of the time each service worked, and how the runs of each periodic job ended.
+//!
+//! This file feeds the rows of a ledger to the others, which work on plain data. `coverage.rs` measures the time that
+//! the ledger covers, and `services.rs` divides it among the phases of a job. `deploys.rs` and `runs.rs` count, and
+//! `tables.rs` has the words for both formats. `docs/review.md` defines every figure.
+
+mod coverage;
+mod deploys;
+mod runs;
+mod services;
+pub(super) mod tables;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use crate::acts::Subject;
+use crate::acts::object::ObjectKind;
+use crate::doctor::{ProblemObject, ProblemSeverity};
+use crate::filter::{EntryType, Facts, Filter, JobFact};
+use crate::ledger::{CourseStep, LedgerError, LedgerFile, LedgerSpan, RecordedPeriod};
+use crate::types::{Index, JobKey, Term};
+use coverage::CoveredClock;
+use deploys::DeployStep;
+use runs::{ParentReview, RunCounter};
+use services::ServiceReview;
+
+#[derive(Debug)]
+pub struct PeriodReview {
+    period: RecordedPeriod,
+    clock: CoveredClock,
+    services: BTreeMap<JobKey, ServiceReview>,
+    parents: BTreeMap<JobKey, ParentReview>,
+}
+
+impl PeriodReview {
+    /// Returns `None` if the range is empty, or if the filter selects no job that a review lists.
+    pub fn of_ledger(ledger: &LedgerFile, span: &LedgerSpan, filter: &Filter) -> Result<Option<Self>, LedgerError> {
+        let Some(period) = ledger.period(span)? else { return Ok(None) };
+        let last = period.last.index;
+        let names = ledger.services_in(&period)?.into_iter().filter(|job| is_selected(filter, job, None, last));
+        let services = names.map(|job| (job, ServiceReview::default())).collect();
+        let mut review = PeriodReview { clock: CoveredClock::new(&period), period, services, parents: BTreeMap::new() };
+        review.read_course(ledger)?;
+        review.parents.retain(|job, _| is_selected(filter, job, Some(&job.id), last));
+        if review.services.is_empty() && review.parents.is_empty() {
+            return Ok(None);
+        }
+        review.read_problems(ledger)?;
+        review.read_deploys(ledger)?;
+        Ok(Some(review))
+    }
+
+    fn read_course(&mut self, ledger: &LedgerFile) -> Result<(), LedgerError> {
+        let mut runs = RunCounter::new(self.period.first.index);
+        ledger.course(&self.period, &mut |step| match step {
+            CourseStep::Gap(gap) => {
+                let now = self.clock.advance(gap.last_known);
+                self.services.values_mut().for_each(|service| service.times.interrupt(now));
+                runs.interrupt(gap.snapshot.index);
+            }
+            CourseStep::Change { job, at, phase } => {
+                if let Some(service) = self.services.get_mut(&job) {
+                    service.times.enter(phase, self.clock.advance(at));
+                }
+                runs.note(job, at.index, phase);
+            }
+        })?;
+        self.services.values_mut().for_each(|service| service.times.interrupt(self.clock.total()));
+        self.parents = runs.finish();
+        for parent in ledger.unrecorded_parents(&self.period)? {
+            self.parents.entry(parent).or_default();
+        }
+        Ok(())
+    }
+
+    /// The problems are read anew, because a limit or a filter can have removed some from the rest of the report.
+    fn read_problems(&mut self, ledger: &LedgerFile) -> Result<(), LedgerError> {
+        for problem in ledger.problems(self.period.last.index)? {
+            let is_earlier = problem.until.is_some_and(|until| until.index < self.period.first.index);
+            if is_earlier || problem.object_kind != ProblemObject::Job {
+                continue;
+            }
+            let job = JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
+            let is_serious = problem.open || problem.severity == ProblemSeverity::Error;
+            if let Some(parent) = self.parents.get_mut(&job) {
+                parent.has_serious_problem |= is_serious;
+            }
+            let Some(service) = self.services.get_mut(&job) else { continue };
+            service.has_serious_problem |= is_serious;
+            if problem.is_outage() && (problem.outage || problem.shortfall.is_some()) {
+                service.outages += 1;
+                service.open_outages += usize::from(problem.open);
+            }
+        }
+        Ok(())
+    }
+
+    fn read_deploys(&mut self, ledger: &LedgerFile) -> Result<(), LedgerError> {
+        ledger.deploy_acts(&self.period, &mut |act| {
+            if let Some((job, step)) = DeployStep::of(&act)
+                && let Some(service) = self.services.get_mut(job)
+            {
+                service.deploys.count(step);
+            }
+        })
+    }
+}
+
+/// `parent` is the name under which `--filter parent=` finds the job.
+fn is_selected(filter: &Filter, job: &JobKey, parent: Option<&str>, last: Index) -> bool {
+    if let Some(Subject::Object(object)) = filter.subject() {
+        return object.kind == ObjectKind::Namespace && *object.key.id == *job.namespace;
+    }
+    let mut facts = Facts::of(last, Term(0), EntryType::Snapshot);
+    facts.add_job(JobFact {
+        namespace: Some((*job.namespace).into()),
+        job: Some((*job.id).into()),
+        parent: parent.map(Into::into),
+        status: None,
+    });
+    filter.matches(&facts, last)
+}

@@ -1,0 +1,260 @@
+//! The sentences and the cells of a review, which both formats share. Nothing here is escaped.
+
+use jiff::SignedDuration;
+
+use super::PeriodReview;
+use super::runs::ParentReview;
+use super::services::{PhaseTimes, ServiceReview};
+use crate::acts::job_name;
+use crate::report::fit::Allowance;
+use crate::types::JobKey;
+use crate::words::counted;
+use crate::words::times::{self, TimeStyle};
+
+pub(crate) const TITLE: &str = "Review of the period";
+const UNKNOWN: &str = "unknown";
+const NONE: &str = "none";
+/// A table with more jobs than this folds those that had no trouble.
+const FEW_JOBS: usize = 30;
+const SECOND: SignedDuration = SignedDuration::from_secs(1);
+
+const SERVICE_NOTES: &str = "\"Worked\" is the share of the covered time in which the job was not down. It leaves out \
+    the time before the job existed, and while it was stopped, purged or scaled to 0. A job is down while it, or one \
+    of its groups, has no working allocation, and degraded while it has too few. An allocation works while its main \
+    tasks and sidecars run, even if a health check fails. The outages are those of `raftscope doctor --all`, whether \
+    the job was down or degraded. The times also include first starts and brief replacements. Scalings are not deploys.";
+const PARENT_NOTES: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
+    ended. The last success can be older than the period.";
+
+pub(crate) struct ReviewTable<const N: usize> {
+    pub title: &'static str,
+    pub headings: [&'static str; N],
+    /// The worst job comes first.
+    pub rows: Vec<[String; N]>,
+    pub folded: Option<FoldedJobs<N>>,
+    /// The sentences that follow the table, with commands in backticks.
+    pub notes: String,
+}
+
+/// The jobs of a large cluster that had no trouble.
+pub(crate) struct FoldedJobs<const N: usize> {
+    pub title: String,
+    /// One row that stands for all these jobs.
+    pub shared_row: [String; N],
+    /// The jobs' own rows, as far as there is room for them.
+    pub rows: Vec<[String; N]>,
+    pub left_out: usize,
+}
+
+/// The figures of a job that has a row in one of the tables.
+trait ReviewedJob<const N: usize> {
+    const TITLE: &'static str;
+    const HEADINGS: [&'static str; N];
+    const NOTES: &'static str;
+
+    fn is_notable(&self) -> bool;
+    fn row(&self, name: String) -> [String; N];
+    fn shared_row(name: String, jobs: &[&Self]) -> [String; N];
+}
+
+impl PeriodReview {
+    /// Says which period is reviewed, and how much of it is unknown. Commands are in backticks.
+    pub(in crate::report) fn introduction(&self) -> String {
+        let mut sentences = self.coverage_sentences();
+        if let Some(through) = self.period.unrecorded_through {
+            sentences.push(format!(
+                "An earlier release wrote this ledger up to entry {through}, and did not record the health of jobs. \
+                 `raftscope audit --db` adds it for the entries that the log still has."
+            ));
+        }
+        sentences.join(" ")
+    }
+
+    fn coverage_sentences(&self) -> Vec<String> {
+        let (Some(from), Some(to)) = (self.period.first.time, self.period.last.time) else {
+            return vec![
+                "The ledger has no entries with times for this period, so all lengths are unknown.".to_owned(),
+            ];
+        };
+        let mut sentences = vec![format!("The period is {}.", times::span(from, to))];
+        let covered = self.clock.total();
+        let Some(extent) = self.clock.extent() else {
+            sentences.push("The ledger's record of health covers none of it.".to_owned());
+            return sentences;
+        };
+        let unknown = [
+            (extent.start.duration_since(from), "at its start"),
+            (extent.end.duration_since(extent.start) - covered, "in gaps"),
+            (to.duration_since(extent.end), "at its end"),
+        ];
+        let unknown = unknown.iter().filter(|(time, _)| *time >= SECOND);
+        let unknown = Vec::from_iter(unknown.map(|(time, place)| format!("{} {place}", length(*time))));
+        if unknown.is_empty() {
+            sentences.push(format!("The ledger covers all of it ({}).", length(covered)));
+        } else {
+            sentences.push(format!("The ledger covers {} of it.", length(covered)));
+            sentences.push(format!("The rest is unknown: {}.", unknown.join(", ")));
+            sentences.push("The shares leave that time out, and the counts can be too low.".to_owned());
+        }
+        sentences
+    }
+
+    pub(in crate::report) fn service_table(&self, room: Allowance) -> Option<ReviewTable<7>> {
+        let mut jobs = Vec::from_iter(&self.services);
+        jobs.sort_by_key(|(_, job)| job.rank());
+        self.table(jobs, room)
+    }
+
+    pub(in crate::report) fn parent_table(&self, room: Allowance) -> Option<ReviewTable<4>> {
+        let mut jobs = Vec::from_iter(&self.parents);
+        jobs.sort_by_key(|(_, job)| job.rank());
+        self.table(jobs, room)
+    }
+
+    /// Returns true if the ledger has the health of jobs for some entry of the period.
+    fn is_recorded(&self) -> bool {
+        self.period.stretches.last().is_some_and(|stretch| stretch.last.index >= self.period.first.index)
+    }
+
+    fn table<const N: usize, J: ReviewedJob<N>>(
+        &self,
+        jobs: Vec<(&JobKey, &J)>,
+        mut room: Allowance,
+    ) -> Option<ReviewTable<N>> {
+        if jobs.is_empty() {
+            return None;
+        }
+        let row = |(key, job): &(&JobKey, &J)| {
+            if self.is_recorded() { job.row(job_name(key)) } else { unknown_row(&job_name(key)) }
+        };
+        let is_folding = jobs.len() > FEW_JOBS && self.is_recorded();
+        let (notable, quiet): (Vec<_>, Vec<_>) = jobs.into_iter().partition(|(_, job)| !is_folding || job.is_notable());
+        let (shown, rest) = room.take(&notable);
+        let mut notes = J::NOTES.to_owned();
+        if !rest.is_empty() {
+            notes += &format!(" There is no room for {}.", counted(rest.len(), "more job"));
+        }
+        if !rest.is_empty() || !quiet.is_empty() {
+            notes += " `raftscope report NAME` has the figures of any one job.";
+        }
+        let folded = (!quiet.is_empty()).then(|| {
+            let title = format!("{} without trouble", counted(quiet.len(), "job"));
+            let shared_row = J::shared_row(title.clone(), &Vec::from_iter(quiet.iter().map(|(_, job)| *job)));
+            let (shown, rest) = room.take(&quiet);
+            FoldedJobs { title, shared_row, rows: shown.iter().map(row).collect(), left_out: rest.len() }
+        });
+        Some(ReviewTable {
+            title: J::TITLE,
+            headings: J::HEADINGS,
+            rows: shown.iter().map(row).collect(),
+            folded,
+            notes,
+        })
+    }
+}
+
+fn unknown_row<const N: usize>(name: &str) -> [String; N] {
+    std::array::from_fn(|column| if column == 0 { name } else { UNKNOWN }.to_owned())
+}
+
+impl ReviewedJob<7> for ServiceReview {
+    const TITLE: &'static str = "Services and system jobs";
+    const HEADINGS: [&'static str; 7] = ["Job", "Worked", "Down", "Degraded", "Stopped", "Outages", "Deploys"];
+    const NOTES: &'static str = SERVICE_NOTES;
+
+    fn is_notable(&self) -> bool {
+        self.had_trouble() || self.times.share().is_none()
+    }
+
+    fn row(&self, name: String) -> [String; 7] {
+        let [worked, down, degraded, stopped] = time_cells(&self.times);
+        let outages = with_parts(self.outages, &[(self.open_outages, "open")]);
+        let deploys =
+            with_parts(self.deploys.all, &[(self.deploys.failed, "failed"), (self.deploys.reverted, "reverted")]);
+        [name, worked, down, degraded, stopped, outages, deploys]
+    }
+
+    fn shared_row(name: String, jobs: &[&Self]) -> [String; 7] {
+        let longest = |time: fn(&PhaseTimes) -> SignedDuration| {
+            let longest = jobs.iter().map(|job| time(&job.times)).max().unwrap_or_default();
+            if longest < SECOND { length(longest) } else { format!("up to {}", length(longest)) }
+        };
+        let worked = match jobs.iter().filter_map(|job| job.times.share()).min().unwrap_or_default() {
+            lowest @ ..10_000 => format!("at least {}", percent(lowest)),
+            whole => percent(whole),
+        };
+        let deploys: usize = jobs.iter().map(|job| job.deploys.all).sum();
+        let down = longest(|times| times.down);
+        let degraded = longest(|times| times.degraded);
+        [name, worked, down, degraded, longest(|times| times.stopped), "0".to_owned(), deploys.to_string()]
+    }
+}
+
+fn time_cells(times: &PhaseTimes) -> [String; 4] {
+    let worked = match times.share() {
+        Some(share) => format!("{} of {}", percent(share), length(times.wanted())),
+        None if times.without_nodes.is_positive() => "had no node".to_owned(),
+        None if times.stopped.is_positive() => "was stopped".to_owned(),
+        None => return [UNKNOWN; 4].map(str::to_owned),
+    };
+    let mut stopped = length(times.stopped);
+    if times.without_nodes >= SECOND {
+        stopped += &format!("; no eligible node for {}", length(times.without_nodes));
+    }
+    [worked, length(times.down), length(times.degraded), stopped]
+}
+
+impl ReviewedJob<4> for ParentReview {
+    const TITLE: &'static str = "Periodic and parameterized jobs";
+    const HEADINGS: [&'static str; 4] = ["Job", "Runs", "Failed", "Last success"];
+    const NOTES: &'static str = PARENT_NOTES;
+
+    fn is_notable(&self) -> bool {
+        self.had_trouble()
+    }
+
+    fn row(&self, name: String) -> [String; 4] {
+        let name = if self.retired.is_some() { format!("{name} (stopped or removed)") } else { name };
+        let parts = [(self.under_way, "under way"), (self.stopped, "stopped"), (self.unknown, "with an unknown end")];
+        let last_success = match self.last_success {
+            Some(end) => end.time.map_or_else(|| format!("entry {}", end.index), |time| TimeStyle::Full.of(time)),
+            None => "none recorded".to_owned(),
+        };
+        [name, with_parts(self.runs(), &parts), self.failed.to_string(), last_success]
+    }
+
+    fn shared_row(name: String, jobs: &[&Self]) -> [String; 4] {
+        let runs: usize = jobs.iter().map(|job| job.runs()).sum();
+        let oldest = jobs.iter().filter_map(|job| job.last_success?.time).min();
+        let last_success = oldest.map(|time| format!("{} or later", TimeStyle::Full.of(time)));
+        [name, runs.to_string(), "0".to_owned(), last_success.unwrap_or_default()]
+    }
+}
+
+/// Returns a count with those of its parts that are not 0, as in `5 (1 failed, 2 reverted)`.
+fn with_parts(all: usize, parts: &[(usize, &str)]) -> String {
+    let parts = parts.iter().filter(|(count, _)| *count > 0);
+    let parts = Vec::from_iter(parts.map(|(count, what)| format!("{count} {what}")));
+    if parts.is_empty() { all.to_string() } else { format!("{all} ({})", parts.join(", ")) }
+}
+
+pub(super) fn percent(hundredths: i128) -> String {
+    match hundredths {
+        0 | 10_000 => format!("{}%", hundredths / 100),
+        _ => format!("{}.{:02}%", hundredths / 100, hundredths % 100),
+    }
+}
+
+/// Returns the two largest units of a length, as in `3 min 11 s`.
+pub(super) fn length(time: SignedDuration) -> String {
+    let seconds = time.as_secs();
+    let (larger, rest, unit) = match seconds {
+        _ if time.is_zero() => return NONE.to_owned(),
+        ..1 => return "under 1 s".to_owned(),
+        1..60 => return format!("{seconds} s"),
+        60..3600 => (format!("{} min", seconds / 60), seconds % 60, "s"),
+        3600..86_400 => (format!("{} h", seconds / 3600), seconds / 60 % 60, "min"),
+        _ => (counted(seconds / 86_400, "day"), seconds / 3600 % 24, "h"),
+    };
+    if rest == 0 { larger } else { format!("{larger} {rest} {unit}") }
+}

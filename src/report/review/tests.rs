@@ -1,0 +1,102 @@
+use jiff::{SignedDuration, Timestamp};
+
+use super::deploys::DeployCounts;
+use super::services::PhaseTimes;
+use super::tables::{length, percent};
+use super::*;
+use crate::doctor::Mark;
+use crate::ledger::{JobPhase, RecordedStretch};
+use crate::report::fit::Allowance;
+
+/// Each second has one entry.
+fn at(second: u32) -> Mark {
+    Mark { index: Index(second.into()), time: Timestamp::from_second(second.into()).ok(), or_earlier: false }
+}
+
+fn seconds(seconds: i64) -> SignedDuration {
+    SignedDuration::from_secs(seconds)
+}
+
+fn period(first: u32, last: u32, stretches: &[[u32; 2]]) -> RecordedPeriod {
+    let stretches = stretches.iter().map(|[first, last]| RecordedStretch { first: at(*first), last: at(*last) });
+    RecordedPeriod { first: at(first), last: at(last), stretches: stretches.collect(), unrecorded_through: None }
+}
+
+fn times(phases: &[(i64, JobPhase)], end: i64) -> PhaseTimes {
+    let mut times = PhaseTimes::default();
+    for (second, phase) in phases {
+        times.enter(*phase, seconds(*second));
+    }
+    times.interrupt(seconds(end));
+    times
+}
+
+#[test]
+fn the_clock_stands_still_outside_the_covered_time_and_never_steps_back() {
+    let mut clock = CoveredClock::new(&period(10, 100, &[[0, 30], [60, 200]]));
+    let readings = [5, 20, 45, 70, 65, 150].map(|second| clock.advance(at(second)).as_secs());
+    assert_eq!(readings, [0, 10, 20, 30, 30, 60]);
+}
+
+#[test]
+fn a_share_leaves_out_stops_and_the_time_before_the_job_existed() {
+    use JobPhase::{Degraded, Down, Gone, Stopped, Whole};
+    let times = times(&[(10, Down), (20, Degraded), (30, Whole), (50, Stopped), (70, Gone)], 100);
+    assert_eq!((times.share(), times.stopped), (Some(7500), seconds(50)));
+}
+
+#[test]
+fn one_second_in_a_year_is_not_rounded_away() {
+    let times = times(&[(0, JobPhase::Down), (1, JobPhase::Whole)], 365 * 86_400);
+    assert_eq!(percent(times.share().unwrap()), "99.99%");
+    assert_eq!([0, 191, 3600, 90_000].map(|time| length(seconds(time))), ["none", "3 min 11 s", "1 h", "1 day 1 h"]);
+}
+
+#[test]
+fn only_the_first_deployment_after_a_deploy_can_fail_it() {
+    use DeployStep::{DeploymentFailed, DeploymentSucceeded, Reverted, Submitted};
+    for (steps, expected) in [
+        ([Submitted, DeploymentSucceeded, DeploymentFailed], [1, 0, 0]),
+        ([Submitted, DeploymentFailed, DeploymentFailed], [1, 1, 0]),
+        ([Submitted, DeploymentFailed, Reverted], [2, 1, 0]),
+        ([DeploymentFailed, Submitted, Reverted], [2, 0, 1]),
+    ] {
+        let mut counts = DeployCounts::default();
+        for step in steps {
+            counts.count(step);
+        }
+        assert_eq!([counts.all, counts.failed, counts.reverted], expected, "{steps:?}");
+    }
+}
+
+#[test]
+fn a_run_counts_once_through_retries_and_gaps() {
+    let child = |number: u32| JobKey::new("default", format!("cron/periodic-{number}"));
+    let mut runs = RunCounter::new(Index(10));
+    runs.note(child(1), Index(5), JobPhase::Failed(at(5)));
+    runs.note(child(2), Index(11), JobPhase::Failed(at(11)));
+    runs.note(child(2), Index(12), JobPhase::UnderWay);
+    runs.note(child(2), Index(13), JobPhase::Succeeded(at(13)));
+    runs.note(child(3), Index(14), JobPhase::UnderWay);
+    runs.interrupt(Index(20));
+    runs.note(child(2), Index(20), JobPhase::Succeeded(at(13)));
+    runs.note(child(2), Index(21), JobPhase::Gone);
+    let (_, cron) = runs.finish().pop_first().unwrap();
+    assert_eq!((cron.runs(), cron.succeeded, cron.unknown, cron.last_success), (2, 1, 1, Some(at(13))));
+}
+
+#[test]
+fn a_large_cluster_lists_its_worst_jobs_and_folds_those_without_trouble() {
+    let service = |down: i64| {
+        let times = times(&[(0, JobPhase::Down), (down, JobPhase::Whole)], 100);
+        let service = ServiceReview { times, outages: usize::from(down > 36), ..ServiceReview::default() };
+        (JobKey::new("default", format!("web-{down}")), service)
+    };
+    let period = period(0, 100, &[[0, 100]]);
+    let services = (0..40).map(service).collect();
+    let review = PeriodReview { clock: CoveredClock::new(&period), period, services, parents: BTreeMap::new() };
+    let table = review.service_table(Allowance::new(2, 1)).unwrap();
+    assert_eq!(Vec::from_iter(table.rows.iter().map(|[name, ..]| name)), ["web-39", "web-38"]);
+    assert!(table.notes.contains("no room for 1 more job."));
+    assert_eq!(table.folded.unwrap().shared_row[..3], ["37 jobs without trouble", "at least 64.00%", "up to 36 s"]);
+}
