@@ -25,6 +25,8 @@ mod length;
 pub mod markdown;
 mod outline;
 pub mod postmortem;
+#[doc(hidden)]
+pub mod review;
 pub mod sarif;
 mod stops;
 mod thinning;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::acts::PersonActs;
+use super::review::PeriodReview;
 use crate::acts::object::ObjectKind;
 use crate::acts::{Act, Subject, Target, TargetKind};
 use crate::doctor::{DoctorReport, Mark, Problem, ProblemObject};
@@ -27,6 +28,8 @@ pub struct PostMortem {
     operations_of_causes: HashMap<Index, Index>,
     /// The timeline begins no earlier.
     pub(super) start: Option<Mark>,
+    /// Only a report on a ledger has a review.
+    pub(super) review: Option<PeriodReview>,
 }
 
 /// What the reader asked about.
@@ -158,7 +161,21 @@ impl PostMortem {
             }
         }
         acts.sort_by_key(|act| act.at.index);
-        PostMortem { doctor, unlisted, subject: ReportSubject::Cluster, acts, operations_of_causes, start }
+        PostMortem {
+            doctor,
+            unlisted,
+            subject: ReportSubject::Cluster,
+            acts,
+            operations_of_causes,
+            start,
+            review: None,
+        }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_review(self, review: Option<PeriodReview>) -> Self {
+        PostMortem { review, ..self }
     }
 
     /// Makes the report one about the job or the sender that `filter` names, unless a limit has cut its problems.

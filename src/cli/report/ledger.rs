@@ -1,4 +1,4 @@
-//! `report` on a ledger: its problems and their timeline.
+//! `report` on a ledger: its problems, their timeline and the review of the period.
 
 use std::path::Path;
 
@@ -11,6 +11,7 @@ use raftscope::report::acts::PersonActs;
 use raftscope::report::html::{self, LedgerEvidence};
 use raftscope::report::markdown::{self, ReportSource};
 use raftscope::report::postmortem::{PostMortem, start_at};
+use raftscope::report::review::PeriodReview;
 
 use super::text::not_listed_before;
 use super::{MadePage, ReportCommand, fitted};
@@ -23,6 +24,7 @@ impl ReportCommand {
             return Err(Error::Usage("--prove needs a log to replay, not a ledger".into()));
         }
         let span = ledger::asked_span(ledger, &self.query, reporter)?;
+        let review = PeriodReview::of_ledger(ledger, &span, &self.query.rows.filter)?;
         let source = DiagnosisSource::Ledger { ledger, span: &span, has_ended_too: true };
         let ClusterDiagnosis { mut report, unlisted, doubts, .. } =
             diagnose(source, &DiagnosisQuestion::for_report(&self.query.rows.filter, path), reporter)?;
@@ -39,7 +41,9 @@ impl ReportCommand {
         })?;
         let (unlisted, complete) = (all_open - open(&report), report.complete);
         let start = start_at(first, |index| ledger.mark(index).map(|mark| mark.time))?;
-        let mortem = PostMortem::of_person_acts(report, unlisted, acts, Some(start)).about(&rows.filter, rows.limit);
+        let mortem = PostMortem::of_person_acts(report, unlisted, acts, Some(start))
+            .about(&rows.filter, rows.limit)
+            .with_review(review);
         let is_filtered = !rows.filter.is_empty();
         let text = if self.is_markdown() {
             let gaps = span.gaps.iter().map(|gap| format!("the ledger lacks {gap}, and a problem could hide there"));

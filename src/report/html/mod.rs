@@ -25,6 +25,7 @@ mod impact;
 mod ledger;
 mod overview;
 mod problems;
+mod review;
 mod text;
 mod timeline;
 
@@ -85,6 +86,7 @@ fn story(
 ) -> Markup {
     let sections = [
         ("#impact", "Impact by job", impact::section(&outline.impact, parts)),
+        ("#review", "Review of the period", review::section(mortem.review.as_ref(), parts)),
         ("#problems", "Incidents", problems::section(mortem, outline, moments, parts)),
         ("#timeline", "Timeline", timeline::section(page, mortem, outline, moments, parts)),
     ];

@@ -1,6 +1,7 @@
 //! The post-mortem as Markdown, short enough to paste into a ticket.
 
 mod incidents;
+mod review;
 mod summary;
 mod text;
 mod timeline;
@@ -34,6 +35,7 @@ pub fn post_mortem(mortem: &PostMortem, source: &ReportSource) -> String {
             heading.clone(),
             summary::section(mortem, &outline),
             impact_section(&outline.impact, parts),
+            review::section(mortem.review.as_ref(), parts),
             incidents::section(&outline, parts),
             timeline::section(mortem, &outline, parts),
             unknown::section(mortem, source, &outline.incidents),

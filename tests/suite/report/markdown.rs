@@ -108,7 +108,9 @@ fn a_ledger_gives_the_same_report_as_its_log() {
     // In two runs, so that open problems continue from one to the other.
     run_to(0, &["audit", "--db", &ledger, "--until", "250", &log]);
     run_to(0, &["audit", "--db", &ledger, &log]);
-    assert_eq!(markdown(&[&ledger]), markdown(&[&log]));
+    let report = markdown(&[&ledger]);
+    let review = format!("\n## Review of the period\n{}", section(&report, "Review of the period"));
+    assert_eq!(report.replace(&review, ""), markdown(&[&log]));
 }
 
 #[test]
