@@ -22,6 +22,8 @@ mod identities;
 mod process;
 mod recorder;
 mod repairs;
+#[path = "../suite/support/sampled_shares.rs"]
+mod sampled_shares;
 mod schedules;
 mod script;
 mod secrets;

@@ -17,6 +17,7 @@ pub mod recordings;
 pub mod restart_log;
 pub mod rows;
 pub mod run;
+pub mod sampled_shares;
 pub mod scrape;
 pub mod served_ui;
 pub mod synth;

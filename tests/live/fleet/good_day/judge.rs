@@ -10,6 +10,7 @@ use rayon::prelude::*;
 
 use super::answer::{DayAnswer, DayProblem};
 use super::harm::{self, Excuse, Stretch, second_of};
+use super::shares::{self, ShareVerdict};
 use super::verdict::{DayVerdict, FalseError};
 use crate::fleet::plan::DayFault;
 use crate::fleet::truth::Truth;
@@ -20,7 +21,7 @@ const BETWEEN_MOMENTS: u32 = 30;
 pub fn judge_recording(dir: &Path) -> DayVerdict {
     let truth = Truth::read(dir);
     let answers: Vec<DayAnswer> = moments(&truth).into_par_iter().map(|index| DayAnswer::ask(dir, index)).collect();
-    let verdict = judge(&truth, &answers);
+    let verdict = DayVerdict { shares: shares::judge(dir, &truth), ..judge(&truth, &answers) };
     assert!(verdict.outages > 0, "{} has no outage, although every day plans some", dir.display());
     verdict
 }
@@ -49,6 +50,7 @@ fn judge(truth: &Truth, answers: &[DayAnswer]) -> DayVerdict {
         false_errors: false_errors(truth, answers),
         outages: outages.len(),
         unlisted_outages: outages.iter().filter(|outage| !is_listed(outage, last)).map(describe).collect(),
+        shares: ShareVerdict::default(),
         command: last.command.clone(),
     }
 }

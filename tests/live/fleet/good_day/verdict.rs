@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Display, Formatter};
 
+use super::shares::ShareVerdict;
+
 pub struct FalseError {
     pub check: String,
     pub text: String,
@@ -19,13 +21,17 @@ pub struct DayVerdict {
     /// How many outages must be listed.
     pub outages: usize,
     pub unlisted_outages: Vec<String>,
+    pub shares: ShareVerdict,
     /// The command line that lists the problems of the whole day.
     pub command: String,
 }
 
 impl DayVerdict {
     pub fn is_pass(&self) -> bool {
-        self.seconds_to_error.is_some() && self.false_errors.is_empty() && self.unlisted_outages.is_empty()
+        self.seconds_to_error.is_some()
+            && self.false_errors.is_empty()
+            && self.unlisted_outages.is_empty()
+            && self.shares.disagreements.is_empty()
     }
 
     fn listed_outages(&self) -> usize {
@@ -40,6 +46,9 @@ impl Display for DayVerdict {
         }
         for outage in &self.unlisted_outages {
             writeln!(f, "  UNLISTED OUTAGE {outage}")?;
+        }
+        for disagreement in &self.shares.disagreements {
+            writeln!(f, "  WRONG SHARE {disagreement}")?;
         }
         match self.seconds_to_error {
             Some(seconds) => writeln!(f, "  the fault was an error within {seconds} s: {}", self.fault)?,
@@ -65,6 +74,9 @@ impl Display for DayScore<'_> {
         }
         let found = days.iter().filter(|day| day.seconds_to_error.is_some()).count();
         writeln!(f, "  {found} of {} faults were errors in time", days.len())?;
+        let services: usize = days.iter().map(|day| day.shares.services).sum();
+        let wrong: usize = days.iter().map(|day| day.shares.disagreements.len()).sum();
+        writeln!(f, "  {wrong} figures in the reviews of {services} services disagree with the samples")?;
         let listed: usize = days.iter().map(DayVerdict::listed_outages).sum();
         let outages: usize = days.iter().map(|day| day.outages).sum();
         writeln!(f, "  {listed} of {outages} outages are listed")

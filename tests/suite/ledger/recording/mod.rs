@@ -12,6 +12,7 @@ mod rebuilds;
 mod restarts;
 mod retention;
 mod reused_secret;
+mod review;
 mod running_counts;
 mod same_answers;
 
