@@ -59,7 +59,7 @@ pub fn lone_path(error: &clap::Error) -> Option<PathBuf> {
 /// Explains a command that failed because the shell split a time, as in `--since 10 minutes ago`.
 pub fn unquoted_time(typed: &[OsString]) -> Option<String> {
     let words: Vec<_> = typed.iter().map(|word| word.to_string_lossy()).collect();
-    [4, 3].into_iter().flat_map(|length| words.windows(length)).find_map(|window| {
+    (3..=6).rev().flat_map(|length| words.windows(length)).find_map(|window| {
         let (option, parts) =
             window.split_first().filter(|(option, _)| *option == "--since" || *option == "--until")?;
         let time = parts.join(" ");

@@ -14,15 +14,21 @@ use crate::evidence::Log;
 use crate::replay::notes::Notes;
 use crate::types::{Index, IndexSpan};
 
+mod calendar;
 mod parse;
+mod partial;
 mod times;
 
 pub use parse::parse_number;
+use partial::PartialTime;
 pub use times::LogTimes;
 
 /// In place of an offset: that of the [`zone`](super::clock::zone) on the day in question. No real zone is this far
 /// from UTC.
 const IN_ZONE: Offset = Offset::MIN;
+
+/// The Unix times at which a Nomad server can have run.
+const YEARS_2015_TO_2099: std::ops::Range<i64> = 1_420_070_400..4_102_444_800;
 
 /// One entry, named before its log is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -35,7 +41,8 @@ pub enum LogMoment {
     Time(Timestamp),
     /// `15:30`: the last one in the log.
     Clock(Time),
-    /// `10m` before the last entry.
+    /// `10m` before the last entry. Durations of billions of years are reserved for times that the log has to complete,
+    /// such as a date without a year.
     Ago(SignedDuration),
     /// `today 9:30` or `yesterday`. Today is the day of the last entry.
     Day { yesterday: bool, time: Time, offset: Offset },
@@ -54,7 +61,10 @@ impl fmt::Display for LogMoment {
             LogMoment::Back(n) => write!(f, "-{n}"),
             LogMoment::Time(time) => write!(f, "{time}"),
             LogMoment::Clock(time) => write!(f, "{time}"),
-            LogMoment::Ago(duration) => write!(f, "{duration:#}"),
+            LogMoment::Ago(duration) => match PartialTime::of(*self) {
+                Some(time) => write!(f, "{time}"),
+                None => write!(f, "{duration:#}"),
+            },
             LogMoment::Day { yesterday, time, offset } => {
                 write!(f, "{} {time}", if *yesterday { "yesterday" } else { "today" })?;
                 if [Offset::UTC, IN_ZONE].contains(offset) { Ok(()) } else { write!(f, "{offset}") }
@@ -105,9 +115,13 @@ impl LogMoment {
 
     /// The last instant of a range that ends at this moment, which means `time`.
     fn cutoff_as_end(self, time: Timestamp) -> Timestamp {
-        // People copy times that are shown in seconds.
-        let is_rounded = time.subsec_nanosecond() == 0 && !matches!(self, LogMoment::AsOf(_));
-        let rest = if is_rounded { 999_999_999 } else { 0 };
+        // People copy times that are shown in seconds or in milliseconds.
+        let rest = match time.subsec_nanosecond() {
+            _ if matches!(self, LogMoment::AsOf(_)) => 0,
+            0 => 999_999_999,
+            nanos if nanos % 1_000_000 == 0 => 999_999,
+            _ => 0,
+        };
         time.checked_add(SignedDuration::from_nanos(rest)).unwrap_or(time)
     }
 
@@ -179,7 +193,7 @@ impl LogMoment {
                 if times.first_after(cutoff).is_none() {
                     let after = times.outside(time, "after", first);
                     // Nobody asks for a time of day that is still to come.
-                    if matches!(self, LogMoment::Clock(_)) {
+                    if PartialTime::of(self).is_some_and(PartialTime::lacks_date) {
                         return Err(Error::OutOfEvidence(after));
                     }
                     notes.warn(after);
@@ -204,8 +218,9 @@ impl LogMoment {
 
 /// A plain number is always an index, but people also copy Unix times, as from the ID of a periodic job's child.
 fn unix_hint(number: u64) -> String {
-    const YEARS_2015_TO_2099: std::ops::Range<u64> = 1_420_070_400..4_102_444_800;
-    if YEARS_2015_TO_2099.contains(&number) { format!("; for a Unix time, write @{number}") } else { String::new() }
+    let is_time =
+        parse::unix_time(&number.to_string()).is_some_and(|time| YEARS_2015_TO_2099.contains(&time.as_second()));
+    if is_time { format!("; for a Unix time, write @{number}") } else { String::new() }
 }
 
 /// How far back a moment can reach.

@@ -4,13 +4,12 @@
 //! `site.rs` serves them to the browser together with the API. It adds the scripts in `page/` to each page; they draw
 //! the time bar and send the page's moment with every request.
 //!
-//! `moments.rs` knows which moments have a state, and `states.rs` provides the state at such a moment. `copied.rs`
-//! reads the moments that people copy from a page. `marks.rs` collects the incidents and acts that the time bar shows.
+//! `moments.rs` knows which moments have a state, and `states.rs` provides the state at such a moment.
+//! `marks.rs` collects the incidents and acts that the time bar shows, and `writers.rs` the senders of variables.
 //!
 //! `diagnoses.rs` asks `doctor` about a page's moment, and `incidents.rs` lays out the answer.
 
 mod agent;
-mod copied;
 mod diagnoses;
 mod files;
 mod incidents;

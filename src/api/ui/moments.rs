@@ -2,7 +2,6 @@
 
 use std::ops::RangeInclusive;
 
-use super::copied;
 use crate::error::Error;
 use crate::replay::Replay;
 use crate::replay::base::Base;
@@ -63,8 +62,7 @@ impl MomentRange {
 
     /// The entry that a URL or the time bar names. A moment after the log is refused.
     pub(super) fn typed(&self, text: &str, replay: &Replay) -> Result<Index, Error> {
-        let ends = [time_of(self.first(), replay)?, time_of(self.last(), replay)?];
-        let moment = copied::moment(text, &Vec::from_iter(ends.into_iter().flatten().map(|at| at.time)))?;
+        let moment: LogMoment = text.parse().map_err(Error::Usage)?;
         let (log, last) = (&*replay.evidence.log, replay.last());
         let index = moment.resolve(log, self.first(), last).map_err(|error| replay.explain_refusal(moment, error))?;
         if moment.is_past_end(log, last)? {

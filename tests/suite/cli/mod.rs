@@ -8,6 +8,7 @@ mod help_examples;
 mod interrupted;
 mod job_operand;
 mod mistakes;
+mod moments;
 mod options;
 mod output_safety;
 mod outputs;

@@ -1,14 +1,15 @@
-//! Reads indexes and times as people type them.
+//! Reads indexes and times as people type them, and as they copy them from raftscope and other programs.
 
 use std::path::Path;
 use std::str::FromStr;
 
-use jiff::civil::{Date, DateTime, Time};
-use jiff::tz::{Offset, TimeZone};
+use jiff::civil::DateTime;
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, Zoned};
 
+use super::calendar::day_and_clock;
+use super::partial::PartialTime;
 use super::{IN_ZONE, LogMoment};
-use crate::replay::clock::{parse_offset, zone};
+use crate::replay::clock::zone;
 
 impl FromStr for LogMoment {
     type Err = String;
@@ -25,11 +26,64 @@ impl FromStr for LogMoment {
         if let Some(time) = text.strip_prefix('@').and_then(iso_time) {
             return Ok(LogMoment::AsOf(time));
         }
-        if let Some(time) = unix_time(text) {
+        if let Some(time) = text.strip_prefix('@').and_then(unix_time) {
             return Ok(LogMoment::Time(time));
         }
-        let moment = iso_time(text).map(LogMoment::Time).or_else(|| day_and_clock(&text.to_lowercase()));
-        moment.or_else(|| duration(text).map(LogMoment::Ago)).ok_or_else(|| explain(text))
+        if text.eq_ignore_ascii_case("now") {
+            return Ok(LogMoment::Back(0));
+        }
+        if let Some(index) = named_entry(text) {
+            return Ok(LogMoment::At(index));
+        }
+        if let Some(moment) = calendar_time(text) {
+            return Ok(moment);
+        }
+        duration(text).map(LogMoment::Ago).ok_or_else(|| explain(text))
+    }
+}
+
+/// Removes the punctuation and the qualifiers that surround a moment in a sentence or in JSON.
+fn without_surroundings(text: &str) -> String {
+    const QUALIFIERS: [&str; 6] = ["about", "at", "by", "from", "since", "until"];
+    let text = text.trim().trim_start_matches(['"', '`', '(']);
+    // A dot that stands apart is the current directory.
+    let text = if text.ends_with(" .") { text } else { text.trim_end_matches(['"', '`', '(', ')', ',', ';', '.']) };
+    let words = text.split_whitespace().skip_while(|word| QUALIFIERS.contains(&word.to_lowercase().as_str()));
+    Vec::from_iter(words).join(" ").trim_end_matches(" or earlier").to_owned()
+}
+
+/// Reads `entry 46` or `index 46`. A time or a term can stand beside it, but the index is more exact.
+fn named_entry(text: &str) -> Option<u64> {
+    let text = without_surroundings(text).to_lowercase();
+    let (before, rest) = text.split_once("entry ").or_else(|| text.split_once("index "))?;
+    let (number, after) = rest.split_once(' ').unwrap_or((rest, ""));
+    if !describes_entry(before) || !describes_entry(after) {
+        return None;
+    }
+    parse_number(number.trim_end_matches(',')).filter(|index| *index > 0)
+}
+
+/// True for the text beside `entry 46` in an answer. Its zone need not be known, because its time is not used.
+fn describes_entry(text: &str) -> bool {
+    let text = without_surroundings(text);
+    text.is_empty() || text.starts_with("term ") || calendar_time(&text).is_some() || has_zone_name(&text)
+}
+
+/// True for a time that is followed by a word such as `CET`.
+fn has_zone_name(text: &str) -> bool {
+    let Some((time, name)) = text.rsplit_once(' ') else { return false };
+    name.len() > 2 && name.starts_with(char::is_alphabetic) && calendar_time(time).is_some()
+}
+
+fn calendar_time(text: &str) -> Option<LogMoment> {
+    let text = without_surroundings(text);
+    let has_zone = text.contains('[') || text.parse::<Timestamp>().is_ok();
+    if has_zone {
+        return iso_time(&text).map(LogMoment::Time);
+    }
+    match text.parse::<DateTime>() {
+        Ok(local) => PartialTime { local, offset: IN_ZONE }.into_moment(),
+        Err(_) => day_and_clock(&text.to_lowercase()),
     }
 }
 
@@ -54,9 +108,19 @@ fn digits(text: &str) -> Option<String> {
     (!first.is_empty() && is_grouped && digits.bytes().all(|byte| byte.is_ascii_digit())).then_some(digits)
 }
 
-/// `@1798283130`, as `date -d` takes it.
-fn unix_time(text: &str) -> Option<Timestamp> {
-    Timestamp::from_second(digits(text.strip_prefix('@')?)?.parse().ok()?).ok()
+/// Reads a Unix time. Its length shows the unit: seconds from `date`, milliseconds from Grafana, microseconds from the
+/// journal, or nanoseconds from Nomad. Seconds can have a fraction.
+pub(super) fn unix_time(text: &str) -> Option<Timestamp> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let whole = digits(whole)?;
+    let (seconds, fraction) = match whole.len() {
+        13 | 16 | 19 if fraction.is_empty() => whole.split_at_checked(10)?,
+        _ => (whole.as_str(), fraction),
+    };
+    if fraction.len() > 9 || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    Timestamp::new(seconds.parse().ok()?, format!("{fraction:0<9}").parse().ok()?).ok()
 }
 
 fn iso_time(text: &str) -> Option<Timestamp> {
@@ -68,51 +132,7 @@ fn iso_time(text: &str) -> Option<Timestamp> {
     }
 }
 
-/// `9:30`, `yesterday`, `today 9:30`, `2026/11/30 9:30 +0100`.
-fn day_and_clock(text: &str) -> Option<LogMoment> {
-    if text == "now" {
-        return Some(LogMoment::Back(0));
-    }
-    let is_utc = zone() == TimeZone::UTC;
-    if let Some((time, offset)) = clock(text.strip_prefix('t').unwrap_or(text)) {
-        return Some(match offset {
-            None => LogMoment::Clock(time),
-            Some(offset) if is_utc => LogMoment::Clock(time.wrapping_sub(offset.duration_since(Offset::UTC))),
-            // The difference between the two zones depends on the day.
-            Some(offset) => LogMoment::Day { yesterday: false, time, offset },
-        });
-    }
-    let (day, rest) = text.split_once(' ').unwrap_or((text, "0:00"));
-    let (time, offset) = clock(rest.trim_start())?;
-    if matches!(day, "today" | "yesterday") {
-        let offset = offset.unwrap_or(if is_utc { Offset::UTC } else { IN_ZONE });
-        return Some(LogMoment::Day { yesterday: day == "yesterday", time, offset });
-    }
-    // Only a year of four digits shows that the month comes next.
-    let date = Date::strptime("%Y-%m-%d", day.replace('/', "-")).ok().filter(|date| date.year() >= 1000)?;
-    offset.map_or_else(zone, TimeZone::fixed).to_timestamp(date.to_datetime(time)).ok().map(LogMoment::Time)
-}
-
-/// `9:30`, `3pm`, `14:06:07.5+01:00`.
-fn clock(text: &str) -> Option<(Time, Option<Offset>)> {
-    let (time, zone) = text.split_at(text.find(['+', '-', 'z', 'u', 'g']).unwrap_or(text.len()));
-    let time = time.trim_end().replace(',', ".");
-    let formats = ["%H:%M", "%H:%M:%S%.f", "%I %p", "%I:%M %p", "%I:%M:%S %p"];
-    let offset = if zone.is_empty() { None } else { Some(offset(zone)?) };
-    Some((formats.iter().find_map(|format| Time::strptime(format, &time).ok())?, offset))
-}
-
-fn offset(zone: &str) -> Option<Offset> {
-    // Go prints both the offset and the name: `+0100 CET`.
-    let is_name = |word: &str| word.len() > 2 && word.chars().all(char::is_alphabetic);
-    let number = zone.split_once(' ').filter(|(_, name)| is_name(name)).map_or(zone, |(number, _)| number);
-    // `8:00-9:00` is meant as a range.
-    let is_range =
-        number.strip_prefix('-').is_some_and(|rest| rest.split(':').next().is_some_and(|hour| hour.len() == 1));
-    parse_offset(number).filter(|_| !is_range)
-}
-
-/// `10m`, `-10m`, `10 minutes ago` and `an hour ago` all count backwards.
+/// `10m`, `-10m`, `now-10m`, `10 minutes ago` and `an hour ago` all count backwards.
 fn duration(text: &str) -> Option<SignedDuration> {
     // Reject ambiguous text: an ID prefix such as `1234567d` looks like a number of days, and `1M` can mean a minute or
     // a month.
@@ -120,7 +140,7 @@ fn duration(text: &str) -> Option<SignedDuration> {
     if is_id || text.contains(':') || text.split(|c: char| !c.is_alphabetic()).any(|unit| unit == "M") {
         return None;
     }
-    let text = text.strip_prefix('-').unwrap_or(text).to_lowercase();
+    let text = ["-", "now-"].iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(text).to_lowercase();
     let text = match text.split_once(' ') {
         Some(("a" | "an", unit)) => format!("1 {unit}"),
         _ => text,
@@ -130,15 +150,14 @@ fn duration(text: &str) -> Option<SignedDuration> {
 }
 
 fn explain(text: &str) -> String {
-    let has_zone_name = text.rsplit_once(' ').is_some_and(|(time, name)| {
-        let is_name = name.len() > 2 && name.starts_with(char::is_uppercase);
-        is_name && time.contains(':') && day_and_clock(&time.to_lowercase()).is_some()
-    });
     let first_word = text.split(' ').next().unwrap_or_default();
     if Path::new(text).exists() {
         format!("{text:?} is a file, not an index or time")
-    } else if has_zone_name {
-        format!("unknown time zone in {text:?}; write UTC or an offset, as in 15:30+01:00")
+    } else if has_zone_name(text) && text.rsplit(' ').next().is_some_and(|name| name.starts_with(char::is_uppercase)) {
+        format!(
+            "unknown time zone in {text:?}; choose a zone that uses this abbreviation, as in --tz Europe/Berlin, or \
+             write an offset, as in 15:30+01:00"
+        )
     } else if first_word.split(['/', '.', '-']).map(|part| part.parse::<u16>().is_ok()).eq([true; 3])
         && day_and_clock(first_word).is_none()
     {

@@ -5,10 +5,9 @@
 //! last entry that has a time, because an entry without one, a restore or a gap can lie on either side.
 
 use jiff::Timestamp;
-use jiff::civil::Date;
-use jiff::tz::TimeZone;
 
-use super::{IN_ZONE, LogMoment};
+use super::LogMoment;
+use super::partial::{CoveredTime, PartialTime};
 use crate::error::Error;
 use crate::evidence::Log;
 use crate::replay::clock::{EntryTime, span_words, time_words, zone};
@@ -95,22 +94,19 @@ impl LogTimes {
         let (Some((_, first)), Some((_, last))) = (self.times.first(), self.times.last()) else {
             return Err(Error::OutOfEvidence("no entry of this log has a time; give an index instead".into()));
         };
+        let covered = CoveredTime { first: *first, last: *last };
+        if let Some(time) = PartialTime::of(moment) {
+            return time.resolve(covered);
+        }
         Ok(match moment {
             LogMoment::Time(time) | LogMoment::AsOf(time) => time,
             LogMoment::Ago(duration) => last.checked_sub(duration).unwrap_or(Timestamp::MIN),
-            LogMoment::Clock(clock) => {
-                let at = |day: Date| zone().to_timestamp(day.to_datetime(clock)).unwrap_or(*last);
-                let day = zone().to_datetime(*last).date();
-                let (today, yesterday) = (at(day), at(day.yesterday().unwrap_or(day)));
-                if today > *last && yesterday >= *first { yesterday } else { today }
-            }
             LogMoment::Day { yesterday, time, offset } => {
-                let zone = if offset == IN_ZONE { zone() } else { TimeZone::fixed(offset) };
-                let today = zone.to_datetime(*last).date();
-                let day = if yesterday { today.yesterday().unwrap_or(today) } else { today };
-                zone.to_timestamp(day.to_datetime(time)).unwrap_or(*last)
+                let clock = PartialTime::clock(time, offset);
+                let today = clock.date_of(*last);
+                clock.resolve_on(if yesterday { today.yesterday().unwrap_or(today) } else { today }, covered)?
             }
-            LogMoment::At(_) | LogMoment::AtMost(_) | LogMoment::Back(_) => *last,
+            _ => *last,
         })
     }
 }
