@@ -1,6 +1,6 @@
 //! Lays out the views of incidents for a page, and links them to the pages of their jobs and nodes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
@@ -37,6 +37,14 @@ pub(super) struct PageDiagnosis {
     totals: String,
     open_incidents: usize,
     incidents: Vec<PageIncident>,
+    /// The worst open problem of every job and node, by the path of its page. It is never shortened.
+    worst_problems: BTreeMap<String, WorstProblem>,
+}
+
+#[derive(Serialize)]
+struct WorstProblem {
+    severity: ProblemSeverity,
+    text: String,
 }
 
 #[derive(Serialize)]
@@ -119,8 +127,23 @@ impl PageDiagnosis {
             totals: totals(diagnosis),
             open_incidents: incidents.len(),
             incidents: incidents.iter().take(MAX_INCIDENTS).map(|incident| layout.incident(incident)).collect(),
+            worst_problems: worst_problems(&report.problems),
         }
     }
+}
+
+fn worst_problems(problems: &[Problem]) -> BTreeMap<String, WorstProblem> {
+    let mut open = Vec::from_iter(problems.iter().filter(|problem| problem.open));
+    open.sort_by_key(|problem| !problem.is_open_error());
+    let mut worst = BTreeMap::new();
+    for problem in open {
+        if let Some(page) = page_of(problem) {
+            worst
+                .entry(page)
+                .or_insert_with(|| WorstProblem { severity: problem.severity, text: shown(&problem.text) });
+        }
+    }
+    worst
 }
 
 fn totals(ClusterDiagnosis { report, unlisted, .. }: &ClusterDiagnosis) -> String {

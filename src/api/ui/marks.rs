@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::moments::MomentRange;
+use super::writers::VariableWriters;
 use crate::acts::senders::{Namesakes, Sender};
 use crate::acts::{Act, ActStanding};
 use crate::audit::report::{AuditPlan, FailOn};
@@ -94,6 +95,7 @@ impl PendingMarks {
 pub(super) struct TimeMarks {
     acts: Vec<TimeMark>,
     incidents: Vec<TimeMark>,
+    pub writers: VariableWriters,
 }
 
 /// The marks as one page gets them.
@@ -123,11 +125,13 @@ impl TimeMarks {
         let audit = record::audit(&plan, &mut replay, AuditOptions::default(), run, ())?;
         let (problems, path) = (doctor.problems(replay.state()), Path::new(&evidence.window.path));
         let report = DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete, path);
-        Ok(TimeMarks::new(&report, &history.finish(), range))
+        // `finish` folds the variables that `nomad-restart` wrote into its restarts.
+        let writers = VariableWriters::among(&history.acts, history.namesakes());
+        Ok(TimeMarks::new(&report, &history.finish(), writers, range))
     }
 
     /// Acts without a state are left out: no page could show their moment.
-    fn new(report: &DoctorReport, history: &[Act], range: &MomentRange) -> Self {
+    fn new(report: &DoctorReport, history: &[Act], writers: VariableWriters, range: &MomentRange) -> Self {
         let namesakes = Namesakes::among(&Vec::from_iter(history.iter().map(Event::from)));
         let is_marked = |act: &&Act| {
             !matches!(act.sender, Sender::Server | Sender::Client)
@@ -149,7 +153,7 @@ impl TimeMarks {
         let incidents = incidents.filter(|incident| listed.insert((incident.id, incident.text)));
         let mut incidents: Vec<_> = incidents.filter_map(|incident| incident_mark(&incident, clock, range)).collect();
         incidents.sort_by_key(|mark| mark.index);
-        TimeMarks { acts: history.iter().filter(is_marked).map(act_mark).collect(), incidents }
+        TimeMarks { acts: history.iter().filter(is_marked).map(act_mark).collect(), incidents, writers }
     }
 
     pub(super) fn around(&self, index: Index, range: &MomentRange) -> MarksAround<'_> {

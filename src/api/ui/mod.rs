@@ -18,6 +18,7 @@ mod moments;
 mod process_group;
 mod site;
 mod states;
+mod writers;
 
 pub use agent::{NomadProgram, UiError};
 pub use diagnoses::DiagnosisQueue;

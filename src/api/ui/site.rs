@@ -41,6 +41,7 @@ const MOMENT_HEADER: &str = "x-raftscope-at";
 const BAR_PATH: &str = "/raftscope/bar";
 const MARKS_PATH: &str = "/raftscope/marks";
 const DIAGNOSIS_PATH: &str = "/raftscope/diagnosis";
+const WRITER_PATH: &str = "/raftscope/writer";
 
 /// The files share one scope, and each uses names of those before it.
 const SCRIPT: &str = concat!(
@@ -51,6 +52,8 @@ const SCRIPT: &str = concat!(
     include_str!("page/steps.js"),
     include_str!("page/bar.js"),
     include_str!("page/incidents.js"),
+    include_str!("page/lists.js"),
+    include_str!("page/buttons.js"),
     "}\n"
 );
 
@@ -158,7 +161,7 @@ impl UiSite {
     async fn route(&self, request: Request<Incoming>, caller: Caller) -> ApiResult<HttpResponse> {
         let (path, headers) = (request.uri().path(), request.headers());
         let has_token = self.token.is_in(headers);
-        let is_data = path.starts_with("/v1/") || [BAR_PATH, MARKS_PATH, DIAGNOSIS_PATH].contains(&path);
+        let is_data = path.starts_with("/v1/") || [BAR_PATH, MARKS_PATH, DIAGNOSIS_PATH, WRITER_PATH].contains(&path);
         let mut query = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
         let signs_in = query.any(|(name, value)| name == "token" && self.token.is(&value));
         if !has_token && (is_data || !(signs_in || self.has_cookie(&request))) {
@@ -223,6 +226,12 @@ impl UiSite {
         if request.path == MARKS_PATH {
             let marks = self.marks.wait().await.as_ref().map_err(internal)?;
             return json(&marks.around(index, &self.subject.borrow().range)).map_err(internal);
+        }
+        if request.path == WRITER_PATH {
+            request.accept("entry")?;
+            let entry = request.number("entry")?.map_or(index, Index);
+            let marks = self.marks.wait().await.as_ref().map_err(internal)?;
+            return json(&marks.writers.at(entry)).map_err(internal);
         }
         if request.path == DIAGNOSIS_PATH {
             let question = PageQuestion { index, subject: self.asked_object(&request, &past)? };

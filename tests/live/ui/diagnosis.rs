@@ -26,6 +26,8 @@ fn a_row_opens_its_job_whose_page_has_the_verdict_and_steps_by_key() {
     let (ui, browser) = (start_ui("1.11.3", &["--until", "1600", log]), &mut page::browser());
     browser.visit(&ui.url);
     page::await_bar_text(browser, "open incidents");
+    let marked = "[...document.querySelectorAll('[data-raftscope-problem=error]')].map((link) => link.pathname)";
+    await_words(browser, marked, "/ui/jobs/geo@shop");
     browser.eval(&format!("{BAR}.getElementById('show-incidents').click()"));
     page::await_bar_text(browser, "entry 411 or earlier");
     browser.picture("ui-incidents");
@@ -37,6 +39,8 @@ fn a_row_opens_its_job_whose_page_has_the_verdict_and_steps_by_key() {
     page::await_text(browser, "5a8460a5");
     await_words(browser, "document.querySelector('.allocation-row').innerText", "seconds ago");
     assert_eq!(browser.eval(&format!("{BAR}.getElementById('notices').innerText")), "");
+    let disabled = "[...document.querySelectorAll('button:disabled')].map((button) => button.innerText.trim())";
+    assert_eq!(browser.eval(disabled), json!(["Exec", "Stop Job"]));
     browser.picture("ui-verdict");
 
     // If the key in the field had stepped too, the page would end at entry 1599 or 1600.
@@ -55,4 +59,7 @@ fn a_row_opens_its_job_whose_page_has_the_verdict_and_steps_by_key() {
     assert_eq!(browser.eval(VERDICT), Value::Null);
     browser.eval("document.querySelector('a[href*=\"/fs\"]').click()");
     await_words(browser, "document.querySelector('.error-message')?.innerText", "does not hold task logs or files");
+
+    browser.visit(&format!("http://{}/ui/variables/var/nomad/jobs/i18n@shop?at=1000", ui.host()));
+    await_words(browser, VERDICT, "last written by ines at 2026-12-26 11:18:09 UTC, entry 983");
 }

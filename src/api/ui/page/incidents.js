@@ -1,4 +1,5 @@
 // What `doctor` says at this moment: the list of open incidents, and the verdict on the page of a job or a node.
+// The page of a variable has its last writer in the place of the verdict.
 
 /**
  * @template T
@@ -38,6 +39,7 @@
  * @property {string} totals
  * @property {number} openIncidents
  * @property {PageIncident[]} incidents
+ * @property {Record<string, {severity: 'error' | 'warning', text: string}>} worstProblems
  */
 
 const SIGNS = { error: '✗', warning: '!' };
@@ -143,8 +145,7 @@ const incidentRow = (incident) => {
 };
 
 const showIncidents = async () => {
-  /** @type {?PageDiagnosis} */
-  const diagnosis = await fetchDiagnosis({});
+  const diagnosis = await clusterDiagnosis;
   const button = part('show-incidents');
   button.textContent = 'No diagnosis';
   if (!diagnosis) return;
@@ -168,15 +169,17 @@ const worstSeverity = (incidents) => Object.keys(SIGNS).find((kind) => incidents
 const fetchDiagnosis = async (subject, signal) =>
   (await ownBar) && worthWaitingFor(fetchPart(`diagnosis?${new URLSearchParams(subject)}`, moment, signal));
 
-/** @returns {?Record<string, string>} The job or the node that this page and its tabs are about. */
+/** @returns {?Record<string, string>} The job, node or variable that this page and its tabs are about. */
 const pageSubject = () => {
-  const [, , section, segment] = location.pathname.split('/');
+  const [, , section, segment, ...rest] = location.pathname.split('/');
   if (!segment || (section === 'jobs' && segment === 'run')) return null;
-  const name = decodeURIComponent(segment);
-  if (section === 'clients') return { node: name };
-  if (section !== 'jobs') return null;
-  const [, job = name, namespace] = name.match(/^(.*)@([^@]*)$/s) ?? [];
-  return { job, namespace: namespace ?? new URLSearchParams(location.search).get('namespace') ?? 'default' };
+  if (section === 'clients') return { node: decodeURIComponent(segment) };
+  const isVariable = section === 'variables' && segment === 'var';
+  if (section !== 'jobs' && !isVariable) return null;
+  const name = decodeURIComponent(isVariable ? rest.join('/') : segment);
+  const [, id = name, named] = name.match(/^(.*)@([^@]*)$/s) ?? [];
+  const namespace = named ?? new URLSearchParams(location.search).get('namespace') ?? 'default';
+  return isVariable ? { variable: id, namespace } : { job: id, namespace };
 };
 
 const verdictHost = element('div', { id: 'raftscope-verdict' });
@@ -212,6 +215,22 @@ const showVerdict = async (subject) => {
   );
 };
 
+/** @param {Record<string, string>} subject */
+const showWriter = async ({ variable, namespace }) => {
+  drawVerdict('', line('Examining the log…'));
+  const { signal } = verdictRequest;
+  const response = await fetch(`/v1/var/${encodeURIComponent(variable)}?${new URLSearchParams({ namespace })}`);
+  if (signal.aborted) return;
+  if (!response.ok) return drawVerdict('', line('The variable cannot be read at this moment.'));
+  const index = (await response.json()).ModifyIndex;
+  /** @type {?{by: string, when: string}} */
+  const write = await worthWaitingFor(fetchPart(`writer?entry=${index}`, moment, signal));
+  if (signal.aborted) return;
+  const when = momentButton({ index, text: write?.when ?? `entry ${index}` });
+  if (write?.by) drawVerdict('', line(`This variable was last written by ${write.by} at `, when, '.'));
+  else drawVerdict('', line('This variable was last written at ', when, '. The sender is unknown.'));
+};
+
 /** Nomad's UI replaces its page without loading a new one, so this runs after every change to the document. */
 const placeVerdict = () => {
   const subject = pageSubject();
@@ -219,7 +238,8 @@ const placeVerdict = () => {
     verdictSubject = JSON.stringify(subject);
     verdictRequest.abort();
     verdictRequest = new AbortController();
-    if (subject) showVerdict(subject);
+    if (subject?.variable) showWriter(subject);
+    else if (subject) showVerdict(subject);
   }
   // The page of a job that has been purged is an error page.
   const content = subject && document.querySelector('.page-column.is-right > .section, .error-links');
@@ -228,5 +248,8 @@ const placeVerdict = () => {
 };
 
 new MutationObserver(placeVerdict).observe(document.body, { subtree: true, childList: true });
+// Between two variables, only texts and the address change.
+new MutationObserver(placeVerdict).observe(document.documentElement, { attributeFilter: ['data-raftscope-page'] });
 placeVerdict();
+const clusterDiagnosis = fetchDiagnosis({});
 showIncidents();

@@ -1,0 +1,43 @@
+//! Says who wrote a variable. Nomad's state has only the index and the time of the last write.
+
+use std::collections::HashMap;
+
+use serde::Serialize;
+
+use crate::acts::object::ObjectKind;
+use crate::acts::senders::Namesakes;
+use crate::acts::{Act, ActStanding, Action, Mark};
+use crate::render::text::visible;
+use crate::types::Index;
+use crate::words::Event;
+
+#[derive(Serialize)]
+pub(super) struct PageWrite {
+    /// This is empty if the entry names no sender.
+    by: String,
+    when: String,
+}
+
+/// The writes of variables, by their entries.
+pub(super) struct VariableWriters(HashMap<Index, PageWrite>);
+
+impl VariableWriters {
+    pub(super) fn among(acts: &[Act], namesakes: &Namesakes) -> Self {
+        let mut writes = HashMap::new();
+        for act in acts {
+            let is_write = matches!(&act.action, Action::Object(object, _) if object.kind == ObjectKind::Variable);
+            if !is_write || act.standing > ActStanding::Unproven {
+                continue;
+            }
+            let event = Event::from(act);
+            let by = visible(&namesakes.distinct(&event.by, &event.accessor)).into();
+            let at = Mark { index: event.index, time: event.time.map(|at| at.time), or_earlier: false };
+            writes.insert(event.index, PageWrite { by, when: at.words(None) });
+        }
+        VariableWriters(writes)
+    }
+
+    pub(super) fn at(&self, entry: Index) -> Option<&PageWrite> {
+        self.0.get(&entry)
+    }
+}
