@@ -501,6 +501,13 @@ impl Output {
         }
     }
 
+    /// Tells a person who pipes the default table into another program how to get JSON. Scripts get no note.
+    pub fn suggest_json(&self, reporter: &Reporter) {
+        if self.is_default && !std::io::stdout().is_terminal() && std::io::stderr().is_terminal() {
+            reporter.note("this prints a table; for jq, add --json");
+        }
+    }
+
     pub fn redactor(&self) -> Redactor {
         if self.show_secrets { Redactor::showing() } else { Redactor::hiding() }
     }

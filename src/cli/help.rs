@@ -8,7 +8,7 @@ use clap::builder::PossibleValue;
 use clap::error::ErrorKind;
 use clap::{Arg, ArgAction, Command};
 
-const GROUPS: &[(&str, &[&str])] = &[
+const GROUPS: [(&str, &[&str]); 3] = [
     ("Start with these commands", &["doctor", "history", "spec", "report", "ui"]),
     ("Examine the state and the log", &["state", "logs", "audit"]),
     ("More commands", &["why", "record", "at", "diff", "restarts", "timeline", "find", "info", "compare", "export"]),
@@ -17,13 +17,13 @@ const GROUPS: &[(&str, &[&str])] = &[
 /// The long names of the options that `COMMAND --help` describes, in order. A command that is not listed here describes
 /// all its options.
 const MAIN_OPTIONS: &[(&str, &str)] = &[
-    ("doctor", "all follow until namespace backup tz format"),
-    ("history", "all by since until follow namespace tz format"),
+    ("doctor", "all by since until follow namespace backup tz format json"),
+    ("history", "all by since until follow namespace tz format json"),
     ("spec", "version until json hcl namespace all output"),
-    ("report", "output format since until namespace backup tz"),
+    ("report", "output format by since until namespace backup tz"),
     ("ui", "until port backup tz unsafe-show-secrets"),
     ("state", "until last-index tables claims filter backup tz format jq"),
-    ("logs", "since until filter limit follow resolve tz format jq"),
+    ("logs", "since until filter limit follow resolve tz format json jq"),
     ("audit", "all prove fail-on exit-zero allow-incomplete until rules follow db format quiet"),
     ("why", "namespace backup tz format"),
     ("record", "keep-specs retention metrics-listen backup"),
@@ -70,12 +70,37 @@ pub fn text(answer: &clap::Error, command: Command, typed: &[OsString]) -> Strin
     arranged(subcommand.clone(), &command, rare).render_help().to_string()
 }
 
-fn overview(command: Command) -> String {
+/// The answer to `raftscope` without arguments, where there is no log. It fits a terminal of 80 by 24.
+pub fn introduction(command: &Command) -> String {
+    let [(heading, first), others @ ..] = GROUPS;
+    let about = command.get_about().map(sentence).unwrap_or_default();
+    let others = Vec::from_iter(others.iter().flat_map(|(_, names)| names.iter().copied())).join(", ");
+    let text = format!(
+        "{about}\n\nUsage: raftscope COMMAND [OPTIONS] [NAME] [PATH]\n\n{}More commands: {others}.\n\n\
+         PATH is a server's data directory, a copy of its log, a backup or a ledger:\n  \
+         raftscope doctor /opt/nomad/data\n\n\
+         `raftscope --help` lists everything, and `raftscope help COMMAND` has details.\n",
+        command_group(command, heading, first)
+    );
+    let layout = textwrap::Options::new(80).subsequent_indent("            ");
+    text.lines().map(|line| textwrap::fill(line, &layout) + "\n").collect()
+}
+
+/// Describes every option of a command, or gives the overview if `name` is not a command.
+pub fn in_full(command: Command, name: Option<&str>) -> String {
+    match name.and_then(|name| command.find_subcommand(name)) {
+        Some(subcommand) => arranged(subcommand.clone(), &command, RareOptions::Described).render_help().to_string(),
+        None => overview(command),
+    }
+}
+
+fn command_group(command: &Command, heading: &str, names: &[&str]) -> String {
     let line = |name: &&str| Some(format!("  {name:<9} {}\n", sentence(command.find_subcommand(name)?.get_about()?)));
-    let group = |(heading, names): &(&str, &[&str])| {
-        format!("{heading}:\n{}\n", String::from_iter(names.iter().filter_map(line)))
-    };
-    let groups = String::from_iter(GROUPS.iter().map(group));
+    format!("{heading}:\n{}\n", String::from_iter(names.iter().filter_map(line)))
+}
+
+fn overview(command: Command) -> String {
+    let groups = GROUPS.map(|(heading, names)| command_group(&command, heading, names)).concat();
     let template = format!(
         "{{before-help}}{{about}}.\n\n{{usage-heading}} {{usage}}\n\n{groups}Options of every command:\n{{options}}{{after-help}}"
     );
@@ -122,7 +147,7 @@ fn arranged(subcommand: Command, parent: &Command, rare: RareOptions) -> Command
 
 /// Says where the `others` are described, unless this help describes them itself.
 fn pointer(command: &str, others: &[String], rare: RareOptions) -> Option<String> {
-    let describes = format!("`raftscope help {command}` also describes the options that are rarely needed");
+    let describes = format!("`raftscope help {command}` also describes the other options");
     match rare {
         _ if others.is_empty() => None,
         RareOptions::Described => None,

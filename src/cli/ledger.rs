@@ -1,6 +1,7 @@
 //! What commands share when they answer from a ledger, and `info LEDGER`.
 
 use raftscope::error::Error;
+use raftscope::evidence::EvidenceError;
 use raftscope::ledger::{LedgerFile, LedgerGap, LedgerInfo, LedgerSpan};
 use raftscope::render::Format;
 use raftscope::replay::range::{LogMoment, Range};
@@ -21,6 +22,21 @@ pub fn judge(gaps: &[LedgerGap], flags: &ReplayFlags, reporter: &Reporter) -> Ex
         reporter.warn(format!("there are {} gaps; `raftscope info` lists them all", gaps.len()));
     }
     if gaps.is_empty() || flags.allow_incomplete { Exit::Success } else { Exit::Incomplete }
+}
+
+/// Rewords the error of a command that was given a readable ledger in place of a log.
+pub fn explain_refusal(error: Error) -> Error {
+    if let Error::Room(cause) = &error
+        && let Some(EvidenceError::NotEvidence { path, .. }) = cause.downcast_ref()
+        && !super::pipe::is_pipe(path.as_ref())
+        && let Ok(Some(_)) = LedgerFile::open(path.as_ref())
+    {
+        return Error::Usage(format!(
+            "{path}: this is a ledger, but this command needs a raft log or a backup; to read a ledger, use `doctor`, \
+             `history`, `why`, `spec`, `report`, `info` or `export`"
+        ));
+    }
+    error
 }
 
 /// Something was not found. That is no mistake of the user's if it can be in one of the gaps.

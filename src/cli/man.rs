@@ -1,11 +1,12 @@
-//! `man`: the manual pages, as roff.
+//! `man`: the manual pages, as roff. A terminal gets the same descriptions as plain text.
 
 use clap::{Args, CommandFactory};
 use raftscope::error::Error;
 use raftscope::types::suggest;
 
 use super::exit::Exit;
-use super::terminal::Reporter;
+use super::help;
+use super::terminal::{self, Reporter};
 
 /// Print the manual page, of raftscope or of one command.
 #[derive(Args, Debug)]
@@ -27,6 +28,9 @@ impl ManCommand {
             let hint = suggest::hint(name, page.get_subcommands().map(clap::Command::get_name));
             let found = page.find_subcommand(name).cloned();
             page = found.ok_or_else(|| Error::Usage(format!("man: there is no command `{name}`{hint}")))?;
+        }
+        if terminal::width().is_some() {
+            return super::print_paged(&help::in_full(super::Cli::command(), self.command.as_deref()));
         }
         let examples = page.get_before_help().map(examples).unwrap_or_default();
         let mut roff = Vec::new();

@@ -7,6 +7,7 @@
 //! Only this module prints, parses arguments with clap and decides exit codes.
 
 use std::ffi::OsString;
+use std::io::Write;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -201,7 +202,7 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
             });
             let result = result.map_err(|error| match usage::unquoted_time(&args) {
                 Some(text) if matches!(error, Error::Usage(_) | Error::Room(_)) => Error::Usage(text),
-                _ => error,
+                _ => ledger::explain_refusal(error),
             });
             finished(&reporter, result)
         }
@@ -215,9 +216,13 @@ fn parse_and_run(args: Vec<OsString>) -> Exit {
                 Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
             }
         }
-        Err(e) if !e.use_stderr() => ended(&reporter, print(help::text(&e, command, &args).as_bytes())),
+        Err(e) if !e.use_stderr() => {
+            let text = help::text(&e, command, &args);
+            let is_unpaged = args.iter().any(|arg| arg == "--no-pager");
+            ended(&reporter, if is_unpaged { print(text.as_bytes()) } else { print_paged(&text) })
+        }
         Err(e) if e.kind() == clap::error::ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            eprint!("{}", help::text(&e, command, &args));
+            eprint!("{}", help::introduction(&command));
             Exit::Failure
         }
         Err(e) => ended(&reporter, Err(Error::Usage(usage::message(&e, &command, &args)))),
@@ -278,5 +283,12 @@ fn ended(reporter: &Reporter, result: Result<Exit, Error>) -> Exit {
 /// Writes `text` to stdout; used for what is made in one piece.
 fn print(text: &[u8]) -> Result<Exit, Error> {
     pager::print(text).map_err(Error::Output)?;
+    Ok(Exit::Success)
+}
+
+/// Writes `text` to stdout, or to the pager if it is longer than the terminal.
+fn print_paged(text: &str) -> Result<Exit, Error> {
+    pager::allow();
+    pager::Out.write_all(text.as_bytes()).and_then(|()| pager::finish()).map_err(Error::Output)?;
     Ok(Exit::Success)
 }

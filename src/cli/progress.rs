@@ -1,9 +1,10 @@
 //! How far a long run has come: a bar on a terminal, for work that takes more than half a second.
 
+use std::fmt;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{HumanCount, ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
 use raftscope::replay::{Replayed, Subscriber};
 use raftscope::types::Index;
 
@@ -33,8 +34,9 @@ impl Progress {
     pub fn new(when: ProgressWhen, what: &'static str, first: Index, last: Index) -> Self {
         let total = last.0.saturating_sub(first.0).saturating_add(1);
         let style =
-            ProgressStyle::with_template("{msg} [{wide_bar}] {human_pos}/{human_len} entries, {per_sec}, {eta} left");
-        let style = style.unwrap_or_else(|_| ProgressStyle::default_bar()).progress_chars("=> ");
+            ProgressStyle::with_template("{msg} [{wide_bar}] {human_pos}/{human_len} entries, {rate}, {eta} left");
+        let style =
+            style.unwrap_or_else(|_| ProgressStyle::default_bar()).progress_chars("=> ").with_key("rate", write_rate);
         let bar = ProgressBar::with_draw_target(Some(total), ProgressDrawTarget::hidden());
         Progress { first, bar: bar.with_style(style).with_message(what), is_due: when == ProgressWhen::Auto }
     }
@@ -53,6 +55,11 @@ impl Progress {
         }
         self.bar.set_position(index.0.saturating_sub(self.first.0));
     }
+}
+
+/// Writes whole entries per second, because indicatif's own `per_sec` has four decimals.
+fn write_rate(state: &ProgressState, out: &mut dyn fmt::Write) {
+    let _ = write!(out, "{}/s", HumanCount(state.per_sec() as u64));
 }
 
 impl Subscriber for Progress {

@@ -101,9 +101,26 @@ pub fn unpack(file: &File, packing: Packing, remarks: &mut Remarks) -> Result<Fi
                 "unpacking it takes more than {} MiB of memory; if you trust the file, unpack it first",
                 limit >> 20
             ),
-            _ => format!("it cannot be unpacked: {error}; copy it again"),
+            _ => unpacking_failure(&error),
         },
     })
+}
+
+/// Advises another copy only if the fault can lie in the file.
+fn unpacking_failure(error: &io::Error) -> String {
+    if lacks_memory(error) {
+        return "there is not enough memory to unpack it; allow raftscope more memory, or unpack it first".into();
+    }
+    let advice = match error.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => "set TMPDIR to a directory with more free space",
+        _ => "copy it again",
+    };
+    format!("it cannot be unpacked: {error}; {advice}")
+}
+
+fn lacks_memory(error: &io::Error) -> bool {
+    // The zstd crate passes on only the text of the C library's error.
+    error.kind() == io::ErrorKind::OutOfMemory || error.to_string().contains("not enough memory")
 }
 
 /// The decoder's memory limit in bytes, if the error is that the file asks for more.

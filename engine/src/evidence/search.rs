@@ -39,6 +39,8 @@ struct Findings {
     refusal: Option<EvidenceError>,
     /// The first directory that may not be listed.
     closed: Option<String>,
+    /// True if a directory was skipped because it lies deeper than [`MAX_DEPTH`].
+    is_too_deep: bool,
     remarks: Remarks,
 }
 
@@ -66,7 +68,7 @@ pub(super) fn search(root: &Dir, remarks: Remarks) -> Result<SearchResult, Evide
             left -= 1;
             match entry {
                 DirEntry::Dir(inner) if depth < MAX_DEPTH => queue.push_back((inner, depth + 1)),
-                DirEntry::Dir(_) => {}
+                DirEntry::Dir(_) => found.is_too_deep = true,
                 DirEntry::File(file) => {
                     if let Some(file) = file.open().ok().filter(is_bolt) {
                         found.take(open_raft_db(file), &dir);
@@ -166,6 +168,9 @@ impl Findings {
             (Some(closed), _) if closed == path => CLOSED.into(),
             (Some(closed), _) => format!("no raft log in what may be read here; {closed}: {CLOSED}"),
             (None, Some(refusal)) => format!("{} ({refusal})", no_log_in(root)),
+            (None, None) if self.is_too_deep => {
+                format!("{} (the search stops {MAX_DEPTH} levels down, and there are deeper folders)", no_log_in(root))
+            }
             (None, None) => no_log_in(root),
         };
         EvidenceError::NotEvidence { path, detail }

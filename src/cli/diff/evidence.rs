@@ -25,6 +25,15 @@ pub fn job_and_rest(operands: &[PathBuf]) -> (Option<&Path>, &[PathBuf]) {
     }
 }
 
+/// Turns `JOB A B` into `A B JOB`, because the other commands take the job first.
+pub fn put_moments_first(operands: &mut [PathBuf]) {
+    if let Some(three) = operands.first_chunk_mut::<3>()
+        && three.each_ref().map(|operand| is_moment(operand)) == [false, true, true]
+    {
+        three.rotate_left(1);
+    }
+}
+
 fn is_moment(operand: &Path) -> bool {
     operand.to_string_lossy().parse::<LogMoment>().is_ok()
 }

@@ -84,6 +84,7 @@ impl DiffCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         match self.query.replay.rules.len() {
             0 | 1 => {
+                evidence::put_moments_first(&mut self.operands);
                 let (job, paths) = evidence::job_and_rest(&self.operands);
                 let Some(paths) = evidence::two_paths(paths) else { return self.compare_indexes(reporter) };
                 if let Some(job) = job {

@@ -75,6 +75,7 @@ impl LogsCommand {
     pub fn run(mut self, reporter: &Reporter) -> Result<Exit, Error> {
         let path = self.rows.take_job("logs", &self.operands.operands)?;
         self.look_up_job(&path, reporter)?;
+        self.output.suggest_json(reporter);
         if self.follow {
             return follow::print(self, &path, reporter);
         }

@@ -2,6 +2,8 @@
 
 mod backups;
 mod bad_input;
+#[cfg(target_os = "linux")]
+mod guidance;
 #[cfg(unix)]
 mod help_examples;
 #[cfg(unix)]

@@ -71,7 +71,7 @@ fn a_command_describes_its_main_options_and_help_describes_all() {
         let headings = help.lines().filter(|line| line.starts_with("  -") || line.starts_with("      --"));
         headings.filter_map(|line| Some(line.split_once("--")?.1.split(' ').next()?.to_owned())).collect()
     };
-    let main = ["all", "follow", "until", "namespace", "backup", "tz", "format", "help"];
+    let main = ["all", "by", "since", "until", "follow", "namespace", "backup", "tz", "format", "json", "help"];
     assert_eq!(described(&["doctor", "--help"]), main);
     for command in crate::support::declared::commands() {
         let (main, all) = (described(&[&command.name, "-h"]), described(&["help", &command.name]));

@@ -6,7 +6,7 @@ use std::path::Path;
 use zip::result::ZipError;
 use zip::{CompressionMethod, ZipArchive};
 
-use super::{EvidenceError, File, MOST_FILES, Parcel, Remarks, Spill, clean};
+use super::{EvidenceError, File, MOST_FILES, Parcel, Remarks, Spill, clean, unpacking_failure};
 
 const METHODS: [CompressionMethod; 3] =
     [CompressionMethod::STORE, CompressionMethod::DEFLATE, CompressionMethod::BZIP2];
@@ -16,7 +16,7 @@ pub(in crate::evidence) fn open_zip(file: &File, remarks: &mut Remarks) -> Resul
         path: file.path().into(),
         detail: match error {
             ZipError::Io(error) if error.kind() == io::ErrorKind::FileTooLarge => error.to_string(),
-            ZipError::Io(error) => format!("it cannot be unpacked: {error}; copy it again"),
+            ZipError::Io(error) => unpacking_failure(&error),
             ZipError::InvalidArchive(why) => format!("this zip archive is cut off or damaged ({why}); copy it again"),
             ZipError::UnsupportedArchive(why) => format!("{why}; unpack it first"),
             other => format!("{other}; unpack it first"),
