@@ -6,10 +6,14 @@ use super::*;
 use crate::acts::job_name;
 use crate::entry::body::details::DrainDetails;
 use crate::fsm::row::Alloc;
+use crate::rows::bodies;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DrainUnfinished {
     deadline: Option<Timestamp>,
+    /// The drain stops all allocations at once, as with `-force`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_forced: bool,
     /// The jobs that hold up the drain.
     holders: NameList<DrainHolder>,
 }
@@ -38,10 +42,12 @@ impl Check for DrainUnfinished {
             let holders = NameList::of(left.iter().map(|alloc| holder(cluster, alloc)));
             let deadline = cluster.stored.value(drain.origin).read::<DrainDetails<'_>>().deadline;
             let deadline = Mark::of_go_time(cluster.now.index, deadline).time;
+            let strategy = bodies::object(cluster.stored, "DrainStrategy", Some(drain.origin));
+            let is_forced = strategy.is_ok_and(|strategy| strategy.int("Deadline") < 0);
             let act = nodes::drain(node);
             let unknown = || cluster.onset(node.row.indexes.modify, drain.started_at.unix_nanos());
             let since = act.as_ref().map_or_else(unknown, |act| act.at());
-            Diagnosis::new(since, DrainUnfinished { deadline, holders }).set_by(|| act).in_allocs(left)
+            Diagnosis::new(since, DrainUnfinished { deadline, is_forced, holders }).set_by(|| act).in_allocs(left)
         })
     }
 
@@ -54,6 +60,9 @@ impl Check for DrainUnfinished {
     }
 
     fn aside(&self, wording: Wording) -> Option<String> {
+        if self.is_forced {
+            return Some("forced".to_owned());
+        }
         Some(self.deadline.map_or("no deadline".to_owned(), |time| format!("deadline {}", wording.time(time))))
     }
 }
