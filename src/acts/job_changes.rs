@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::hidden_values::{HiddenSetting, HiddenValue};
+use super::job_settings::{ChangedSettings, SettingsDiff};
 use crate::entry::redact::{Redactor, Secrecy};
 use crate::rows::Row;
 
@@ -37,6 +38,8 @@ pub(crate) enum JobChange {
     Block {
         within: Option<String>,
         block: ChangedBlock,
+        #[serde(default, skip_serializing_if = "ChangedSettings::is_empty")]
+        settings: ChangedSettings,
     },
     /// The values are secret.
     Key {
@@ -49,12 +52,51 @@ pub(crate) enum JobChange {
     Field {
         within: Option<String>,
         name: String,
+        #[serde(default, skip_serializing_if = "ChangedSettings::is_empty")]
+        settings: ChangedSettings,
     },
     /// The number of further such fields.
     Others(usize),
+    /// Another token submitted the same job. Only an act has this change, and only if it has no other.
+    Submitter,
 }
 
-/// Fields whose values are kept.
+impl JobChange {
+    /// Returns the group or task that has the change, if the change names it.
+    pub fn within(&self) -> Option<&str> {
+        match self {
+            JobChange::Count { group: name, .. } | JobChange::Group { name, .. } => Some(name),
+            JobChange::Value { within, .. }
+            | JobChange::Block { within, .. }
+            | JobChange::Key { within, .. }
+            | JobChange::Field { within, .. } => within.as_deref(),
+            JobChange::Task { .. } | JobChange::Others(_) | JobChange::Submitter => None,
+        }
+    }
+
+    pub fn settings(&self) -> Option<&ChangedSettings> {
+        match self {
+            JobChange::Block { settings, .. } | JobChange::Field { settings, .. } => Some(settings),
+            _ => None,
+        }
+    }
+
+    /// Returns the fields that lead to the change from its job, group or task. Settings have paths of their own.
+    pub fn path(&self) -> Vec<&str> {
+        match self {
+            JobChange::Count { .. } => vec!["Count"],
+            JobChange::Group { .. } | JobChange::Task { .. } => vec!["Tasks"],
+            JobChange::Value { field, .. } => field.path().to_vec(),
+            JobChange::Key { map: JobMap::Env, key, .. } => vec!["Env", key],
+            JobChange::Key { map: JobMap::Meta, key, .. } => vec!["Meta", key],
+            JobChange::Block { .. } | JobChange::Field { .. } | JobChange::Others(_) | JobChange::Submitter => {
+                Vec::new()
+            }
+        }
+    }
+}
+
+/// The fields whose new values are compared across jobs, to find operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum JobField {
@@ -71,20 +113,25 @@ pub(crate) enum JobField {
 }
 
 impl JobField {
+    const PATHS: [(JobField, &[&str]); 10] = [
+        (JobField::Image, &["Config", "image"]),
+        (JobField::Cpu, &["Resources", "CPU"]),
+        (JobField::Cores, &["Resources", "Cores"]),
+        (JobField::Memory, &["Resources", "MemoryMB"]),
+        (JobField::MemoryLimit, &["Resources", "MemoryMaxMB"]),
+        (JobField::Disk, &["EphemeralDisk", "SizeMB"]),
+        (JobField::Priority, &["Priority"]),
+        (JobField::Schedule, &["Periodic", "Spec"]),
+        (JobField::NodePool, &["NodePool"]),
+        (JobField::Driver, &["Driver"]),
+    ];
+
     fn of(key: &str) -> Option<Self> {
-        Some(match key {
-            "image" => JobField::Image,
-            "CPU" => JobField::Cpu,
-            "Cores" => JobField::Cores,
-            "MemoryMB" => JobField::Memory,
-            "MemoryMaxMB" => JobField::MemoryLimit,
-            "SizeMB" => JobField::Disk,
-            "Priority" => JobField::Priority,
-            "Spec" => JobField::Schedule,
-            "NodePool" => JobField::NodePool,
-            "Driver" => JobField::Driver,
-            _ => return None,
-        })
+        Self::PATHS.into_iter().find(|(_, path)| path.last() == Some(&key)).map(|(field, _)| field)
+    }
+
+    fn path(self) -> &'static [&'static str] {
+        Self::PATHS.into_iter().find(|(field, _)| *field == self).map_or(&[], |(_, path)| path)
     }
 }
 
@@ -137,7 +184,7 @@ pub(crate) enum MapKeyChange {
     Changed,
 }
 
-const NAMED_FIELDS: usize = 3;
+const NAMED_FIELDS: usize = 16;
 
 /// Unrelated updates often change a key to the same value if it is shorter than this, such as a small counter.
 const SHORTEST_DISTINCTIVE_VALUE: usize = 4;
@@ -156,6 +203,7 @@ pub(super) fn changes_and_values(before: &Row, after: &Row) -> (Vec<JobChange>, 
         values: Vec::new(),
         was_stopped,
         redactor: Redactor::hiding(),
+        settings: SettingsDiff::new(before, after),
     };
     diff.object(before, after, Secrecy::ROW, JobPlace::default());
     let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
@@ -180,19 +228,20 @@ struct JobPlace<'r> {
     /// The group or task, if there are several.
     within: Option<&'r str>,
     task: Option<&'r str>,
-    /// The outermost block below the job, group or task.
-    block: Option<&'r str>,
+    /// The enclosing blocks below the job, group or task, the outermost first.
+    blocks: &'r [&'r str],
 }
 
-struct JobDiff {
+struct JobDiff<'r> {
     changes: Vec<JobChange>,
     others: Vec<JobChange>,
     values: Vec<HiddenValue>,
     was_stopped: bool,
     redactor: Redactor,
+    settings: SettingsDiff<'r>,
 }
 
-impl JobDiff {
+impl JobDiff<'_> {
     fn object(&mut self, before: &Row, after: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
         for (key, new, old) in after.beside(before) {
             let (old, new) = (old.unwrap_or(&Row::Null), new.unwrap_or(&Row::Null));
@@ -209,10 +258,12 @@ impl JobDiff {
     }
 
     fn field(&mut self, key: &str, old: &Row, new: &Row, secrecy: Secrecy, at: JobPlace<'_>) {
-        let (within, outermost) = (at.within.map(str::to_owned), at.block.unwrap_or(key));
-        let inside = JobPlace { block: Some(outermost), ..at };
+        let within = at.within.map(str::to_owned);
+        let path = [at.blocks, &[key]].concat();
+        let inside = JobPlace { blocks: &path, ..at };
         match (old, new, ChangedBlock::of(key)) {
-            _ if key == "Env" => self.keys(JobMap::Env, old, new, at.within),
+            // In a `vault` or an `identity` block, `Env` is a flag.
+            _ if key == "Env" && !matches!(new, Row::Bool(_)) => self.keys(JobMap::Env, old, new, at.within),
             _ if key == "Meta" => self.keys(JobMap::Meta, old, new, at.within),
             (Row::List(old), Row::List(new), _) if matches!(key, "TaskGroups" | "Tasks") => {
                 self.named(key, old, new, secrecy.item(), at.within);
@@ -221,10 +272,13 @@ impl JobDiff {
                 self.object(old, new, secrecy, inside);
             }
             (_, _, Some(block)) => {
-                self.changes.push(JobChange::Block { within, block });
+                let settings = self.settings.compare(&path, old, new, secrecy);
+                self.changes.push(JobChange::Block { within, block, settings });
                 self.values.push(HiddenValue { setting: HiddenSetting::Block(block), value: new.clone() });
             }
-            (Row::Object(_), Row::Object(_), _) => self.object(old, new, secrecy, inside),
+            (Row::Object(_), Row::Object(_), _) if !at.blocks.contains(&"Config") => {
+                self.object(old, new, secrecy, inside)
+            }
             _ => match JobField::of(key)
                 .and_then(|field| Some((field, self.text(old, secrecy)?, self.text(new, secrecy)?)))
             {
@@ -232,19 +286,26 @@ impl JobDiff {
                     let [from, to] = [from, to].map(|text| Some(text).filter(|text| !text.is_empty()));
                     self.changes.push(JobChange::Value { within, field, from, to, task: at.task.map(str::to_owned) });
                 }
-                None => self.other(within, outermost),
+                None => {
+                    let settings = self.settings.compare(&path, old, new, secrecy);
+                    self.other(within, at.blocks.first().unwrap_or(&key), settings);
+                }
             },
         }
     }
 
     /// The fields of one block follow each other, and count as one change.
-    fn other(&mut self, within: Option<String>, name: &str) {
-        let change = match ChangedBlock::of(name) {
-            Some(block) => JobChange::Block { within, block },
-            None => JobChange::Field { within, name: name.to_owned() },
-        };
-        if self.others.last() != Some(&change) {
-            self.others.push(change);
+    fn other(&mut self, within: Option<String>, name: &str, settings: ChangedSettings) {
+        let block = ChangedBlock::of(name);
+        match (self.others.last_mut().filter(|last| last.within() == within.as_deref()), block) {
+            (Some(JobChange::Block { block: last, settings: known, .. }), Some(block)) if *last == block => {
+                known.append(settings)
+            }
+            (Some(JobChange::Field { name: last, settings: known, .. }), None) if last == name => {
+                known.append(settings)
+            }
+            (_, Some(block)) => self.others.push(JobChange::Block { within, block, settings }),
+            (_, None) => self.others.push(JobChange::Field { within, name: name.to_owned(), settings }),
         }
     }
 
@@ -307,7 +368,7 @@ impl JobDiff {
             }
             let within = if is_only { at } else { Some(&*name) };
             let task = (key == "Tasks").then_some(&*name);
-            self.object(&before, &after, secrecy, JobPlace { within, task, block: None });
+            self.object(&before, &after, secrecy, JobPlace { within, task, blocks: &[] });
         }
     }
 }

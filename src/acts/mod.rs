@@ -15,6 +15,7 @@ pub mod carried;
 mod facts;
 pub(crate) mod hidden_values;
 pub(crate) mod job_changes;
+pub(crate) mod job_settings;
 pub(crate) mod mark;
 mod message;
 mod names;

@@ -17,10 +17,27 @@ const UNSTEADY: &[&str] =
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum NodeChange {
-    Value { field: NodeField, from: NodeValue, to: NodeValue },
-    Driver { name: String, state: DriverState },
-    HostVolume { name: String, is_added: bool },
-    Capacity { resource: Resource, from: i64, to: i64 },
+    Value {
+        field: NodeField,
+        from: NodeValue,
+        to: NodeValue,
+    },
+    Driver {
+        name: String,
+        state: DriverState,
+    },
+    HostVolume {
+        name: String,
+        is_added: bool,
+    },
+    Capacity {
+        resource: Resource,
+        from: i64,
+        to: i64,
+        /// The disk is the same, and only had somewhat more or less free space when the client started.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_drift: bool,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -66,7 +83,45 @@ impl NodeSetting {
     }
 }
 
+/// How much a change of a node matters to a reader. The most significant sorts first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum NodeSignificance {
+    /// The history of the cluster lists the change.
+    Major,
+    /// A driver or a host volume came or went.
+    Notable,
+    Minor,
+    /// The client measured the same machine again.
+    Noise,
+}
+
+/// Returns the changes that are not noise, the most significant first.
+pub(crate) fn significant(changes: &[NodeChange]) -> Vec<NodeChange> {
+    let mut changes = changes.to_vec();
+    changes.retain(|change| change.significance() != NodeSignificance::Noise);
+    changes.sort_by_key(NodeChange::significance);
+    changes
+}
+
 impl NodeChange {
+    pub fn significance(&self) -> NodeSignificance {
+        use NodeValue::Text;
+        match self {
+            _ if self.is_configured() => NodeSignificance::Major,
+            NodeChange::Capacity { is_drift: true, .. } => NodeSignificance::Noise,
+            NodeChange::Capacity { resource: Resource::Memory | Resource::Disk, .. } => NodeSignificance::Major,
+            NodeChange::Driver { .. } | NodeChange::HostVolume { .. } => NodeSignificance::Notable,
+            NodeChange::Value { field: NodeField::Attribute(key), from: Text(_), to: Text(_) } if is_version(key) => {
+                NodeSignificance::Major
+            }
+            // The total differs a little after each boot, and a real change is also one of the capacity.
+            NodeChange::Value { field: NodeField::Attribute(key), .. } if key == "memory.totalbytes" => {
+                NodeSignificance::Noise
+            }
+            NodeChange::Value { .. } | NodeChange::Capacity { .. } => NodeSignificance::Minor,
+        }
+    }
+
     /// Whether somebody configured it; a client finds the rest by itself.
     pub fn is_configured(&self) -> bool {
         match self {
@@ -160,10 +215,20 @@ fn capacity_changes(before: &Row, after: &Row) -> Vec<NodeChange> {
             node["NodeResources"][part].int(field).saturating_sub(node["ReservedResources"][part].int(field))
         });
         if from > 0 && to > 0 && from.abs_diff(to) > from.unsigned_abs() / SMALLEST_PART {
-            changes.push(NodeChange::Capacity { resource, from, to });
+            let is_moderate = from.min(to) > from.max(to) / 2;
+            let is_drift = resource == Resource::Disk && is_moderate && has_only_other_free_space(before, after);
+            changes.push(NodeChange::Capacity { resource, from, to, is_drift });
         }
     }
     changes
+}
+
+/// Returns true if the free space of a node's disk differs, while its size and its reserved part are the same.
+fn has_only_other_free_space(before: &Row, after: &Row) -> bool {
+    let is_same = |map, key| before[map][key] == after[map][key];
+    is_same("Attributes", "unique.storage.bytestotal")
+        && is_same("ReservedResources", "Disk")
+        && !is_same("Attributes", "unique.storage.bytesfree")
 }
 
 /// The keys of a map whose values differ, in order, each with the old and the new value.

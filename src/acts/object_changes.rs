@@ -55,7 +55,7 @@ pub(super) fn changes(kind: ObjectKind, before: &Row, after: &Row) -> Changes<Ob
 fn described(change: &FieldChange<'_>, secrets: &RecordSecrets) -> ObjectChange {
     let field = change.path.trim_start_matches('/').replace('/', ".");
     let [before, after] =
-        [change.before, change.after].map(|row| text(row.unwrap_or(&Row::Null), change.secrecy, secrets));
+        [change.before, change.after].map(|row| shown_text(row.unwrap_or(&Row::Null), change.secrecy, secrets));
     match before.zip(after) {
         None => ObjectChange::Secret { field },
         Some((before, after)) if field == "Rules" => changed_lines(&before, &after),
@@ -64,7 +64,7 @@ fn described(change: &FieldChange<'_>, secrets: &RecordSecrets) -> ObjectChange 
 }
 
 /// `None` if the value is a secret or contains one.
-fn text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets) -> Option<String> {
+pub(super) fn shown_text(value: &Row, secrecy: Secrecy, secrets: &RecordSecrets) -> Option<String> {
     let [hidden, shown] = [Redactor::hiding(), Redactor::showing()].map(|mut redactor| {
         let mut json = Vec::new();
         redactor.enter_record(secrets.clone());

@@ -20,6 +20,9 @@ pub(crate) struct RestartSummary {
     pub replaced: Option<usize>,
     pub batch_size: Option<u64>,
     pub least: Option<RunningCount>,
+    /// How long the restart took. It is set only once the restart has finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nanos: Option<i64>,
     /// The group that `least` counts, if the restart touched several.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,

@@ -56,6 +56,7 @@ pub fn fold(mut acts: Vec<Act>) -> Vec<Folded> {
     let mut all_series: Vec<Series> = Vec::new();
     let mut latest: HashMap<(TargetKind, [String; 3]), usize> = HashMap::new();
     let mut of_tasks: HashMap<[String; 2], HashMap<String, usize>> = HashMap::new();
+    let mut line_after_answer = None;
     for (line, act) in without_restated_failures(acts).into_iter().enumerate() {
         if act.is_gap() {
             latest.clear();
@@ -74,13 +75,23 @@ pub fn fold(mut acts: Vec<Act>) -> Vec<Folded> {
         if act.listed_in() != Scope::Job {
             of_tasks.remove(&job_key);
         }
-        // Each try to place a job is another evaluation.
-        let (kind, object) = if is_failed_placement(&act) { (TargetKind::Job, String::new()) } else { (kind, object) };
+        // Each try to place a job is another evaluation, and so is each answer to a request.
+        let (kind, object) = match &act.action {
+            _ if is_failed_placement(&act) => (TargetKind::Job, String::new()),
+            Action::Eval(_, eval) if eval.answer.is_some() => (kind, String::new()),
+            _ => (kind, object),
+        };
         let at = latest.entry((kind, [namespace, job, object])).or_insert(all_series.len());
+        // Requests and their answers take turns, so neither interrupts a series of the other.
+        let is_answer = matches!(&act.action, Action::Eval(_, eval) if eval.answer.is_some());
+        let is_answered = is_answer || line_after_answer == Some(line);
+        if is_answer {
+            line_after_answer = Some(line + 1);
+        }
         let goes_on = |series: &&mut Series| {
-            series
-                .last()
-                .is_some_and(|(before, last)| repeats(&act, last) && (before + 1 == line || is_soon(&act, last)))
+            series.last().is_some_and(|(before, last)| {
+                repeats(&act, last) && (line - before <= 1 + usize::from(is_answered) || is_soon(&act, last))
+            })
         };
         match all_series.get_mut(*at).filter(goes_on) {
             Some(series) => series.push((line, act)),
@@ -222,8 +233,8 @@ mod tests {
         let lines =
             fold(vec![evaluated(1, "a"), evaluated(2, "b"), evaluated(3, "a"), evaluated(601, "b"), evaluated(9, "a")]);
         let texts: Vec<_> = lines.iter().map(|line| line.event().sentence()).collect();
-        let folded = "a evaluated by request (3 times in 8 s, the last at entry 9)";
-        assert_eq!(texts, [folded, "b evaluated by request", "b evaluated by request"]);
+        let folded = "a evaluation requested (3 times in 8 s, the last at entry 9)";
+        assert_eq!(texts, [folded, "b evaluation requested", "b evaluation requested"]);
     }
 
     #[test]

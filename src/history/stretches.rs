@@ -306,6 +306,7 @@ impl ActHistory<'_> {
             id: restart.id.clone(),
             replaced: (restart.kind == RestartKind::Reschedule).then(|| members(restart).count()),
             batch_size: restart.batch_size,
+            nanos: restart.finished.and(restart.duration),
             least: least.as_ref().map(|least| RunningCount { running: least.value.running, wanted: least.value.count }),
             group: least.filter(|_| restart.groups.len() > 1).map(|least| least.group.to_string()),
             status: (restart.status != RestartStatus::unknown()).then(|| restart.status.to_string()),

@@ -6,12 +6,14 @@ use super::summaries::summary;
 use super::tasks::{failed_task, task_event, task_kill, task_restart, task_trouble, unhealthy};
 use super::{Event, colon, first_few, job_changes, kind, node_changes, object_change, time_span};
 use crate::acts::job_changes::JobChange;
+use crate::acts::node_changes::significant;
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::storage::ClaimState;
 use crate::acts::{
     Act, ActStanding, Action, AllocAction, Changes, ClusterAction, DeploymentAction, Effect, EvalAction, Grants,
-    GroupCount, JobAction, JobEdit, JobPart, JobTarget, NodeAction, NodeLoss, NodeTarget, ObjectAction, RefusedRequest,
-    RunEnding, ScalingReport, Stamp, StopCause, Target, VersionSource, parent_by_name, short,
+    GroupCount, JobAction, JobEdit, JobPart, JobTarget, NoPlacementReason, NodeAction, NodeLoss, NodeTarget,
+    ObjectAction, RefusedRequest, RunEnding, ScalingReport, SchedulerAnswer, SchedulerRequest, Stamp, StopCause,
+    Target, VersionSource, parent_by_name, short,
 };
 use crate::fsm::id::Id;
 
@@ -151,7 +153,7 @@ fn job(action: &JobAction) -> Event {
         JobAction::ScaledTo(groups) => line("scaled", format!("scaled: {}", counts(groups))),
         JobAction::ScalingEvent(event) => scaling_event(event),
         JobAction::Resubmitted => line("submitted", "submitted again without a change"),
-        JobAction::Evaluated => line("evaluated", "evaluated by request"),
+        JobAction::Evaluated => line("evaluated", "evaluation requested"),
         JobAction::Launched | JobAction::LaunchForced | JobAction::LaunchedLate { .. } => line("launched", "launched"),
         JobAction::Dispatched => line("dispatched", "dispatched"),
         JobAction::RunEnded { ending, nanos, cause } => run(ending, *nanos, cause.as_ref()),
@@ -187,9 +189,13 @@ fn job(action: &JobAction) -> Event {
     }
 }
 
-fn lost_allocs(node: Option<&NodeTarget>, how: NodeLoss, allocs: &[Id], is_absent: bool) -> Event {
+fn alloc_list(allocs: &[Id]) -> String {
     let ids = first_few(&allocs.iter().map(short).collect::<Vec<_>>());
-    let allocs = format!("allocation{} {ids}", if allocs.len() == 1 { "" } else { "s" });
+    format!("allocation{} {ids}", if allocs.len() == 1 { "" } else { "s" })
+}
+
+fn lost_allocs(node: Option<&NodeTarget>, how: NodeLoss, allocs: &[Id], is_absent: bool) -> Event {
+    let allocs = alloc_list(allocs);
     let node = node.map_or("a node".to_owned(), |node| format!("node {}", node.name));
     let text = match how {
         NodeLoss::Drained if is_absent => format!("is now absent from {node}: its drain stopped {allocs}"),
@@ -212,9 +218,10 @@ fn scaling_event(ScalingReport { group, count, message, is_error }: &ScalingRepo
 
 fn run(ending: &RunEnding, nanos: Option<i64>, cause: Option<&StopCause>) -> Event {
     let after = nanos.map(|nanos| format!(" after {}", time_span(nanos))).unwrap_or_default();
+    let despite = if cause == Some(&StopCause::LostNode) { ", although its node had been lost" } else { "" };
     match ending {
-        RunEnding::Succeeded => line("run_succeeded", format!("succeeded{after}, exit code 0")),
-        RunEnding::Completed => line("run_completed", format!("completed{after}")),
+        RunEnding::Succeeded => line("run_succeeded", format!("succeeded{after}, exit code 0{despite}")),
+        RunEnding::Completed => line("run_completed", format!("completed{after}{despite}")),
         RunEnding::Failed(reason) => {
             line("run_failed", format!("failed{after}{}", colon(reason.as_ref().map(task_trouble).as_deref())))
         }
@@ -269,9 +276,9 @@ fn alloc(action: &AllocAction) -> Event {
             let replaces = if replaces.is_empty() { String::new() } else { format!(", replaces {}", short(replaces)) };
             line("placed", format!("placed on {node}{name}{}{replaces}", trigger.unwrap_or_default()))
         }
-        AllocAction::Stopped => line("alloc_stopped", "stopped"),
-        AllocAction::Rescheduled => line("rescheduled", "rescheduled by force"),
-        AllocAction::Restarted => line("alloc_restarted", "restarted"),
+        AllocAction::Stopped => line("alloc_stopped", "was asked to stop"),
+        AllocAction::Rescheduled => line("rescheduled", "was marked for a forced reschedule"),
+        AllocAction::Restarted => line("alloc_restarted", "was asked to restart"),
         AllocAction::ToldToStop { reason } => line("stop", format!("told to stop{}", colon(Some(reason)))),
         AllocAction::Replaced { by } => line("replaced", format!("replaced by {}", short(by))),
         AllocAction::Status { status, failure } => {
@@ -295,7 +302,10 @@ fn alloc(action: &AllocAction) -> Event {
     }
 }
 
-fn eval(EvalAction { trigger, status, unplaced, error, restored }: &EvalAction) -> Event {
+fn eval(EvalAction { trigger, status, unplaced, error, restored, answer }: &EvalAction) -> Event {
+    if let Some(answer) = answer {
+        return line("request_answered", scheduler_answer(answer));
+    }
     if let Some(change) = restored {
         return status_rollback(change);
     }
@@ -308,10 +318,30 @@ fn eval(EvalAction { trigger, status, unplaced, error, restored }: &EvalAction) 
     line("evaluation", text)
 }
 
+fn scheduler_answer(SchedulerAnswer { request, placed, stopped, reason }: &SchedulerAnswer) -> String {
+    let stopped = if stopped.is_empty() { String::new() } else { format!("stopped {} and ", alloc_list(stopped)) };
+    let placed = if placed.is_empty() { "nothing".to_owned() } else { alloc_list(placed) };
+    let request = match request {
+        SchedulerRequest::SameJob => "the same job was submitted",
+        SchedulerRequest::Evaluation => "the request to evaluate the job",
+        SchedulerRequest::Reschedule => "the request to reschedule",
+        SchedulerRequest::AllocStop => "the request to stop an allocation",
+    };
+    let reason = reason.map(|reason| match reason {
+        NoPlacementReason::JobStopped => "the job is stopped".to_owned(),
+        NoPlacementReason::DeploymentFailed => {
+            "Nomad does not replace the allocations of a failed deployment".to_owned()
+        }
+        NoPlacementReason::HasRun { version } => format!("version {version} has already run"),
+        NoPlacementReason::StillRuns { version } => format!("version {version} is still running"),
+    });
+    format!("{stopped}placed {placed} after {request}{}", colon(reason.as_deref()))
+}
+
 /// What made a server evaluate a job.
 fn cause(trigger: &str) -> &str {
     match trigger {
-        "job-register" => "a change of the job",
+        "job-register" => "a request to schedule the job",
         "job-deregister" => "the stop of the job",
         "job-scaling" => "scaling",
         "periodic-job" => "a launch",
@@ -355,7 +385,10 @@ fn node(action: &NodeAction) -> Event {
         NodeAction::Joined => line("node", "joined"),
         NodeAction::Rejoined { changes, is_back } => {
             let ready = if *is_back { " and is ready" } else { "" };
-            line("node", format!("registered again{ready}{}", colon(Some(&first_few(&node_changes(changes))))))
+            line(
+                "node",
+                format!("registered again{ready}{}", colon(Some(&first_few(&node_changes(&significant(changes)))))),
+            )
         }
         NodeAction::Registered => line("node", "registered"),
         NodeAction::Status(status) => line("node", status.as_str()),

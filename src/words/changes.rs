@@ -1,14 +1,54 @@
 //! The words for what changed in a job, on a node, or in a policy or the like.
 
+use std::collections::HashSet;
+
 use super::counted;
+use super::settings::setting_change;
 use crate::acts::job_changes::{ChangedBlock, JobChange, JobField, JobMap, MapKeyChange};
 use crate::acts::node_changes::{DriverState, NodeChange, NodeField, NodeValue};
 use crate::acts::object_changes::ObjectChange;
 
-/// A phrase each.
+/// One block with many changes must leave room for the other blocks.
+const SETTINGS_PER_BLOCK: usize = 3;
+
+/// Returns a phrase for each changed field. If there are many, the last phrase counts the rest.
 pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
+    first_job_changes(changes, 12)
+}
+
+/// Returns at most `shown` phrases, and one more that counts the other fields.
+pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<String> {
+    let mut phrases = Vec::new();
+    let mut seen = HashSet::new();
+    let mut unnamed = 0_usize;
+    for change in changes {
+        let mut own = job_change(change);
+        // Nomad copies some blocks from a job to its groups, and from a group to its tasks.
+        own.retain(|phrase| seen.insert(phrase.clone()));
+        let room = SETTINGS_PER_BLOCK.min(shown - phrases.len());
+        let unlisted = match change {
+            JobChange::Others(count) => *count,
+            _ => change.settings().map_or(0, |settings| settings.unlisted),
+        };
+        unnamed = unnamed.saturating_add(unlisted).saturating_add(own.len().saturating_sub(room));
+        phrases.extend(own.into_iter().take(room));
+    }
+    match unnamed {
+        0 => {}
+        _ if phrases.is_empty() => phrases.push(counted(unnamed, "field")),
+        _ => phrases.push(format!("and {}", counted(unnamed, "more field"))),
+    }
+    phrases
+}
+
+fn job_change(change: &JobChange) -> Vec<String> {
     let at = |within: &Option<String>| within.as_ref().map(|name| format!("{name} ")).unwrap_or_default();
-    let phrase = |change: &JobChange| match change {
+    let phrase = match change {
+        JobChange::Block { within, settings, .. } | JobChange::Field { within, settings, .. }
+            if !settings.is_empty() =>
+        {
+            return settings.listed.iter().map(|setting| at(within) + &setting_change(setting)).collect();
+        }
         JobChange::Count { group, from, to } => format!("{group} {from} → {to}"),
         JobChange::Group { name, is_added } => format!("group {name} {}", added(*is_added)),
         JobChange::Task { name, is_added } => format!("task {name} {}", added(*is_added)),
@@ -16,7 +56,7 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
             let [from, to] = [from, to].map(|value| value.as_deref().unwrap_or("none"));
             format!("{}{} {from} → {}", at(within), job_field(*field), short_image(from, to))
         }
-        JobChange::Block { within, block } => at(within) + job_block(*block),
+        JobChange::Block { within, block, .. } => at(within) + job_block(*block),
         JobChange::Key { within, map, key, how } => {
             let map = job_map(*map);
             let how = match how {
@@ -26,11 +66,11 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
             };
             format!("{}{map} {key} {how}", at(within))
         }
-        JobChange::Field { within, name } => at(within) + name,
-        JobChange::Others(count) if changes.len() == 1 => counted(count, "field"),
-        JobChange::Others(count) => format!("and {}", counted(count, "more field")),
+        JobChange::Field { within, name, .. } => at(within) + name,
+        JobChange::Submitter => "the same job came from another token, which makes a new version".to_owned(),
+        JobChange::Others(_) => return Vec::new(),
     };
-    changes.iter().map(phrase).collect()
+    vec![phrase]
 }
 
 fn added(is_added: bool) -> &'static str {
@@ -92,7 +132,9 @@ pub(crate) fn node_changes(changes: &[NodeChange]) -> Vec<String> {
             DriverState::Unhealthy(Some(why)) => format!("driver {name} unhealthy ({why})"),
             DriverState::Undetected => format!("driver {name} no longer detected"),
         },
-        NodeChange::Capacity { resource, from, to } => format!("{} {from} → {}", resource.noun(), resource.amount(*to)),
+        NodeChange::Capacity { resource, from, to, .. } => {
+            format!("{} {from} → {}", resource.noun(), resource.amount(*to))
+        }
         NodeChange::HostVolume { name, is_added } => format!("host volume {name} {}", added(*is_added)),
     };
     changes.iter().map(phrase).collect()
@@ -135,30 +177,5 @@ pub(crate) fn object_change(change: &ObjectChange) -> String {
             (removed, "") => format!("rules reduced by `{removed}`"),
             (removed, added) => format!("rules `{removed}` → `{added}`"),
         },
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use crate::acts::job_changes::changes;
-    use crate::rows::Row;
-
-    fn described(before: Value, after: Value) -> String {
-        let job = |task: Value| Row::from(json!({"TaskGroups": [{"Name": "web", "Count": 1, "Tasks": [task]}]}));
-        super::job_changes(&changes(&job(before), &job(after))).join(", ")
-    }
-
-    #[test]
-    fn any_changed_block_of_a_job_is_named() {
-        let artifact = json!({"Artifacts": [{"GetterSource": "https://example.com/index.tar.gz"}]});
-        assert_eq!(described(json!({}), artifact), "Artifacts");
-        let policy = |n: u8| json!({"RestartPolicy": {"Attempts": n, "Delay": n}});
-        assert_eq!(described(policy(1), policy(2)), "RestartPolicy");
-        let config = |n: u8| json!({"Config": {"image": format!("web:{n}"), "args": [n]}});
-        assert_eq!(described(config(1), config(2)), "image web:1 → 2, driver configuration");
-        let many = json!({"KillSignal": "INT", "KillTimeout": 1, "Leader": true, "ShutdownDelay": 1, "User": "web"});
-        assert_eq!(described(json!({}), many), "KillSignal, KillTimeout, Leader, and 2 more fields");
     }
 }

@@ -11,6 +11,7 @@ mod event;
 mod operations;
 mod placement;
 mod restores;
+mod settings;
 mod storage;
 mod summaries;
 mod tasks;
@@ -18,7 +19,7 @@ mod tense;
 pub mod times;
 
 pub(crate) use acts::repeats;
-pub(crate) use changes::{job_changes, node_changes, object_change};
+pub(crate) use changes::{first_job_changes, job_changes, node_changes, object_change};
 pub use event::Event;
 pub(crate) use event::kind;
 pub(crate) use summaries::run_change;
@@ -58,9 +59,9 @@ fn colon(reason: Option<&str>) -> String {
     reason.filter(|reason| !reason.is_empty()).map(|reason| format!(": {reason}")).unwrap_or_default()
 }
 
-/// `8 s`, `12 min`, `3 h`, `5 days`.
+/// `8 s`, `12 min`, `3 h`, `5 days`. Every unit is rounded down.
 pub(crate) fn time_span(nanos: i64) -> String {
-    let seconds = nanos.saturating_add(500_000_000) / 1_000_000_000;
+    let seconds = nanos / 1_000_000_000;
     match seconds {
         ..=0 => "less than a second".to_owned(),
         1..120 => format!("{seconds} s"),
@@ -68,4 +69,9 @@ pub(crate) fn time_span(nanos: i64) -> String {
         7200..259_200 => format!("{} h", seconds / 3600),
         _ => format!("{} days", seconds / 86_400),
     }
+}
+
+/// Formats an upper bound, as after "within". Its seconds are rounded up.
+pub(crate) fn time_bound(nanos: i64) -> String {
+    time_span(nanos.saturating_add(999_999_999))
 }

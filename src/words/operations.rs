@@ -68,7 +68,14 @@ impl Operation {
     fn words_by(&self, sender: Option<&str>) -> String {
         let [jobs, nodes, runs] = ["job", "node", "run"].map(|noun| counted(self.objects, noun));
         let Clause { verb, object, is_plural, rest } = match &self.kind {
-            OperationKind::JobChange { change, task } => job_change(change, task.as_deref(), &jobs),
+            OperationKind::JobChange { change, is_revert: true, .. } => {
+                let rest = match change {
+                    SharedChange::Value { field, to } => format!(" to versions with {} {to}", job_field(*field)),
+                    _ => String::new(),
+                };
+                Clause::plural("reverted", jobs, rest)
+            }
+            OperationKind::JobChange { change, task, .. } => job_change(change, task.as_deref(), &jobs),
             OperationKind::Drains { pool } => {
                 let pool = pool.as_ref().map(|pool| format!(" of pool {pool}")).unwrap_or_default();
                 Clause::plural("drained", nodes + &pool, String::new())

@@ -19,10 +19,13 @@ fn restarted(restart: &RestartSummary) -> String {
         Some(count) => format!("{} replaced", counted(count, "allocation")),
         None => "restarted in place".to_owned(),
     };
-    let size = restart.batch_size.map(|size| format!(", {size} at a time")).unwrap_or_default();
     let least = restart.least.map(|RunningCount { running, wanted }| {
         let group = restart.group.as_ref().map(|group| format!(" {group}")).unwrap_or_default();
-        format!("; at least {running} of {wanted}{group} running (not necessarily serving)")
+        if running == 0 {
+            format!("; down to 0 of {wanted}{group} running")
+        } else {
+            format!("; at least {running} of {wanted}{group} running (not necessarily serving)")
+        }
     });
     let is_intervention = |change: &&RunChange| {
         change.verb.is_interruption() || matches!(change.verb, RunVerb::Resumed | RunVerb::TakenOver)
@@ -35,7 +38,20 @@ fn restarted(restart: &RestartSummary) -> String {
         None => Some("ending unknown".to_owned()),
     });
     let course: String = course.iter().map(|change| format!("; {change}")).collect();
-    format!("{what}{size}{}{course}", least.unwrap_or_default())
+    format!("{what}{}{}{course}", pace(restart), least.unwrap_or_default())
+}
+
+/// The size of a batch is only how many allocations were asked at once. More can be down if batches overlap.
+fn pace(restart: &RestartSummary) -> String {
+    let Some(size) = restart.batch_size else { return String::new() };
+    let down = restart.least.and_then(|least| u64::try_from(least.wanted.saturating_sub(least.running)).ok());
+    match down {
+        Some(down) if down > size => {
+            let took = restart.nanos.map(|nanos| format!(", which took {}", time_span(nanos))).unwrap_or_default();
+            format!("{took}; requested in batches of {size}, but {down} were down together")
+        }
+        _ => format!(", {size} at a time"),
+    }
 }
 
 /// `paused by alice`.

@@ -57,7 +57,7 @@ pub(crate) enum JobAction {
     RunEnded {
         ending: RunEnding,
         nanos: Option<i64>,
-        /// What stopped a run that was killed.
+        /// What stopped a run that was killed. A run that ended by itself has a cause only if its node had been lost.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         cause: Option<StopCause>,
     },
@@ -181,6 +181,38 @@ pub(crate) struct EvalAction {
     /// Set if a restore changed the evaluation. The other fields are then empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<StatusRollback>,
+    /// Set if the act says what came of the request that made the evaluation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub answer: Option<Box<SchedulerAnswer>>,
+}
+
+/// What the scheduler did about a request.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct SchedulerAnswer {
+    pub request: SchedulerRequest,
+    pub placed: Vec<Id>,
+    pub stopped: Vec<Id>,
+    pub reason: Option<NoPlacementReason>,
+}
+
+/// A request that does not change what a job specifies, and has only the effect that the scheduler gives it.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum SchedulerRequest {
+    SameJob,
+    Evaluation,
+    Reschedule,
+    AllocStop,
+}
+
+/// Why the scheduler placed nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum NoPlacementReason {
+    JobStopped,
+    DeploymentFailed,
+    HasRun { version: u64 },
+    StillRuns { version: u64 },
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ mod object;
 use serde::{Deserialize, Serialize};
 
 use crate::acts::hidden_values::RepeatedValue;
-use crate::acts::node_changes::NodeChange;
+use crate::acts::node_changes::NodeSignificance;
 use crate::acts::node_facts::NodeFacts;
 use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::released::ReleasedEvent;
@@ -153,6 +153,7 @@ impl Act {
             {
                 Scope::Job
             }
+            Action::Eval(_, eval) if eval.answer.is_some() => Scope::Job,
             Action::Released(event) => event.scope,
             Action::Summary(_, ActSummary::Restarted(_)) => Scope::Cluster,
             // Such an event adds nothing to the scaling before it.
@@ -188,7 +189,9 @@ impl Act {
     pub(crate) fn listed_in(&self) -> Scope {
         match &self.action {
             Action::Node(_, NodeAction::Status(status)) if is_lost(status.as_str()) => Scope::Cluster,
-            Action::Node(_, NodeAction::Rejoined { changes, .. }) if changes.iter().any(NodeChange::is_configured) => {
+            Action::Node(_, NodeAction::Rejoined { changes, .. })
+                if changes.iter().any(|change| change.significance() == NodeSignificance::Major) =>
+            {
                 Scope::Cluster
             }
             Action::Node(_, NodeAction::Back | NodeAction::Rejoined { is_back: true, .. })

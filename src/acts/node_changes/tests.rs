@@ -43,3 +43,21 @@ fn a_driver_stands_for_its_attributes() {
         ["class set to gpu", "driver docker unhealthy (no daemon)", "attribute os.version 12 → 13"]
     );
 }
+
+#[test]
+fn versions_and_capacity_come_first_and_drift_is_left_out() {
+    let node = |version: &str, memory: i64, disk: i64| {
+        let attributes = json!({
+            "cpu.modelname": version,
+            "memory.totalbytes": memory.to_string(),
+            "nomad.version": version,
+            "unique.storage.bytesfree": disk.to_string(),
+        });
+        let resources = json!({"Memory": {"MemoryMB": memory}, "Disk": {"DiskMB": disk}});
+        Row::from(json!({"Attributes": attributes, "NodeResources": resources}))
+    };
+    let listed = |after: Row| node_changes(&significant(&changes(&node("1", 8000, 9000), &after)));
+    assert!(listed(node("1", 7999, 7000)).is_empty());
+    assert_eq!(listed(node("1", 4000, 900)), ["memory 8000 → 4000 MB", "disk space 9000 → 900 MB"]);
+    assert_eq!(listed(node("2", 8000, 9000)), ["attribute nomad.version 1 → 2", "attribute cpu.modelname 1 → 2"]);
+}

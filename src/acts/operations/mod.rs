@@ -61,6 +61,9 @@ pub(crate) enum OperationKind {
         /// The task that changed, if it has the same name in every job.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         task: Option<String>,
+        /// Every act was a revert to an earlier version.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_revert: bool,
     },
     /// One sender drained many nodes of a pool, and may also have purged them or made them ineligible.
     Drains {
@@ -134,7 +137,12 @@ impl OperationKind {
     fn include(&mut self, other: &OperationKind) {
         use OperationKind::{JobChange, NodeReplacement, NodeUpgrade, Stops};
         match (self, other) {
-            (JobChange { task, .. }, JobChange { task: other, .. }) if task != other => *task = None,
+            (JobChange { task, is_revert, .. }, JobChange { task: other, is_revert: is_other_revert, .. }) => {
+                *is_revert &= is_other_revert;
+                if task != other {
+                    *task = None;
+                }
+            }
             (NodeUpgrade { values }, NodeUpgrade { values: others })
             | (NodeReplacement { values, .. }, NodeReplacement { values: others, .. }) => {
                 values.retain(|value| others.contains(value));

@@ -59,15 +59,19 @@ pub(super) fn of_job(act: &Act, action: &JobAction) -> Vec<OperationStep> {
     let JobAction::Changed(JobEdit::Updated | JobEdit::Reverted { .. }, Some(changes)) = action else {
         return Vec::new();
     };
+    let is_revert = matches!(action, JobAction::Changed(JobEdit::Reverted { .. }, _));
     let mut shared = Vec::from_iter(changes.iter().filter_map(shared_change));
     shared.sort_by_key(|(change, _)| !matches!(change, SharedChange::Value { field: JobField::Image, .. }));
     let step = |(change, task): (SharedChange, Option<String>)| {
-        OperationStep::counted(StepPattern::JobChange(change.clone()), OperationKind::JobChange { change, task })
+        OperationStep::counted(
+            StepPattern::JobChange(change.clone()),
+            OperationKind::JobChange { change, task, is_revert },
+        )
     };
     let hidden_step = |setting: HiddenSetting| {
         let repeated = act.repeated_values.iter().find(|repeated| repeated.setting == setting);
         let first = repeated.map_or(act.at.index, |repeated| repeated.first);
-        let kind = OperationKind::JobChange { change: SharedChange::Hidden(setting.clone()), task: None };
+        let kind = OperationKind::JobChange { change: SharedChange::Hidden(setting.clone()), task: None, is_revert };
         OperationStep::counted(StepPattern::HiddenValue { setting, first }, kind)
     };
     shared.into_iter().map(step).chain(changes.iter().filter_map(hidden_setting).map(hidden_step)).collect()

@@ -201,7 +201,7 @@ fn a_steady_stream_of_dispatches_is_no_burst() {
 fn a_fast_stream_becomes_the_usual_pace() {
     let mut story = Story::default();
     story.dispatch(30_000, 0.25);
-    assert_eq!(story.words(), ["hook dispatched 2400 runs of encode in 10 min"]);
+    assert_eq!(story.words(), ["hook dispatched 2400 runs of encode in 9 min"]);
 }
 
 #[test]

@@ -64,7 +64,7 @@ impl ActReader<'_> {
             status,
             unplaced,
             error: lives::eval_error(eval, request),
-            restored: None,
+            ..EvalAction::default()
         };
         self.add(Sender::Server, Action::Eval(JobPart::of(&id, &job_key(&eval.namespace, &eval.job_id)), action));
     }

@@ -52,7 +52,7 @@ impl AllocContext {
     }
 }
 
-fn is_batch(kind: &str) -> bool {
+pub(super) fn is_batch(kind: &str) -> bool {
     matches!(kind, "batch" | "sysbatch")
 }
 

@@ -13,6 +13,7 @@ pub(super) use crate::acts::parent_by_name;
 use crate::acts::senders::{Sender, is_internal};
 use crate::acts::{
     Act, Action, AllocAction, Changes, Effect, GroupCount, JobAction, JobEdit, JobTarget, ScalingReport,
+    SchedulerRequest,
 };
 use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
@@ -93,7 +94,7 @@ impl ActReader<'_> {
                     true => JobEdit::RevertedByScaling { to: body.version },
                     false => edit(register, body, before.stop),
                 };
-                JobAction::Changed(edit, self.job_changes(&before, &after, &mut values))
+                JobAction::Changed(edit, self.job_changes(edit, &before, &after, &mut values))
             }
             Some(VersionPair { after, .. }) if after.indexes.create == self.at.index => {
                 let groups = after.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count });
@@ -107,6 +108,11 @@ impl ActReader<'_> {
                 key.clone(),
                 Prior::Present(Some(RecalledJob { at: self.at.index, spec, is_stopped: body.stop })),
             );
+        }
+        if let (Some(eval), JobAction::Changed(JobEdit::Updated, Some(changes))) = (&register.eval, &action)
+            && matches!(changes[..], [] | [JobChange::Submitter])
+        {
+            self.open_requests.open(eval, SchedulerRequest::SameJob);
         }
         let repeated_values = self.recent_values.note(values, self.at.index);
         self.push(Act { repeated_values, ..self.act_on_job(key, action, request) });
@@ -149,7 +155,7 @@ impl ActReader<'_> {
         let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
         let row = |origin: Option<Origin>| canonical::job_of(origin?, None, self.bodies).ok();
         let mut changes =
-            || Some(compare(&row(before.value()?.spec)?, &row(self.carried_spec(register, body))?, values));
+            || Some(compare(edit, &row(before.value()?.spec)?, &row(self.carried_spec(register, body))?, values));
         match (&before, edit, changes()) {
             (Prior::Absent, ..) => JobAction::Registered(groups),
             (_, JobEdit::Scaled, None) => JobAction::ScaledTo(groups),
@@ -160,9 +166,15 @@ impl ActReader<'_> {
         }
     }
 
-    fn job_changes(&self, before: &Arc<Job>, after: &Arc<Job>, values: &mut Vec<HiddenValue>) -> Changes<JobChange> {
+    fn job_changes(
+        &self,
+        edit: JobEdit,
+        before: &Arc<Job>,
+        after: &Arc<Job>,
+        values: &mut Vec<HiddenValue>,
+    ) -> Changes<JobChange> {
         let row = |job: &Arc<Job>| self.build(&StateRow::Job(job.clone()));
-        Some(compare(&row(before)?, &row(after)?, values))
+        Some(compare(edit, &row(before)?, &row(after)?, values))
     }
 
     pub(super) fn scaling_event(&mut self, register: &ScalingEventRegister<'_>, request: &Request<'_>) {
@@ -186,33 +198,40 @@ impl ActReader<'_> {
         let key = job_key(&eval.namespace, &eval.job_id);
         if !self.without_eval.remove(&key) && parent_by_name(&key).is_none() {
             self.job_act(key, JobAction::Resubmitted, request);
+            self.open_requests.open(eval, SchedulerRequest::SameJob);
         }
     }
 
     /// People stop allocations and ask for evaluations; drains and deployments give other reasons.
     pub(super) fn transitions(&mut self, transitions: &DesiredTransitions<'_>, request: &Request<'_>) {
         let triggered = |trigger: &str| transitions.evals.iter().find(|eval| eval.triggered_by == trigger);
-        let (eval, action) = match (triggered("alloc-stop"), triggered("job-register")) {
-            (Some(eval), _) => (eval, AllocAction::Stopped),
-            (_, Some(eval)) => (eval, AllocAction::Rescheduled),
+        let (eval, asked) = match (triggered("alloc-stop"), triggered("job-register")) {
+            (Some(eval), _) => (eval, SchedulerRequest::AllocStop),
+            (_, Some(eval)) if transitions.allocs.0.is_empty() => (eval, SchedulerRequest::Evaluation),
+            (_, Some(eval)) => (eval, SchedulerRequest::Reschedule),
             _ => return,
         };
+        self.open_requests.open(eval, asked);
+        let action = if asked == SchedulerRequest::AllocStop { AllocAction::Stopped } else { AllocAction::Rescheduled };
         let job = job_key(&eval.namespace, &eval.job_id);
         for (id, _) in &transitions.allocs.0 {
             let mut alloc = self.alloc(id, request);
             alloc.job.get_or_insert_with(|| job.clone());
             self.sent(request, Action::Alloc(alloc, action.clone()));
         }
-        if matches!(action, AllocAction::Rescheduled) && transitions.allocs.0.is_empty() {
+        if asked == SchedulerRequest::Evaluation {
             self.job_act(job, JobAction::Evaluated, request);
         }
     }
 }
 
 /// Returns the changes between two rows of a job, and adds the new values that they leave out to `values`.
-fn compare(before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
+fn compare(edit: JobEdit, before: &Row, after: &Row, values: &mut Vec<HiddenValue>) -> Vec<JobChange> {
     let (changes, hidden) = job_changes::changes_and_values(before, after);
     values.extend(hidden);
+    if changes.is_empty() && edit == JobEdit::Updated && before["NomadTokenID"] != after["NomadTokenID"] {
+        return vec![JobChange::Submitter];
+    }
     changes
 }
 

@@ -103,7 +103,7 @@ impl ActReader<'_> {
                 status: Word::new(&eval.status),
                 unplaced,
                 error: eval_error(eval, request),
-                restored: None,
+                ..EvalAction::default()
             };
             let part = JobPart::of(&Id::new(&eval.id), &job_key(&eval.namespace, &eval.job_id));
             self.add(Sender::Server, Action::Eval(part, action));
@@ -117,7 +117,7 @@ impl ActReader<'_> {
             trigger: is_new.then(|| eval.triggered_by.clone()),
             status: eval.status.clone(),
             unplaced: placement::of_stored(eval.origin, self.bodies),
-            restored: None,
+            ..EvalAction::default()
         };
         Action::Eval(JobPart::of(&eval.id, &eval.job), action)
     }

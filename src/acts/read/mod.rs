@@ -7,6 +7,7 @@
 //! An act must be readable from its entry alone, because a server keeps thousands of entries that are older than any of
 //! its snapshots. If the entry has a state, the state adds detail. Otherwise `recall.rs` stands in for it.
 
+mod answers;
 mod before_log;
 mod carried_lives;
 mod cluster;
@@ -35,7 +36,7 @@ use std::sync::Arc;
 use super::hidden_values::RecentValues;
 use super::object::ObjectId;
 use super::senders::{Sender, Senders};
-use super::{Act, ActStanding, Action, Effect, Scope, Stamp};
+use super::{Act, ActStanding, Action, ClusterAction, Effect, Scope, Stamp};
 use crate::entry::message::Message;
 use crate::evidence::configuration::Server;
 use crate::evidence::{Evidence, LogType, Record};
@@ -48,6 +49,7 @@ use crate::replay::clock::EntryTime;
 use crate::replay::{Rebased, Replay, Replayed, Subscriber, committed};
 use crate::rows::{self, Bodies, Row, StateRow};
 use crate::types::{Index, JobKey, Term};
+use answers::OpenRequests;
 pub(crate) use carried_lives::{carried_evals, is_placement};
 use context::StopOrders;
 pub(crate) use jobs::is_launch;
@@ -92,6 +94,7 @@ pub(crate) struct ActReader<'b> {
     links: Links,
     losses: NodeLosses,
     stops: StopOrders,
+    open_requests: OpenRequests,
     variable_writes: VariableWrites,
     recent_values: RecentValues,
     /// The acts that come last in the current entry, so that the IDs of the others do not depend on them.
@@ -130,6 +133,7 @@ impl<'b> ActReader<'b> {
             links: Links::default(),
             losses: NodeLosses::default(),
             stops: StopOrders::default(),
+            open_requests: OpenRequests::default(),
             variable_writes: VariableWrites::default(),
             recent_values: RecentValues::default(),
             closing_acts: Vec::new(),
@@ -178,6 +182,7 @@ impl<'b> ActReader<'b> {
         if replayed == self.at.index {
             self.losses.forget_unused(state);
             self.stops.forget_unused(state);
+            self.open_requests.forget_unused(state);
             self.variable_writes.forget_unused(state, self.time.map(|at| at.time.as_nanosecond()));
             self.recall = Recall::default();
         }
@@ -213,6 +218,10 @@ impl<'b> ActReader<'b> {
                 act.related.extend(self.links.leading_to(object, act.at.index));
             }
             Action::Node(node, action) => act.related.extend(self.losses.awaiting(&node.id, action)),
+            // The plan that answered a request can be among the missing or undone entries.
+            Action::Cluster(ClusterAction::Missing { .. } | ClusterAction::Restored { .. }) => {
+                self.open_requests = OpenRequests::default()
+            }
             _ => {}
         }
         self.acts.push(act);

@@ -7,7 +7,7 @@ use super::task_steps::{self, ReportedTask};
 use crate::acts::senders::Sender;
 use crate::acts::tasks::{Interruption, TaskNews, TaskReader, TaskStep};
 use crate::acts::trouble::Trouble;
-use crate::acts::{Act, Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, TaskTrouble};
+use crate::acts::{Act, Action, AllocAction, JobAction, JobPart, JobTarget, RunEnding, StopCause, TaskTrouble};
 use crate::acts::{ObjectRef, Scope, TargetKind, parent_by_name};
 use crate::entry::body::alloc::AllocBody;
 use crate::entry::body::task_events::{self, AllocTasks, TaskState};
@@ -60,7 +60,8 @@ impl ActReader<'_> {
         if tasks.tasks.0.iter().any(|(_, task)| task_steps::is_eventful(task, self.scope)) {
             self.task_acts(&alloc, &tasks, earlier, request);
         }
-        if !has_ended || earlier.has_ended {
+        let was_lost = earlier.has_ended && is_end_after_loss(&alloc, request);
+        if !has_ended || (earlier.has_ended && !was_lost) {
             return;
         }
         let context = self.context(&alloc.id, request);
@@ -77,8 +78,9 @@ impl ActReader<'_> {
         let last_event = tasks.tasks.0.iter().flat_map(|(_, task)| &task.events).map(|event| event.time).max();
         let is_repeated = !knows_past(earlier, request) && last_event.is_some_and(|time| !self.is_in_log(time));
         match action {
-            Action::Job(..) => self.add_run_end(&alloc, Sender::Client, action),
-            Action::Alloc(_, AllocAction::TimedOut) => self.add(Sender::Client, action),
+            Action::Job(..) if was_lost => self.closing_acts.push(self.run_end(&alloc, Sender::Client, action)),
+            Action::Job(..) => self.push(self.run_end(&alloc, Sender::Client, action)),
+            Action::Alloc(_, AllocAction::TimedOut) if !was_lost => self.add(Sender::Client, action),
             _ if is_repeated => {}
             _ if !context.is_some_and(|context| context.is_batch) => self.last_failures(&alloc, &tasks, earlier.job),
             _ => self.closing_acts.push(Act::new(self.at, Sender::Client, action)),
@@ -142,7 +144,7 @@ impl ActReader<'_> {
             false => self.ending(&work),
         };
         let cause = match work.order {
-            StopOrder::Given(cause) if ending == RunEnding::Stopped => cause,
+            StopOrder::Given(cause) if ending == RunEnding::Stopped || cause == Some(StopCause::LostNode) => cause,
             _ => None,
         };
         let (alloc, nanos) = (work.alloc.clone(), duration(work.tasks));
@@ -156,14 +158,14 @@ impl ActReader<'_> {
     pub(super) fn run_lost(&mut self, alloc: &JobPart) {
         if let Some(run) = run_of(alloc) {
             let action = JobAction::RunEnded { ending: RunEnding::Lost, nanos: None, cause: None };
-            self.add_run_end(alloc, Sender::Server, Action::Job(run, action));
+            self.push(self.run_end(alloc, Sender::Server, Action::Job(run, action)));
         }
     }
 
     /// The end of a run is also in the history of its allocation.
-    fn add_run_end(&mut self, alloc: &JobPart, sender: Sender, action: Action) {
+    fn run_end(&self, alloc: &JobPart, sender: Sender, action: Action) -> Act {
         let related = vec![ObjectRef::by_id(TargetKind::Allocation, &alloc.id)];
-        self.push(Act { effect: self.effect, related, ..Act::new(self.at, sender, action) });
+        Act { effect: self.effect, related, ..Act::new(self.at, sender, action) }
     }
 
     pub(super) fn job_row(&self, job: Option<Origin>) -> Option<Row> {
@@ -237,6 +239,13 @@ impl ActReader<'_> {
             RunEnding::Completed
         }
     }
+}
+
+/// Returns true if the report replaces the status `lost`, which the servers had set without hearing from the client.
+fn is_end_after_loss(alloc: &JobPart, request: &Request<'_>) -> bool {
+    let row = request.replayed.and_then(|entry| entry.net.allocs.iter().find(|row| *row.key == alloc.id));
+    let rows = row.and_then(|row| row.before.zip(row.after));
+    rows.is_some_and(|(before, after)| before.client_status == "lost" && after.client_status != "lost")
 }
 
 fn is_trouble(news: &TaskNews) -> bool {

@@ -79,6 +79,7 @@ impl ActReader<'_> {
 
     /// Adds the acts that come last in an entry.
     fn close_entry(&mut self, request: &Request<'_>) {
+        self.note_answers(request);
         if self.scope < Scope::Job {
             return;
         }

@@ -6,7 +6,8 @@
 //! 4. `explanation.rs` keeps the candidates, and decides again when more evidence arrives: from the job itself
 //!    (`hindsight.rs`), or from the problems of other jobs (`problems/review.rs`).
 //!
-//! `cause.rs` has the released form of the chosen candidate, and `words.rs` makes its sentence.
+//! `cause.rs` has the released form of the chosen candidate, and `words.rs` makes its sentence. `focus.rs` orders the
+//! changes in that sentence.
 
 pub mod candidate;
 pub mod cause;
@@ -14,6 +15,7 @@ pub mod decision;
 pub mod evidence;
 pub mod explanation;
 mod finders;
+mod focus;
 mod hindsight;
 pub mod naming;
 pub mod room;

@@ -105,7 +105,7 @@ fn whole_name(text: &str, at: usize, length: usize, kind: ErrorKind) -> Option<&
 }
 
 /// Returns the fields in which a job names what this step asks for.
-fn fields_of(step: FailedStep) -> Aspect {
+pub fn fields_of(step: FailedStep) -> Aspect {
     use FailedStep::*;
     match step {
         Pull | Mount => task_fields(&["Config"]),
@@ -129,6 +129,11 @@ fn task_texts<'r>(job: &'r Row, group: &str, task: Option<&str>, aspect: Aspect)
             values.extend(aspect.task.iter().map(|field| &own[field]));
         }
     }
+    texts_in(values)
+}
+
+/// Returns the texts and the keys in these values, at any depth.
+pub fn texts_in(mut values: Vec<&Row>) -> Vec<&str> {
     let mut texts = Vec::<&str>::new();
     while let Some(value) = values.pop() {
         match value {

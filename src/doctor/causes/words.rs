@@ -2,11 +2,21 @@
 
 use super::candidate::Candidate;
 use super::cause::CauseLink;
+use crate::acts::node_changes::{NodeChange, NodeSignificance};
 use crate::acts::{job_name, short};
 use crate::doctor::cluster::acts::{ActChange, CauseAct, ChangedObject};
 use crate::fsm::id::Id;
 use crate::health::acts::Intervention;
-use crate::words::{counted, first_few, job_changes, node_changes, time_span};
+use crate::words::{counted, first_few, first_job_changes, first_of, node_changes, time_bound, time_span};
+
+/// A cause names this many changes, and counts the rest.
+const NAMED_CHANGES: usize = 3;
+
+/// The first change bears on the symptom, so it is named even if it would otherwise be noise.
+fn changes_of_node(changes: &[NodeChange]) -> String {
+    let others = changes.iter().skip(1).filter(|change| change.significance() != NodeSignificance::Noise);
+    first_of(&node_changes(&Vec::from_iter(changes.first().into_iter().chain(others).cloned())), NAMED_CHANGES)
+}
 
 impl ChangedObject {
     fn words(&self) -> String {
@@ -34,9 +44,9 @@ impl CauseAct {
             None => format!("{object} was {verb}{rest}"),
         };
         let done = |verb: &str, rest: &str| done_to(verb, &object, rest);
-        let listed = |changes| match job_changes(changes) {
+        let listed = |changes| match first_job_changes(changes, NAMED_CHANGES) {
             changes if changes.is_empty() => String::new(),
-            changes => format!(": {}", first_few(&changes)),
+            changes => format!(": {}", changes.join(", ")),
         };
         match (&self.change, &self.object) {
             (ActChange::Created, ChangedObject::Job(_)) => done("registered", ""),
@@ -83,9 +93,12 @@ impl CauseAct {
                 done("marked", " as ineligible, because the leader rejected too many plans for it")
             }
             (ActChange::Reregistered { changes }, _) => {
-                format!("{object} changed: {}", first_few(&node_changes(changes)))
+                format!("{object} changed: {}", changes_of_node(changes))
             }
-            (ActChange::Joined { versions }, _) => format!("{object} joined with {}", first_few(versions)),
+            (ActChange::Joined { versions, instead_of }, _) if !instead_of.is_empty() => {
+                format!("{object} joined with {} instead of {}", first_few(versions), first_few(instead_of))
+            }
+            (ActChange::Joined { versions, .. }, _) => format!("{object} joined with {}", first_few(versions)),
             (ActChange::SwitchedOn { setting, is_exact: true }, _) => {
                 done_to("turned on", setting, &format!(" in {object}"))
             }
@@ -116,7 +129,7 @@ impl CauseLink {
             | CauseLink::TemplateRestart
             | CauseLink::NewOnNode => String::new(),
             CauseLink::FailedSoonAfter { nanos, is_bound: true } => {
-                format!("; that version failed within {}", time_span(*nanos))
+                format!("; that version failed within {}", time_bound(*nanos))
             }
             CauseLink::FailedSoonAfter { nanos, .. } => {
                 format!("; that version worked at first, and failed after {}", time_span(*nanos))

@@ -127,6 +127,9 @@ pub(crate) enum ActChange {
     /// The node has these versions, such as `kernel.version = 6.14`, and the nodes on which the job worked have others.
     Joined {
         versions: Vec<String>,
+        /// The versions in which the node on which the job last worked differs from this one.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        instead_of: Vec<String>,
     },
     /// If `is_exact` is false, the setting may have been on before.
     SwitchedOn {
@@ -170,6 +173,14 @@ impl KnownAct {
             Some(operation) => CauseIdentity::Operation(operation.id()),
             None => CauseIdentity::Act(self.index, Some(self.what.object.clone())),
         }
+    }
+
+    /// Puts those changes of a node first that bear on the symptom, and the rest in order of significance.
+    pub fn leading_with(mut self, bears: impl Fn(&NodeChange) -> bool) -> Self {
+        if let ActChange::Reregistered { changes } = &mut Arc::make_mut(&mut self.what).change {
+            changes.sort_by_cached_key(|change| (!bears(change), change.significance()));
+        }
+        self
     }
 
     pub fn is_same(&self, other: &KnownAct) -> bool {

@@ -146,7 +146,11 @@ pub fn last_change<'e>(node: impl Into<KnownNode<'e>>, bears: impl Fn(&NodeChang
     let node = node.into();
     let acts = node.cluster.health.acts.on(&ActTarget::NodeSetup(node.id.clone()));
     let act = acts.iter().rfind(|act| act.node_changes().iter().any(&bears))?;
-    Some(node.cluster.event(act.at, node.object(), ActChange::Reregistered { changes: act.node_changes().to_vec() }))
+    Some(
+        node.cluster
+            .event(act.at, node.object(), ActChange::Reregistered { changes: act.node_changes().to_vec() })
+            .leading_with(bears),
+    )
 }
 
 pub fn driver_failure(node: CheckedNode<'_>, driver: &str) -> Option<KnownAct> {

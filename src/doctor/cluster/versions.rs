@@ -14,6 +14,7 @@ use crate::fsm::state::fold;
 use crate::health::Mark;
 use crate::health::acts::{ActReason, ActTarget, RecentAct};
 use crate::health::needs::JobNeeds;
+use crate::health::rollouts::rollback_target;
 use crate::rows::Row;
 use crate::types::{Index, JobKey};
 
@@ -102,6 +103,16 @@ impl<'v> JobVersion<'v> {
         Some([self.kept.previous(self.older)?, self.kept].map(|version| self.cluster.stored.needs(version.job.origin)))
     }
 
+    /// Returns the version of which this one is a copy, if the failed deployment of the previous version made it.
+    fn rolled_back_to(self) -> Option<u64> {
+        let job = &self.kept.job;
+        let mut deployments = self.cluster.state.deployments_of(&job.key).filter(|deployment| {
+            deployment.job_create_index == job.indexes.create.0
+                && deployment.job_version.checked_add(1) == Some(job.version)
+        });
+        deployments.find_map(|deployment| rollback_target(deployment))
+    }
+
     pub fn act(self) -> KnownAct {
         let JobVersion { cluster, kept, older, .. } = self;
         let by = match self.request() {
@@ -114,7 +125,10 @@ impl<'v> JobVersion<'v> {
             (0, _) => ActChange::Created,
             (_, Some(&ActReason::RevertedTo(to))) => ActChange::Reverted { to, changes },
             _ if is_scaling => ActChange::Scaled { changes },
-            (version, _) => ActChange::Updated { version, changes },
+            (version, _) => match self.rolled_back_to() {
+                Some(to) => ActChange::Reverted { to, changes },
+                None => ActChange::Updated { version, changes },
+            },
         };
         cluster.act(self.at(), by.as_ref(), ChangedObject::Job(kept.job.key.clone()), change)
     }

@@ -21,7 +21,7 @@ use crate::doctor::cluster::acts::ChangedObject;
 use crate::doctor::problems::headline::fits_headline;
 use crate::health::Mark;
 use crate::health::thresholds::SUDDEN_LOSS;
-use crate::words::{Tense, counted, first_of, time_span};
+use crate::words::{Tense, counted, first_of, time_bound};
 
 /// All that the headline of one incident is made from.
 pub(super) struct Story<'a> {
@@ -369,6 +369,6 @@ fn within(moments: impl Iterator<Item = Mark>) -> String {
     {
         None => String::new(),
         Some(..=SECOND) => " within a second".to_owned(),
-        Some(nanos) => format!(" within {}", time_span(nanos)),
+        Some(nanos) => format!(" within {}", time_bound(nanos)),
     }
 }

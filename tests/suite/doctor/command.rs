@@ -66,7 +66,10 @@ fn history_and_why_give_the_reasons_without_all() {
         }
     }
     let runs = |job| run_to(0, &["history", job, &fixture(NIGHT_1)]).stdout;
-    assert_eq!(runs("db-backup").matches("failed after 1 s: task main ended with exit code 2").count(), 6);
+    let backups = runs("db-backup");
+    let failures =
+        |length| backups.matches(&format!("failed after {length}: task main ended with exit code 2")).count();
+    assert_eq!([failures("1 s"), failures("less than a second")], [2, 4]);
     assert_eq!(runs("heartbeat-cron").matches("succeeded after less than a second, exit code 0").count(), 3);
 }
 

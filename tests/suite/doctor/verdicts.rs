@@ -23,7 +23,7 @@ fn restarts_by_a_template_are_a_problem_unless_they_are_far_apart() {
         VERDICTS,
         &["rotated"],
         "warning",
-        "restarted 4 times in 42 s, each time because a template changed",
+        "restarted 4 times in 41 s, each time because a template changed",
     );
     assert_verdict("reports/template-restarts/raft.tar.gz", &["storefront"], "warning", "restarted 12 times");
     assert_verdict(LONG_NIGHT, &["gateway"], "healthy", "because a template changed");

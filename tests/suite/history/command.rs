@@ -232,7 +232,7 @@ fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
             "220 | web | deployment e0156426 successful | server",
             "239 | web | scaled: front 6 → 3 | Bootstrap Token",
             "252 | web | deployment 7ede955c successful | server",
-            "254 | web | 2 of 3 running for 8 s, during the drain of node client1 | Bootstrap Token",
+            "254 | web | 2 of 3 running for 7 s, during the drain of node client1 | Bootstrap Token",
             "260 | web | lost allocation a2df6adc to the drain of node client1 | server",
             "261 | web | evaluation d42cdfba complete; front not placed: no node is available | server",
         ]

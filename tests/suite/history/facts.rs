@@ -88,7 +88,7 @@ fn a_snapshot_shows_the_tag_of_a_version() {
 fn a_run_says_that_it_timed_out() {
     let expected = [
         "616 | slow2 | allocation 791e2f88 timed out: it exceeded max_run_duration | client",
-        "617 | slowper | run periodic-1798226476 timed out after 3 s: it exceeded max_run_duration | client",
+        "617 | slowper | run periodic-1798226476 timed out after 2 s: it exceeded max_run_duration | client",
     ];
     assert_has(&of(&["--all"], "post-mortem/timeouts.tar.xz"), &expected);
 }

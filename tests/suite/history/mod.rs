@@ -1,5 +1,6 @@
 //! Tests which acts `history` lists, and which senders it reports for them.
 
+mod changes;
 pub mod command;
 mod facts;
 mod operations;

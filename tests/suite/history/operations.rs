@@ -9,7 +9,7 @@ const FLEET_OPERATIONS: [&str; 5] = [
     "8 new nodes with kernel.version 6.14.0-1012-aws joined pool data, where terraform drained nodes: ",
     "terraform drained 8 nodes of pool data: ",
     "gitlab-ci updated the image of task otel to 0.119.0 in 30 jobs: ",
-    "upload-hook dispatched 260 runs of batch/transcode in 60 s ",
+    "upload-hook dispatched 260 runs of batch/transcode in 59 s ",
 ];
 
 fn history(arguments: &[&str], path: &str) -> String {

@@ -162,7 +162,7 @@ fn an_act_says_what_it_changed_and_no_more() {
     assert_has(
         &of(&[], NIGHT),
         &[
-            "286 | trainer | updated: constraints | oncall",
+            "286 | trainer | updated: constraint \"${meta.gpu} = a100\" removed | oncall",
             "383 | node worker-b began draining | oncall",
             "413 | scheduler configuration changed: RejectJobRegistration false → true | oncall",
         ],
@@ -282,7 +282,7 @@ fn a_follower_that_caught_up_by_a_snapshot_has_a_gap_and_no_restore() {
             "10 | a | registered or updated: g ×1 | alice",
             "13 | a | evaluation 5d85554f complete; g not placed: no node is available | server",
             "66 | a | version 1 submitted (meta m changed), in a gap of the log | alice",
-            "66 | a | evaluation c1beb201 made because of a change of the job: complete; \
+            "66 | a | evaluation c1beb201 made because of a request to schedule the job: complete; \
              g not placed: no node is available | server",
             "117 | entries 16 to 117 are not in this log",
         ]

@@ -90,7 +90,7 @@ fn a_run_is_one_act_in_the_history_of_the_cluster() {
     for (job, words) in [
         ("two", "; paused by bob; resumed by alice; cancelled by ops"),
         ("two", "; taken over by bob; complete"),
-        ("groups", "at least 0 of 2 api running"),
+        ("groups", "down to 0 of 2 api running"),
         ("sys", "at least 2 of 3 running"),
     ] {
         assert!(texts(of(job), "text").iter().any(|text| text.contains(words)), "{job}: {words}");

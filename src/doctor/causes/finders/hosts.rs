@@ -82,7 +82,11 @@ fn new_versions<'e>(
                 return None;
             }
             allocs.retain(|other| !host(other).is_some_and(has_any));
-            let change = ActChange::Joined { versions: versions.into_iter().map(str::to_owned).collect() };
+            let last_host = worked.iter().max_by_key(|other| (other.row.indexes.create, &other.row.id)).and_then(host);
+            let mut instead_of =
+                Vec::from_iter(last_host.into_iter().flat_map(|host| host.tracked.versions()).map(str::to_owned));
+            instead_of.retain(|old| node.tracked.versions().all(|own| own != old));
+            let change = ActChange::Joined { versions: versions.into_iter().map(str::to_owned).collect(), instead_of };
             cluster.event(joined?.at, node.object(), change)
         }
     };

@@ -3,6 +3,7 @@
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
@@ -63,5 +64,5 @@ fn request_for<'e>(job: &'e CheckedJob<'e>, holder: CheckedAlloc<'e>) -> Option<
         }
         None => row.previous.is_empty(),
     };
-    is_first.then(|| version.act())
+    is_first.then(|| ChangeFocus::on(&row.task_group, &["ReservedPorts", "Count"]).act(version))
 }

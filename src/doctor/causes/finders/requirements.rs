@@ -9,6 +9,7 @@ use crate::acts::placement::{Obstacle, UnplacedGroup};
 use crate::acts::versions::is_same;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::causes::room::exhausted_resource;
 use crate::doctor::checks::support::unfit_node::Unfitness;
 use crate::doctor::cluster::aspects::{Aspect, NODE_CHOICE, PLACEMENT, task_fields};
@@ -50,6 +51,11 @@ pub fn of_group<'e>(
 ) -> Vec<Candidate> {
     let history = job.history();
     let mut candidates = Vec::new();
+    let reasons = Vec::from_iter(group.obstacles.iter().filter_map(|obstacle| match obstacle {
+        Obstacle::Constraint { text, .. } => Some(text.clone()),
+        _ => None,
+    }));
+    let focus = ChangeFocus { subjects: &reasons, ..ChangeFocus::on(&group.name, fields_in_the_way(group)) };
     for version in history.changes(&group.name, REQUIREMENTS, job.last_version_entry(since)) {
         let Some(previous) = version.previous() else { break };
         if !is_unplaced(job, &group.name, version, since) {
@@ -57,7 +63,7 @@ pub fn of_group<'e>(
         }
         let change = RequirementChange { job, group, needs, version, previous };
         let evidence = change.evidence(is_count_at_fault);
-        let Some(mut candidate) = Candidate::update(version, evidence) else { break };
+        let Some(mut candidate) = focus.update(version, evidence) else { break };
         let is_seen = job.cluster.has_seen_all_since(version.at().index);
         let began_at_once = since.is_within(TIME_TO_PLACE, version.at());
         if evidence == CauseEvidence::OtherSubject && began_at_once && is_seen && !group.lacks_room() {
@@ -70,6 +76,20 @@ pub fn of_group<'e>(
         candidates.push(candidate);
     }
     candidates
+}
+
+/// Returns the fields that can have kept a group from the nodes that came closest, the most likely first.
+fn fields_in_the_way(group: &UnplacedGroup) -> &'static [&'static str] {
+    use SchedulerFilter::{Claims, CsiVolume, Devices, Distinct, HostVolume};
+    let closest = group.obstacles.first();
+    match (closest, closest.and_then(SchedulerFilter::of)) {
+        (Some(Obstacle::PortTaken { .. }), _) => &["ReservedPorts", "Count"],
+        (_, Some(Claims | CsiVolume | HostVolume)) => &["Volumes", "Count"],
+        (_, Some(Devices)) => &["Devices"],
+        (_, Some(Distinct)) => &["Constraints", "Count"],
+        (Some(Obstacle::Constraint { .. }), _) => &["Driver", "Constraints", "Networks", "NodePool", "Datacenters"],
+        _ => &["NodePool", "Datacenters", "Constraints", "Resources", "Count"],
+    }
 }
 
 struct RequirementChange<'c, 'e> {
@@ -220,11 +240,12 @@ pub fn of_misplacement<'e>(job: &'e CheckedJob<'e>, alloc: &Alloc, since: Mark) 
         // The node may have changed after the version, which a snapshot does not show.
         let is_unseen = !job.cluster.has_seen_all_since(version.at().index);
         candidates.extend(
-            Candidate::update(version, CauseEvidence::SetState)
+            ChangeFocus::on(group, NODE_CHOICE.job)
+                .update(version, CauseEvidence::SetState)
                 .map(|update| update.with_if(is_unseen, CauseEvidence::UnseenActs)),
         );
     } else if since.index == alloc.indexes.create && !since.or_earlier {
-        candidates.extend(Candidate::update(version, CauseEvidence::CameBefore));
+        candidates.extend(ChangeFocus::on(group, NODE_CHOICE.job).update(version, CauseEvidence::CameBefore));
     }
     candidates
 }

@@ -7,7 +7,8 @@ use super::tasks::{TaskSymptom, TroubleKind};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
-use crate::doctor::causes::naming::{TaskChange, reads_environment};
+use crate::doctor::causes::focus::ChangeFocus;
+use crate::doctor::causes::naming::{TaskChange, fields_of, reads_environment};
 use crate::doctor::cluster::aspects::{Aspect, EXECUTION, HEALTH, SCHEDULE, START};
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::track_record::{has_no_success, last_good_run};
@@ -48,6 +49,19 @@ impl TaskSymptom<'_> {
         }
     }
 
+    fn focus(&self) -> ChangeFocus<'_> {
+        let fields: &[&str] = match (self.kind, &self.error) {
+            (TroubleKind::OutOfMemory, _) => &["MemoryMaxMB", "MemoryMB"],
+            (TroubleKind::Killed | TroubleKind::Unhealthy, _) => &["Checks", "PortLabel", "Networks", "ports"],
+            (TroubleKind::Start, Some(error)) => fields_of(error.kind.step).task,
+            _ => &[],
+        };
+        // Any task can keep an allocation from starting or from becoming healthy.
+        let is_of_group = self.task.is_empty() || matches!(self.kind, TroubleKind::Unhealthy | TroubleKind::SlowStart);
+        let subjects = self.error.as_ref().map(|error| error.subjects.as_slice()).unwrap_or_default();
+        ChangeFocus { group: self.group, task: (!is_of_group).then_some(self.task), fields, subjects }
+    }
+
     fn memory_limit(&self, job: &Row) -> i64 {
         let resources = &named(named(job, "TaskGroups", self.group), "Tasks", self.task)["Resources"];
         resources.int("MemoryMB").max(resources.int("MemoryMaxMB"))
@@ -64,22 +78,23 @@ impl TaskSymptom<'_> {
     }
 
     fn propose(&self, version: JobVersion<'_>, record: TrackRecord) -> Option<Candidate> {
+        let focus = self.focus();
         let of_error = self.evidence_about(version);
         let is_named = of_error == Some(CauseEvidence::NamedInError);
         let is_crash = matches!(self.kind, TroubleKind::Crash | TroubleKind::OutOfMemory | TroubleKind::Killed);
         let mut candidate = match record {
-            TrackRecord::NeverWorked => Candidate::update(version, CauseEvidence::NotWorkedSince)?,
+            TrackRecord::NeverWorked => focus.update(version, CauseEvidence::NotWorkedSince)?,
             _ if is_crash && self.since.is_within(SOON_AFTER_DEPLOY, version.at()) => {
                 let nanos = self.since.since(version.at())?.max(0);
                 let link = CauseLink::FailedSoonAfter { nanos, is_bound: record == TrackRecord::Unknown };
-                Candidate::update(version, CauseEvidence::FailedSoonAfter)?.linked(link)
+                focus.update(version, CauseEvidence::FailedSoonAfter)?.linked(link)
             }
             _ if !self.since.is_within(RECENT_CHANGE, version.at()) => return None,
             TrackRecord::Unknown if is_named && !version.was_stable => {
-                Candidate::update(version, CauseEvidence::CameBefore)?.with(CauseEvidence::UnseenActs)
+                focus.update(version, CauseEvidence::CameBefore)?.with(CauseEvidence::UnseenActs)
             }
             TrackRecord::Unknown => return None,
-            TrackRecord::Worked => Candidate::update(version, CauseEvidence::WorkedSince)?,
+            TrackRecord::Worked => focus.update(version, CauseEvidence::WorkedSince)?,
         };
         // If the task may have worked with the new name, then what that name stands for may have changed since.
         if let Some(evidence) = of_error
@@ -112,10 +127,10 @@ pub fn of_task<'e>(job: &CheckedJob<'e>, alloc: CheckedAlloc<'e>, symptom: &Task
                 && symptom.evidence_about(version) == Some(CauseEvidence::NamedInError)
             {
                 let is_unseen = !job.cluster.has_seen_all_since(at.index);
-                let named = Candidate::update(version, CauseEvidence::NamedInError);
+                let named = symptom.focus().update(version, CauseEvidence::NamedInError);
                 proposed.candidates.extend(named.map(|named| named.with_if(is_unseen, CauseEvidence::EarlierTrouble)));
             } else {
-                proposed.candidates.extend(Candidate::update(version, CauseEvidence::FailedBefore));
+                proposed.candidates.extend(symptom.focus().update(version, CauseEvidence::FailedBefore));
             }
             continue;
         }

@@ -9,6 +9,7 @@ use super::{CapacityChange, CapacitySearch, ShortageEvidence, sum};
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject, KnownAct};
 use crate::doctor::cluster::job::CheckedAlloc;
 use crate::doctor::cluster::versions::{JobVersion, VersionHistory};
@@ -151,7 +152,8 @@ impl<'e> CapacitySearch<'_, 'e> {
         let grown = self.held(holder.job, &holder.allocs).saturating_mul(self.added_demand(version, group));
         let amount = self.held(holder.job, &added).min(grown.checked_div(self.total_demand(version.row(), group))?);
         let evidence = self.evidence_against(holder, version, &added)?;
-        Some(CapacityChange { candidate: Some(self.took_capacity(version.act())), amount, evidence })
+        let act = ChangeFocus::on_demand(group, self.resource).act(version);
+        Some(CapacityChange { candidate: Some(self.took_capacity(act)), amount, evidence })
     }
 
     /// `added` are the allocations that the holder has got since the version. Returns `None` if the group was placed after

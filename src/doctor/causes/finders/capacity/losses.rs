@@ -97,7 +97,9 @@ impl CapacitySearch<'_, '_> {
     /// Its allocations run on, so the shortage can show much later.
     fn shrinkage_of(&self, node: KnownNode<'_>) -> Option<LostNodes> {
         let lost = |change: &NodeChange| match *change {
-            NodeChange::Capacity { resource, from, to } if resource == self.resource => Some(from.saturating_sub(to)),
+            NodeChange::Capacity { resource, from, to, .. } if resource == self.resource => {
+                Some(from.saturating_sub(to))
+            }
             _ => None,
         };
         let act =

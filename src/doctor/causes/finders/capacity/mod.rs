@@ -11,6 +11,7 @@ use crate::acts::job_name;
 use crate::doctor::causes::candidate::Candidate;
 use crate::doctor::causes::cause::CauseLink;
 use crate::doctor::causes::evidence::CauseEvidence;
+use crate::doctor::causes::focus::ChangeFocus;
 use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
 use crate::doctor::cluster::nodes::{self, KnownNode};
 use crate::doctor::cluster::track_record::is_unplaced;
@@ -203,7 +204,7 @@ impl<'e> CapacitySearch<'_, 'e> {
         let version = history.until(self.job.last_version_entry(self.since)).find(|version| has_grown(*version))?;
         let amount = self.added_demand(version, group);
         (amount > 0 && is_unplaced(self.job, group, version, self.since)).then(|| CapacityChange {
-            candidate: Candidate::update(version, CauseEvidence::NamedInError),
+            candidate: ChangeFocus::on_demand(group, self.resource).update(version, CauseEvidence::NamedInError),
             amount,
             evidence: ShortageEvidence::Substantial,
         })

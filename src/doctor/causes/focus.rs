@@ -1,0 +1,161 @@
+//! Orders the changes of an update, so that the one which bears on the symptom comes first.
+//!
+//! The order is only for the reader. No decision about a cause or a repair depends on it.
+
+use std::sync::Arc;
+
+use super::candidate::Candidate;
+use super::evidence::CauseEvidence;
+use super::naming::texts_in;
+use crate::acts::job_changes::JobChange;
+use crate::acts::job_settings::{SettingChange, SettingEdit};
+use crate::doctor::cluster::acts::{ActChange, KnownAct};
+use crate::doctor::cluster::versions::JobVersion;
+use crate::health::resources::Resource;
+use crate::health::stored::named;
+use crate::rows::Row;
+
+/// These fields follow those that a symptom points at, because they decide what a task does.
+const USUAL_FIELDS: [&str; 9] =
+    ["Driver", "image", "command", "args", "Config", "Tasks", "Artifacts", "Templates", "Env"];
+
+/// The part of a job at which a symptom points.
+#[derive(Clone, Copy)]
+pub struct ChangeFocus<'f> {
+    pub group: &'f str,
+    /// `None` stands for any task of the group.
+    pub task: Option<&'f str>,
+    /// Nomad's names for the fields, at any depth. The most likely field comes first.
+    pub fields: &'f [&'f str],
+    /// The names in the error or in the scheduler's reason.
+    pub subjects: &'f [String],
+}
+
+/// The change that bears most on the symptom sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ChangeRank {
+    is_elsewhere: bool,
+    is_unnamed: bool,
+    field_position: usize,
+}
+
+impl<'f> ChangeFocus<'f> {
+    pub fn on(group: &'f str, fields: &'f [&'f str]) -> Self {
+        ChangeFocus { group, task: None, fields, subjects: &[] }
+    }
+
+    /// Points at the fields by which a group asks for more of a resource.
+    pub fn on_demand(group: &'f str, resource: Resource) -> Self {
+        let fields = match resource {
+            Resource::Memory => &["MemoryMB", "Count", "Tasks"],
+            Resource::Cpu => &["CPU", "Count", "Tasks"],
+            Resource::Cores => &["Cores", "Count", "Tasks"],
+            Resource::Disk => &["SizeMB", "Count", "Tasks"],
+        };
+        ChangeFocus::on(group, fields)
+    }
+
+    /// Proposes a version as [`Candidate::update`] does, with its changes in order.
+    pub fn update(self, version: JobVersion<'_>, evidence: CauseEvidence) -> Option<Candidate> {
+        let candidate = Candidate::update(version, evidence)?;
+        Some(Candidate { act: self.ordered(candidate.act, version.row()), ..candidate })
+    }
+
+    /// Returns the act that made a version, with its changes in order.
+    pub fn act(self, version: JobVersion<'_>) -> KnownAct {
+        self.ordered(version.act(), version.row())
+    }
+
+    fn ordered(self, mut act: KnownAct, job: &Row) -> KnownAct {
+        if let ActChange::Updated { changes, .. } | ActChange::Reverted { changes, .. } =
+            &mut Arc::make_mut(&mut act.what).change
+        {
+            self.sort(changes, job);
+        }
+        act
+    }
+
+    fn sort(self, changes: &mut [JobChange], job: &Row) {
+        let mut tasks = Vec::from_iter(named(job, "TaskGroups", self.group).list("Tasks"));
+        tasks.retain(|task| self.task.is_none_or(|name| task.text("Name") == name));
+        for change in changes.iter_mut() {
+            if let JobChange::Block { settings, .. } | JobChange::Field { settings, .. } = change {
+                settings.listed.sort_by_cached_key(|setting| self.rank_of_setting(setting, &tasks));
+            }
+        }
+        changes.sort_by_cached_key(|change| self.rank(change, &tasks));
+    }
+
+    fn rank(self, change: &JobChange, tasks: &[&Row]) -> ChangeRank {
+        let rank = match change.settings().and_then(|settings| settings.listed.first()) {
+            Some(setting) => self.rank_of_setting(setting, tasks),
+            None => self.rank_of_path(&change.path(), tasks),
+        };
+        let is_own = |name: &str| name == self.group || tasks.iter().any(|task| task.text("Name") == name);
+        ChangeRank { is_elsewhere: !change.within().is_none_or(is_own), ..rank }
+    }
+
+    fn rank_of_setting(self, setting: &SettingChange, tasks: &[&Row]) -> ChangeRank {
+        let mut rank = self.rank_of_path(&Vec::from_iter(setting.path.iter().map(|step| &*step.field)), tasks);
+        let shown = match &setting.how {
+            SettingEdit::Value { to, .. } => Some(to),
+            _ => setting.path.last().and_then(|step| step.item.as_ref()),
+        };
+        if shown.is_some_and(|text| self.has_subject(text)) {
+            rank.is_unnamed = false;
+        }
+        rank
+    }
+
+    /// The tasks' rows show whether an error names a value that is too secret to be in the change.
+    fn rank_of_path(self, path: &[&str], tasks: &[&Row]) -> ChangeRank {
+        let is_named = !path.is_empty() && texts_in(values_at(tasks, path)).iter().any(|text| self.has_subject(text));
+        let position = self.fields.iter().chain(&USUAL_FIELDS).position(|field| path.contains(field));
+        ChangeRank { is_elsewhere: false, is_unnamed: !is_named, field_position: position.unwrap_or(usize::MAX) }
+    }
+
+    fn has_subject(self, text: &str) -> bool {
+        self.subjects.iter().any(|subject| text.contains(subject))
+    }
+}
+
+/// Follows a path of fields from each row, through every item of the lists on the way.
+fn values_at<'r>(rows: &[&'r Row], path: &[&str]) -> Vec<&'r Row> {
+    let mut values = rows.to_vec();
+    for field in path {
+        let inner = values.into_iter().flat_map(|row| match &row[*field] {
+            Row::List(items) => items.as_slice(),
+            value => std::slice::from_ref(value),
+        });
+        values = inner.collect();
+    }
+    values
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::acts::job_changes::changes;
+    use crate::words::job_changes;
+
+    fn first_change(fields: &[&str], subjects: &[String]) -> String {
+        let [old, new] = [1, 2].map(|n| {
+            let proxy = json!({"Name": "proxy", "Config": {"image": format!("proxy:{n}")}});
+            let config = json!({"args": [n], "image": format!("app:{n}"), "mount": [{"source": format!("/srv/{n}")}]});
+            let app = json!({"Name": "app", "Config": config, "Resources": {"MemoryMB": n}});
+            Row::from(json!({"TaskGroups": [{"Name": "web", "Tasks": [proxy, app]}]}))
+        });
+        let mut changes = changes(&old, &new);
+        ChangeFocus { group: "web", task: Some("app"), fields, subjects }.sort(&mut changes, &new);
+        job_changes(&changes).remove(0)
+    }
+
+    #[test]
+    fn the_change_at_which_the_symptom_points_comes_first() {
+        assert_eq!(first_change(&[], &[]), "app image app:1 → 2");
+        assert_eq!(first_change(&["MemoryMB"], &[]), "app memory 1 → 2");
+        assert_eq!(first_change(&[], &["/srv/2".to_owned()]), "app config mount changed");
+    }
+}

@@ -1,0 +1,73 @@
+use serde_json::{Value, json};
+
+use crate::acts::job_changes::{JobChange, changes};
+use crate::rows::Row;
+use crate::words::{first_job_changes, job_changes};
+
+fn of_task(before: &Value, after: &Value) -> Vec<JobChange> {
+    let job = |task: &Value| Row::from(json!({"TaskGroups": [{"Name": "web", "Count": 1, "Tasks": [task]}]}));
+    changes(&job(before), &job(after))
+}
+
+fn described(before: &Value, after: &Value) -> String {
+    job_changes(&of_task(before, after)).join(", ")
+}
+
+#[test]
+fn any_setting_is_named_with_its_values() {
+    let policy = |n: u64| json!({"RestartPolicy": {"Attempts": n, "Delay": n * 45_000_000_000}});
+    assert_eq!(described(&policy(1), &policy(2)), "restart attempts 1 → 2, restart delay 45s → 1m 30s");
+    let config = |n: u8| json!({"Config": {"image": format!("web:{n}"), "args": [n]}});
+    assert_eq!(described(&config(1), &config(2)), "image web:1 → 2, config args changed");
+    let identity = |env: bool| json!({"Identity": {"Env": env}});
+    assert_eq!(described(&identity(false), &identity(true)), "identity env false → true");
+    assert_eq!(described(&json!({}), &json!({"NewTLSLevel": 2})), "new_tls_level none → 2");
+}
+
+#[test]
+fn items_are_paired_by_label_and_not_by_position() {
+    let checks = |checks: Value| json!({"Services": [{"Name": "web", "Checks": checks}]});
+    let before = checks(json!([{"Name": "alive", "Path": "/"}]));
+    let after = checks(json!([{"Name": "ready", "Path": "/"}, {"Name": "alive", "Path": "/healthz"}]));
+    assert_eq!(described(&before, &after), r#"check "alive" path / → /healthz, check "ready" added"#);
+    let rack = |rack| json!({"Constraints": [{"LTarget": "${meta.rack}", "Operand": "=", "RTarget": rack}]});
+    assert_eq!(described(&rack("a"), &rack("b")), "constraint ${meta.rack} = a → ${meta.rack} = b");
+    assert_eq!(described(&rack("a"), &json!({})), r#"constraint "${meta.rack} = a" removed"#);
+}
+
+#[test]
+fn no_secret_and_no_copy_of_one_is_stored() {
+    let task = |secret: &str| {
+        let check = json!({"Name": "c", "Path": format!("/{secret}"), "Args": [secret], "Header": {"X": [secret]}});
+        json!({
+            "Config": {"auth": [{"password": secret}], "labels": [{secret: 1}], "command": secret},
+            "Env": {"KEY": secret},
+            "Templates": [{"DestPath": secret, "EmbeddedTmpl": secret}],
+            "Artifacts": [{"GetterSource": "https://me:sesame@example.com/a", "GetterOptions": {"k": secret}}],
+            "Constraints": [{"LTarget": "${meta.a}", "Operand": "=", "RTarget": secret}],
+            "Services": [{"Name": "web", "Tags": [secret], "Meta": {"k": secret}, "Checks": [check]}],
+        })
+    };
+    let [old, new, empty] = [task("oldsesame"), task("newsesame"), json!({})];
+    for (before, after) in [(&old, &new), (&empty, &new), (&old, &empty)] {
+        let stored = json!(of_task(before, after)).to_string();
+        assert!(stored.contains("labels") && !stored.contains("sesame"), "{stored}");
+    }
+}
+
+#[test]
+fn a_long_value_keeps_its_difference_and_a_long_list_is_cut() {
+    let artifact =
+        |n: u8| json!({"Artifacts": [{"GetterSource": format!("https://a.test/{}v{n}", "dir/".repeat(30))}]});
+    let expected = "artifact source …ir/dir/dir/dir/dir/v1 → …ir/dir/dir/dir/dir/v2";
+    assert_eq!(described(&artifact(1), &artifact(2)), expected);
+    let keys = Value::from_iter((10..40).map(|n| (format!("k{n}"), "text")));
+    let changes = of_task(&json!({}), &json!({"Config": keys}));
+    assert_eq!(first_job_changes(&changes, 1), ["config k10 added", "and 29 more fields"]);
+}
+
+#[test]
+fn a_block_from_an_earlier_release_keeps_its_name() {
+    let stored: JobChange = serde_json::from_value(json!({"block": {"within": null, "block": "config"}})).unwrap();
+    assert_eq!(job_changes(&[stored]), ["driver configuration"]);
+}
