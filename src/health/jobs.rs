@@ -54,6 +54,7 @@ impl TrackedJob {
             live: 0,
             schedules: Vec::new(),
             live_launch: None,
+            ended_launch: None,
             overlap_changed: None,
             late_by: None,
         };

@@ -22,6 +22,18 @@ pub struct RunEnd {
     pub at: Mark,
     /// The allocation that decided the outcome.
     pub alloc: Id,
+    /// The end of an allocation that succeeded although Nomad had replaced it, if a replacement succeeded too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duplicate: Option<Box<RunEnd>>,
+    /// The last entry that submitted the job without a change after this end. Only a verdict sets it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resubmitted: Option<Index>,
+}
+
+impl RunEnd {
+    pub fn new(outcome: RunOutcome, at: Mark, alloc: Id) -> Self {
+        RunEnd { outcome, at, alloc, duplicate: None, resubmitted: None }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -90,10 +102,27 @@ pub struct ParentRuns {
     pub schedules: Vec<JobKey>,
     /// The oldest launch of a periodic job that has not ended.
     pub live_launch: Option<JobKey>,
+    /// The launch whose end left the job without a live one. It matters only during the entry that ended it.
+    #[serde(skip)]
+    pub ended_launch: Option<EndedLaunch>,
     /// When the job last began or ceased to have a live launch. From a snapshot, this is only an upper bound.
     pub overlap_changed: Option<Mark>,
     /// How many seconds after its time the last scheduled launch came, if it was late.
     pub late_by: Option<i64>,
+}
+
+#[derive(Debug)]
+pub struct EndedLaunch {
+    pub child: JobKey,
+    /// Since when the job had had a live launch.
+    pub live_since: Option<Mark>,
+    entry: Index,
+}
+
+impl ParentRuns {
+    pub fn launch_ended_at(&self, now: Mark) -> Option<&EndedLaunch> {
+        self.ended_launch.as_ref().filter(|ended| ended.entry == now.index)
+    }
 }
 
 impl RunOutcome {
@@ -150,7 +179,28 @@ impl HealthRecord {
                 end => ends.push(end?),
             }
         }
-        ends.into_iter().max_by_key(|end| (end.outcome != RunOutcome::Succeeded, end.at.index, end.alloc.clone()))
+        let duplicates = ends.iter().filter(|end| self.was_repeated(end, state));
+        let duplicate = duplicates.min_by_key(|end| (end.at.index, &end.alloc)).cloned().map(Box::new);
+        let last = ends
+            .into_iter()
+            .max_by_key(|end| (end.outcome != RunOutcome::Succeeded, end.at.index, end.alloc.clone()))?;
+        Some(RunEnd { duplicate, ..last })
+    }
+
+    /// Returns true if an allocation succeeded, and so did one that replaced it with the same version of the job.
+    fn was_repeated(&self, end: &RunEnd, state: &State) -> bool {
+        let Some(mut alloc) = state.alloc(&end.alloc) else { return false };
+        let version = |alloc: &Alloc| alloc.job.as_ref().map(|job| job.version);
+        while let Some(next) = state.alloc(&alloc.next)
+            && next.indexes.create > alloc.indexes.create
+            && version(next) == version(alloc)
+        {
+            if self.end_of(next, state).is_some_and(|end| end.outcome == RunOutcome::Succeeded) {
+                return end.outcome == RunOutcome::Succeeded;
+            }
+            alloc = next;
+        }
+        false
     }
 
     /// `None` until the client has reported the end of the allocation.
@@ -178,7 +228,7 @@ impl HealthRecord {
             _ => return None,
         };
         let at = if at.index == Index(0) { Mark::at(alloc.indexes.modify, alloc.modify_time) } else { at };
-        Some(RunEnd { outcome, at, alloc: alloc.id.clone() })
+        Some(RunEnd::new(outcome, at, alloc.id.clone()))
     }
 
     fn runs_of_parent(&mut self, child: &Job, state: &State) -> Option<&mut ParentRuns> {
@@ -218,7 +268,9 @@ impl HealthRecord {
             runs.live_launch = live.min_by_key(|child| child.indexes.create).map(|child| child.key.clone());
         }
         if had_launch != runs.live_launch.is_some() {
-            runs.overlap_changed = Some(now);
+            let live_since = runs.overlap_changed.replace(now);
+            runs.ended_launch =
+                had_launch.then(|| EndedLaunch { child: child.key.clone(), live_since, entry: now.index });
         }
     }
 

@@ -2,9 +2,11 @@
 //!
 //! A skipped launch writes no entry, so the schedule has to show it.
 
+use jiff::SignedDuration;
+
+use super::support::schedule::WrittenSchedule;
 use super::*;
 use crate::fsm::row::Job;
-use crate::rows::Row;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct LaunchesBlocked {
@@ -12,6 +14,9 @@ pub struct LaunchesBlocked {
     /// The last part of the ID of the run that is in the way.
     run: String,
     status: String,
+    /// `None` if an older release stored the symptom.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    schedule: Option<WrittenSchedule>,
 }
 
 impl Check for LaunchesBlocked {
@@ -22,23 +27,36 @@ impl Check for LaunchesBlocked {
 
     fn job<'e>(job: &'e CheckedJob<'e>) -> Option<LazyDiagnosis<'e>> {
         let (cluster, key) = (job.cluster, &job.row.key);
-        let child = cluster.state.job(
-            job.tracked.runs().live_launch.as_ref().filter(|_| job.row.periodic == Some(true) && !job.row.stop)?,
-        )?;
+        if job.row.periodic != Some(true) || job.row.stop {
+            return None;
+        }
+        let runs = job.tracked.runs();
+        let ended = if job.open.is_looking_back { runs.launch_ended_at(cluster.now) } else { None };
+        let (child, live_since) = match ended {
+            Some(ended) => (&ended.child, ended.live_since),
+            None => (runs.live_launch.as_ref()?, runs.overlap_changed),
+        };
+        let child = cluster.state.job(child)?;
         let (_, name) = child.key.id.rsplit_once('/')?;
         let launched = Timestamp::from_second(name.strip_prefix("periodic-")?.parse().ok()?).ok()?;
         let since = Mark { time: Some(launched), ..Mark::at(child.indexes.create, 0) };
-        let spec = Some(job.spec()).filter(|spec| spec["Periodic"]["ProhibitOverlap"] == Row::Bool(true))?;
-        let due = launches_missed::unmade_launches(job, &spec, launched);
-        let mut skipped =
-            due.take_while(move |time| cluster.has_passed(TIME_TO_LAUNCH, Mark { time: Some(*time), ..since }));
-        skipped.next()?;
+        let spec = Some(job.spec()).filter(|spec| launches_missed::prohibits_overlap(spec))?;
+        let start = live_since.and_then(|at| at.time).map_or(launched, |time| time.max(launched));
+        let mut due =
+            launches_missed::unmade_launches(job, &spec, start).map(move |time| Mark { time: Some(time), ..since });
+        if !cluster.has_passed(TIME_TO_LAUNCH, due.next()?) {
+            return None;
+        }
         found(move || {
+            // Once the run has ended, it is known to have blocked every launch that was due before its end.
+            let margin = if ended.is_some() { SignedDuration::ZERO } else { TIME_TO_LAUNCH };
+            let skipped = due.take_while(|due| cluster.has_passed(margin, *due));
             let count = 1 + skipped.take(launches_missed::MOST_COUNTED - 1).count();
             // A finished run can be started again, and blocks launches only from then on.
-            let since =
-                job.tracked.runs().overlap_changed.filter(|_| has_finished_before(child, cluster)).unwrap_or(since);
-            let symptom = LaunchesBlocked { count, run: name.to_owned(), status: child.status.to_string() };
+            let since = if has_finished_before(child, cluster) { live_since.unwrap_or(since) } else { since };
+            let status = if ended.is_some() { "under way".to_owned() } else { child.status.to_string() };
+            let schedule = Some(WrittenSchedule::of(&spec["Periodic"]));
+            let symptom = LaunchesBlocked { count, run: name.to_owned(), status, schedule };
             let pause = cluster
                 .tracker
                 .scheduler
@@ -62,7 +80,12 @@ impl Check for LaunchesBlocked {
     }
 
     fn reason(&self, Wording { tense, .. }: Wording) -> Option<String> {
-        Some(format!("it prohibits overlap, and {} {} still {}", self.run, tense.is(), self.status))
+        let schedule = self
+            .schedule
+            .as_ref()
+            .map(|schedule| format!("; its schedule {} {schedule}", tense.is()))
+            .unwrap_or_default();
+        Some(format!("it prohibits overlap, and {} {} still {}{schedule}", self.run, tense.is(), self.status))
     }
 }
 

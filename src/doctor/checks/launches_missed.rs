@@ -28,7 +28,7 @@ impl Check for LaunchesMissed {
             return None;
         }
         let mark = |time| Mark { time: Some(time), ..cluster.by_now() };
-        let mut due = unmade_launches(job, &spec, Timestamp::UNIX_EPOCH);
+        let mut due = due_launches(job, &spec);
         let since = Some(mark(due.next()?)).filter(|first| cluster.has_passed(TIME_TO_CATCH_UP, *first))?;
         let missed = due.take_while(move |time| cluster.has_passed(TIME_TO_LAUNCH, mark(*time)));
         found(move || {
@@ -46,8 +46,14 @@ impl Check for LaunchesMissed {
     }
 }
 
-fn prohibits_overlap(spec: &Row) -> bool {
+pub fn prohibits_overlap(spec: &Row) -> bool {
     spec["Periodic"]["ProhibitOverlap"] == Row::Bool(true)
+}
+
+/// The times of the schedule that have had no launch yet, apart from those that an earlier run blocked.
+pub fn due_launches(job: &CheckedJob<'_>, spec: &Row) -> impl Iterator<Item = Timestamp> + use<> {
+    let overlap_changed = if prohibits_overlap(spec) { job.tracked.runs().overlap_changed } else { None };
+    unmade_launches(job, spec, overlap_changed.and_then(|at| at.time).unwrap_or(Timestamp::UNIX_EPOCH))
 }
 
 /// The times of the schedule after the last launch, and after `earliest`. None if the evidence has no time for the job.
@@ -58,12 +64,13 @@ pub fn unmade_launches(
 ) -> impl Iterator<Item = Timestamp> + use<> {
     let last = job.cluster.state.row(TableName::PeriodicLaunches, &job.row.key).and_then(|row| *row.launch()?);
     let launched = last.and_then(|time| Mark::of_go_time(job.row.indexes.modify, time).time);
-    let overlap_changed = job.tracked.runs().overlap_changed.filter(|_| prohibits_overlap(spec)).and_then(|at| at.time);
     let restored = job.cluster.tracker.restored.and_then(|at| at.time);
     // Before the last update, another schedule may have applied.
-    let start = job.tracked.submitted.time.map(|updated| {
-        [launched, overlap_changed, restored].into_iter().flatten().fold(updated.max(earliest), Timestamp::max)
-    });
+    let start = job
+        .tracked
+        .submitted
+        .time
+        .map(|updated| [launched, restored].into_iter().flatten().fold(updated.max(earliest), Timestamp::max));
     start.map(|start| launches_after(&spec["Periodic"], start)).into_iter().flatten()
 }
 

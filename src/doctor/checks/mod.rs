@@ -21,7 +21,7 @@ mod group_replaced;
 mod info;
 mod interrupted;
 mod launches_blocked;
-mod launches_missed;
+pub mod launches_missed;
 mod misplaced;
 mod missing_key;
 mod missing_volume;

@@ -291,7 +291,7 @@ pub(crate) struct OpenProblems {
     pub has_failing_runs: bool,
     /// A failed deployment is still a problem, although garbage collection has removed it.
     pub is_deployment_held: bool,
-    /// The checks are asked about an outage that the current entry has ended.
+    /// The checks are asked about an outage or a periodic run that the current entry has ended.
     pub is_looking_back: bool,
     /// The outage's problem says why the job is short, although garbage collection has removed the symptom.
     pub is_explained: bool,

@@ -147,9 +147,13 @@ impl Episodes {
         self.note_symptoms(target, cluster, false);
     }
 
-    /// Time passes only with entries, so the entry that ends an outage can be the first to show how long it was.
+    /// Time passes only with entries, so the entry that ends an outage or a run can be the first to show how long it was.
     fn look_back(&mut self, target: &CheckTarget, cluster: &ClusterView<'_>) {
         let CheckTarget::Job(job) = target else { return };
+        if cluster.occasion == Occasion::Entry && cluster.health.job(job).runs().launch_ended_at(cluster.now).is_some()
+        {
+            self.note_symptoms(target, cluster, true);
+        }
         let mut ended = cluster.health.job(job).availability.ended_at(cluster.now).peekable();
         if ended.peek().is_none() || cluster.occasion != Occasion::Entry {
             return;

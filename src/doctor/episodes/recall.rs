@@ -39,7 +39,7 @@ impl Tracker {
             return;
         };
         let (since, child) = (problem.since, JobKey::new(parent.namespace.clone(), &**child));
-        let end = RunEnd { outcome, at: since, alloc: Id::new(alloc) };
+        let end = RunEnd::new(outcome, since, Id::new(alloc));
         // The launches have been collected, and the first failure is the closest entry that is known.
         let last = ChildRun { child, launch: since.index, group: Box::default(), end };
         let runs = FailedRuns { since, first_launch: since.index, count, last };

@@ -9,6 +9,7 @@ pub mod inquiry;
 pub mod name_list;
 pub mod obstacles;
 pub mod places;
+pub mod schedule;
 pub mod shared_error;
 pub mod terms;
 pub mod unfit_node;

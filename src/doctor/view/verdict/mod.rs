@@ -12,12 +12,14 @@ mod words;
 use std::collections::BTreeSet;
 
 use foldhash::HashMap;
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::report::DoctorReport;
 use crate::acts::Subject;
 use crate::doctor::checks::deployment_reverted::DeploymentReverted;
 use crate::doctor::checks::support::name_list::NameList;
+use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::targets::CheckTarget;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
@@ -108,6 +110,13 @@ pub(crate) struct ParentStanding {
     /// `None` if a run of the current version has ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     trial: Option<VersionTrial>,
+    /// When a run of a periodic job last succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last_success: Option<Mark>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    schedule: Option<WrittenSchedule>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    next_launch: Option<Timestamp>,
 }
 
 /// How far the current version of a parent is from its first finished run.
@@ -256,6 +265,11 @@ impl HealthStanding {
                 HealthStanding::Parent(Box::new(ParentStanding {
                     since: older(own.since, known.since),
                     has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
+                    last_success: if own.since.or_earlier {
+                        own.last_success.or(known.last_success)
+                    } else {
+                        own.last_success
+                    },
                     ..*own
                 }))
             }

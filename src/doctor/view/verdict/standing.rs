@@ -7,7 +7,9 @@ use crate::acts::object::{ClusterObject, ObjectKind};
 use crate::acts::short;
 use crate::acts::versions::KeptVersion;
 use crate::doctor::checks::deployment_reverted::{self, DeploymentReverted};
+use crate::doctor::checks::launches_missed::due_launches;
 use crate::doctor::checks::support::name_list::NameList;
+use crate::doctor::checks::support::schedule::WrittenSchedule;
 use crate::doctor::cluster::job::CheckedJob;
 use crate::doctor::cluster::tracker::storage::VolumeHolder;
 use crate::doctor::cluster::view::{ClusterView, Occasion};
@@ -94,6 +96,8 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let last_ended = runs.last_failed.iter().map(|run| run.launch).fold(runs.last_success, Index::max);
     let trial =
         if runs.last_launch > row.job_modify_index { VersionTrial::Launched } else { VersionTrial::NotLaunched };
+    let job = CheckedJob::new(cluster, row);
+    let spec = job.is_scheduled().then(|| job.spec());
     HealthStanding::Parent(Box::new(ParentStanding {
         since: failed.iter().fold(submitted, |since, failed| since.max_by_entry(failed.end.at)),
         live_runs: runs.live,
@@ -102,6 +106,9 @@ fn of_parent(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
         failed,
         late_by: runs.late_by,
         trial: (last_ended < row.job_modify_index).then_some(trial),
+        last_success: if job.is_scheduled() { runs.succeeded_at } else { None },
+        schedule: spec.as_ref().map(|spec| WrittenSchedule::of(&spec["Periodic"])),
+        next_launch: spec.and_then(|spec| due_launches(&job, &spec).next()),
     }))
 }
 
@@ -159,8 +166,16 @@ fn last_restart(job: &CheckedJob<'_>) -> Option<LastRestart> {
 fn of_batch_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let is_stopping = || cluster.health.stopping(&row.key).next().is_some();
     if row.status == "dead" && !is_stopping() {
-        let known = cluster.health.job(&row.key).ended.clone();
-        return HealthStanding::Ended(known.or_else(|| cluster.health.run_end(row, cluster.state).map(Box::new)));
+        let tracked = cluster.health.job(&row.key);
+        let mut end = tracked.ended.clone().or_else(|| cluster.health.run_end(row, cluster.state).map(Box::new));
+        if let Some(end) = &mut end
+            && tracked.rollout.resubmitted > end.at.index.max(row.job_modify_index)
+            && CheckedJob::new(cluster, row).unfinished_evals().next().is_none()
+            && tracked.allocs.last_placed < tracked.rollout.resubmitted
+        {
+            end.resubmitted = Some(tracked.rollout.resubmitted);
+        }
+        return HealthStanding::Ended(end);
     }
     let job = CheckedJob::new(cluster, row);
     let groups = &job.tracked.allocs.groups;

@@ -5,9 +5,9 @@ use crate::acts::{Subject, job_name, short};
 use crate::doctor::checks::Symptom;
 use crate::doctor::checks::support::wording::{Audience, Wording};
 use crate::health::Mark;
-use crate::health::runs::RunOutcome;
+use crate::health::runs::{RunEnd, RunOutcome};
 use crate::health::supply::Supply;
-use crate::words::{Tense, counted, first_few, time_span};
+use crate::words::{Tense, counted, first_few, time_span, times};
 
 impl Verdict {
     /// `healthy_since` is `None` unless the object is healthy `now`.
@@ -22,7 +22,7 @@ impl Verdict {
             other => other.to_string(),
         };
         let rest = match &self.finding {
-            VerdictFinding::HealthStanding { standing, allocs } => standing.words(healthy_since, *allocs),
+            VerdictFinding::HealthStanding { standing, allocs } => standing.words(healthy_since, *allocs, now),
             VerdictFinding::Volume(holders) if holders.is_empty() => "is not in use".to_owned(),
             VerdictFinding::Volume(holders) => {
                 format!("is held by {}", first_few(&Vec::from_iter(holders.iter().map(ToString::to_string))))
@@ -46,8 +46,23 @@ fn with_supply(words: &str, supply: Option<&Supply>) -> String {
     supply.map_or_else(|| words.to_owned(), |supply| format!("{words}: {}", supply.words(Tense::Present)))
 }
 
+/// Returns the clauses that say if a batch job ran more or less often than it was asked to, each with its separator.
+fn remarks_on(end: &RunEnd) -> String {
+    let mut text = String::new();
+    if let Some(duplicate) = &end.duplicate {
+        let (alloc, at) = (short(&duplicate.alloc), moment(duplicate.at));
+        text += &format!(
+            "; work was done twice: allocation {alloc} reported success at {at}, and its replacement succeeded too"
+        );
+    }
+    if let Some(entry) = end.resubmitted {
+        text += &format!("; the request in entry {entry} did not change the job, so Nomad did not run it again");
+    }
+    text
+}
+
 impl HealthStanding {
-    fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>) -> String {
+    fn words(&self, healthy_since: Option<Mark>, allocs: Option<usize>, now: Mark) -> String {
         let healthy = healthy_since.map(|since| format!("has been healthy since {}", moment(since)));
         match self {
             HealthStanding::Working(working) => working.words(healthy),
@@ -66,13 +81,18 @@ impl HealthStanding {
                 format!("has been running since {}, and has not finished", moment(*since))
             }
             HealthStanding::Ended(Some(end)) if end.outcome == RunOutcome::Succeeded => {
-                format!("has finished: it succeeded at {}", moment(end.at))
+                format!("has finished: it succeeded at {}{}", moment(end.at), remarks_on(end))
             }
             HealthStanding::Ended(Some(end)) => {
-                format!("did not complete, and will not run again: at {}, it {}", moment(end.at), end.outcome.words())
+                format!(
+                    "did not complete, and will not run again: at {}, it {}{}",
+                    moment(end.at),
+                    end.outcome.words(),
+                    remarks_on(end)
+                )
             }
             HealthStanding::Ended(None) => "has ended, but no allocation shows whether it did its work".to_owned(),
-            HealthStanding::Parent(parent) => parent.words(healthy),
+            HealthStanding::Parent(parent) => parent.words(healthy, now),
             HealthStanding::Idle(idle) => idle.words(),
             HealthStanding::ReadyNode { .. } => {
                 let allocs = allocs.map(|count| format!(": it has {}", counted(count, "allocation")));
@@ -106,19 +126,30 @@ impl Working {
 }
 
 impl ParentStanding {
-    fn words(&self, healthy: Option<String>) -> String {
+    fn words(&self, healthy: Option<String>, now: Mark) -> String {
         let untried = || "has no problem, but the evidence has no run of it that succeeded".to_owned();
         let mut text = match self.schedules.len() {
+            0 if self.live_runs == 0 && self.schedule.is_some() => healthy.unwrap_or_else(untried),
             0 => format!("{}: {} under way", healthy.unwrap_or_else(untried), counted(self.live_runs, "run")),
             1 => format!("has no problem; its child {} has a schedule, and has not been stopped", self.schedules),
             _ => format!("has no problem; its children {} have schedules, and have not been stopped", self.schedules),
         };
+        if let Some(success) = self.last_success {
+            text += &format!("; it last succeeded at {}", moment(success));
+        }
         if let Some(failed) = &self.failed {
             text += &format!("; at {}, its run {} {}", moment(failed.end.at), failed.id, failed.end.outcome.words());
         }
         if let Some(seconds) = self.late_by {
             text +=
                 &format!("; its last scheduled launch was {} late", time_span(seconds.saturating_mul(1_000_000_000)));
+        }
+        if let Some(schedule) = &self.schedule {
+            text += &format!("; its schedule is {schedule}");
+        }
+        if let Some(due) = self.next_launch {
+            let tense = if now.time.is_some_and(|now| now > due) { Tense::Past } else { Tense::Present };
+            text += &format!(", and the next run {} due at {}", tense.is(), times::beside(due, None));
         }
         text
     }

@@ -1,0 +1,48 @@
+//! The schedule of a periodic job, as its author wrote it.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::name_list::NameList;
+use crate::rows::Row;
+
+/// A specification with this many fields begins with the second, and a shorter one with the minute.
+const FIELDS_WITH_SECONDS: usize = 7;
+
+/// Displays as `"0 3 * * *" in Europe/Berlin`.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct WrittenSchedule {
+    specs: NameList,
+    /// `None` for UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    zone: Option<String>,
+}
+
+impl WrittenSchedule {
+    pub fn of(periodic: &Row) -> Self {
+        let specs = match periodic.text("Spec") {
+            "" => NameList::of(periodic.list("Specs").iter().filter_map(|spec| Some(spec.as_text()?.to_owned()))),
+            spec => NameList::of([spec.to_owned()]),
+        };
+        let zone = periodic.text("TimeZone");
+        WrittenSchedule { specs, zone: (!["", "UTC"].contains(&zone)).then(|| zone.to_owned()) }
+    }
+}
+
+fn spec_words(spec: &str) -> String {
+    let fields = Vec::from_iter(spec.split_whitespace());
+    let is_every_second = fields.len() == FIELDS_WITH_SECONDS && matches!(fields.first(), Some(&("*" | "*/1")));
+    let remark = if is_every_second { " (the first of its seven fields means every second)" } else { "" };
+    format!("\"{spec}\"{remark}")
+}
+
+impl fmt::Display for WrittenSchedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.specs.words(|spec| spec_words(spec)))?;
+        match &self.zone {
+            Some(zone) => write!(f, " in {zone}"),
+            None => Ok(()),
+        }
+    }
+}
