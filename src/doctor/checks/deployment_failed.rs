@@ -15,7 +15,7 @@ pub struct DeploymentFailed {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct FailedDeployment {
-    version: u64,
+    pub(super) version: u64,
     /// Nomad's reason, such as `progress deadline`.
     reason: String,
     failure: Option<FailedTaskFacts>,

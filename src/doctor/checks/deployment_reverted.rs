@@ -9,6 +9,9 @@ use crate::health::rollouts::rollback_target;
 pub struct DeploymentReverted {
     stable: u64,
     deployment: FailedDeployment,
+    /// The allocations that still run the failed version, if any do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    remaining: Option<NameList>,
 }
 
 /// The failed deployment whose automatic rollback made the job's current version.
@@ -21,7 +24,7 @@ pub fn rolled_back<'e>(job: &CheckedJob<'e>) -> Option<&'e Deployment> {
 impl DeploymentReverted {
     pub fn of(job: &CheckedJob<'_>, failed: &Deployment) -> Self {
         let stable = rollback_target(failed).unwrap_or_default();
-        DeploymentReverted { stable, deployment: FailedDeployment::of(job, failed) }
+        DeploymentReverted { stable, deployment: FailedDeployment::of(job, failed), remaining: None }
     }
 }
 
@@ -43,14 +46,34 @@ impl Check for DeploymentReverted {
         if !is_under_way || (is_reported() && !job.has_failed_deployment_in_outage()) {
             return None;
         }
-        found(move || deployment_failed::diagnose(job, failed, DeploymentReverted::of(job, failed)))
+        found(move || {
+            let outdated = job.tracked.allocs.outdated.iter().filter_map(|id| job.cluster.alloc(id));
+            let running = outdated.filter(|alloc| {
+                alloc.version() == failed.job_version
+                    && alloc.row.client_status == "running"
+                    && !alloc.row.is_terminal()
+            });
+            let remaining = Some(NameList::of(running.map(|alloc| short(&alloc.row.id)))).filter(|ids| !ids.is_empty());
+            deployment_failed::diagnose(
+                job,
+                failed,
+                DeploymentReverted { remaining, ..DeploymentReverted::of(job, failed) },
+            )
+        })
     }
 
-    fn words(&self, _: Tense) -> String {
-        format!("was reverted to version {} after the failed deployment {}", self.stable, self.deployment)
+    fn words(&self, tense: Tense) -> String {
+        let verb = tense.pick("is being", "was");
+        format!("{verb} reverted to version {} after the failed deployment {}", self.stable, self.deployment)
     }
 
     fn reason(&self, wording: Wording) -> Option<String> {
-        self.deployment.reason(wording)
+        let mut clauses = Vec::from_iter(self.deployment.reason(wording));
+        if let (Some(ids), Tense::Present) = (&self.remaining, wording.tense) {
+            let verb = if ids.len() == 1 { "runs" } else { "run" };
+            let allocs = counted(ids.len(), "allocation");
+            clauses.push(format!("{allocs} still {verb} version {} ({ids})", self.deployment.version));
+        }
+        (!clauses.is_empty()).then(|| clauses.join("; "))
     }
 }
