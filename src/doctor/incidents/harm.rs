@@ -100,15 +100,18 @@ fn runs_between_crashes(job: &IncidentMember<'_>) -> bool {
     job.first_failure().is_some() && supply.is_none_or(|supply| supply.running > 0)
 }
 
+pub(super) fn fails(member: &IncidentMember<'_>) -> bool {
+    member.first_failure().is_some() && member.error().is_some()
+}
+
 /// Returns the most precise phrase that is true of all these problems, such as `are crash-looping`.
 pub(super) fn state(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     let count = count_objects(members);
     let check = members.first().and_then(|first| first.check);
     let check = check.filter(|check| count > 1 && members.iter().all(|member| member.check == Some(*check)));
-    let fails = |member: &&IncidentMember<'_>| member.first_failure().is_some() && member.error().is_some();
     match check.and_then(|check| check.info().plural_words(tense)) {
         Some(phrase) => phrase.to_owned(),
-        None if count > 1 && members.iter().all(fails) => tense.pick("fail", "failed").to_owned(),
+        None if count > 1 && members.iter().all(|member| fails(member)) => tense.pick("fail", "failed").to_owned(),
         None => format!("{} affected", are(count, tense)),
     }
 }

@@ -9,6 +9,8 @@ use crate::doctor::problems::problem::Problem;
 /// The worst sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LossLevel {
+    /// The servers may lose their quorum, without which no job can be repaired.
+    Quorum,
     /// A job that worked has nothing running.
     Down,
     /// Any other error of something that worked.
@@ -30,6 +32,7 @@ impl LossLevel {
     pub fn of(problem: &Problem) -> Self {
         match problem.severity {
             ProblemSeverity::Warning => LossLevel::Warning,
+            ProblemSeverity::Error if problem.object_kind == ProblemObject::Servers => LossLevel::Quorum,
             ProblemSeverity::Error if problem.never_worked => LossLevel::NeverWorked,
             ProblemSeverity::Error if problem.outage => LossLevel::Down,
             ProblemSeverity::Error => LossLevel::Degraded,

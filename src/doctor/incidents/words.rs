@@ -166,7 +166,14 @@ impl<'a> Story<'a> {
             None => counted(count, "job"),
         };
         let (harm, earlier) = (JobHarm::of(jobs.iter()), after_semicolon(self.earlier(ProblemObject::Job).as_deref()));
-        text += &(harm.words(subject, self.tense()) + &earlier);
+        text += &harm.words(subject, self.tense());
+        // After the size of an operation, "other jobs" would read as jobs outside it.
+        let past = self.count_past(ProblemObject::Job);
+        if past > 0 && self.group.leads.iter().all(|lead| was_changed(lead)) {
+            text += &format!("; {past} {} no longer affected", harm::are(past, Tense::Present));
+        } else {
+            text += &earlier;
+        }
         let only_harm = || harm.clauses(|count| counted(count, "job"), self.tense()).join("; ") + &earlier;
         let mut brief = brief_of_cause(&text, only_harm);
         let with_error = Vec::from_iter(jobs.iter().copied().filter(|job| job.error().is_some()));
@@ -190,8 +197,10 @@ impl<'a> Story<'a> {
             Vec::from_iter(remaining.into_iter().filter(|(key, _)| objects.contains(key)).map(|(_, one)| one));
         let is_whole = remaining.len() == objects.len();
         let (subjects, tense) = if is_whole { (&*remaining, self.tense()) } else { (leads, Tense::Past) };
-        let now =
-            self.down_now(&remaining).or_else(|| (!is_whole).then(|| still_affected(&remaining))).unwrap_or_default();
+        let now = self
+            .down_now(&remaining)
+            .or_else(|| (!is_whole).then(|| still_affected(&remaining, objects.len())))
+            .unwrap_or_default();
         let traits = self.commonality(subjects, tense, &now);
         let (jobs, are_jobs) = (JobHarm::of(self.current.iter()), leads.iter().all(|lead| lead.is_job()));
         let harm = if are_jobs {
@@ -340,13 +349,17 @@ fn several(members: &[&IncidentMember<'_>], tense: Tense) -> String {
     }
 }
 
-/// ` (9 are still down)`.
-fn still_affected(remaining: &[&IncidentMember<'_>]) -> String {
+/// ` (9 are still down)`, or ` (20 still fail, and 10 no longer do)`. `all` counts the objects that were ever affected.
+fn still_affected(remaining: &[&IncidentMember<'_>], all: usize) -> String {
     let all_have = |check| remaining.iter().all(|member| member.check == Some(check));
     let state = match remaining.len() {
         0 => return " (none is still affected)".to_owned(),
         _ if all_have(CheckId::NodeDown) => "down",
         _ if all_have(CheckId::NodeFlapping) => "flapping",
+        count @ 2.. if remaining.iter().all(|member| harm::fails(member)) => {
+            let past = all.saturating_sub(count);
+            return format!(" ({count} still fail, and {past} no longer {})", if past == 1 { "does" } else { "do" });
+        }
         _ => "affected",
     };
     format!(" ({} {} still {state})", remaining.len(), harm::are(remaining.len(), Tense::Present))

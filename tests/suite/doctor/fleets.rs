@@ -124,7 +124,7 @@ fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
     let (truth, report) = (truth("incidents/client-upgrade"), report(UPGRADE, &["--all"]));
     let [incident] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
     assert_eq!(objects(&report, incident, "job"), job_ids(&fault(&truth, "U1")["jobs"]));
-    says(incident, "12 jobs could not start (11 are still affected)");
+    says(incident, "12 jobs could not start (11 still fail, and 1 no longer does)");
     says(&incident["cause"], "24 nodes came back with nomad.version 1.11.3");
     assert_eq!([&incident["cause"]["basis"], &incident["cause"]["by"]], [&"suspected".into(), &Value::Null]);
 }
