@@ -24,12 +24,14 @@ pub struct ProblemText<'t> {
     report: &'t DoctorReport,
     style: &'t Style,
     clock: ViewClock,
+    /// The rows that commands take beyond their first.
+    continued_rows: usize,
     pub text: String,
 }
 
 impl<'t> ProblemText<'t> {
     pub fn new(report: &'t DoctorReport, style: &'t Style) -> Self {
-        ProblemText { report, style, clock: report.clock(), text: String::new() }
+        ProblemText { report, style, clock: report.clock(), continued_rows: 0, text: String::new() }
     }
 
     /// For output that has no totals, which would give the date and the zone.
@@ -49,20 +51,25 @@ impl<'t> ProblemText<'t> {
         }
         let height = terminal::height().filter(|_| !all && self.style.width.is_some());
         let room = height.map(|height| height.saturating_sub(TOTALS_AND_PROMPT));
-        if let Some(room) = room.filter(|room| self.text.lines().count() > *room) {
+        if let Some(room) = room.filter(|room| self.rows() > *room) {
             self.text.truncate(start);
             self.shortened(&views, room);
         }
     }
 
+    /// Counts the rows that the text takes on the screen, where a long command continues in the next row.
+    fn rows(&self) -> usize {
+        self.text.lines().count() + self.continued_rows
+    }
+
     /// Shortens the incidents to `room` lines, and says what was left out.
     fn shortened(&mut self, views: &[IncidentView<'_>], room: usize) {
         let height = |position: usize, detail| {
-            let mut trial = ProblemText { text: String::new(), ..*self };
+            let mut trial = ProblemText { text: String::new(), continued_rows: 0, ..*self };
             if let Some(view) = views.get(position) {
                 trial.incident(view, detail);
             }
-            trial.text.lines().count()
+            trial.rows()
         };
         let are_errors = Vec::from_iter(views.iter().map(|view| view.severity == ProblemSeverity::Error));
         let details = share_lines(room.saturating_sub(1), &are_errors, height);
@@ -72,9 +79,12 @@ impl<'t> ProblemText<'t> {
         let omitted = are_errors.iter().zip(&details).filter(|(_, detail)| **detail == IncidentDetail::Omitted);
         let omitted = Vec::from_iter(omitted.map(|(is_error, _)| *is_error));
         let kind = if omitted.contains(&true) { "" } else { " with only warnings" };
+        let names = Vec::from_iter(self.report.problems.iter().filter(|one| one.open).map(Problem::object_name));
+        let is_one_object = names.iter().all(|name| Some(name) == names.first());
+        let command = if is_one_object { "--all" } else { "`doctor NAME`" };
         self.heading(&match omitted.len() {
-            0 => "Details are left out; see --all.".to_owned(),
-            count => format!("Left out: details, and {}{kind}; see --all.", counted(count, "incident")),
+            0 => format!("Details are left out; see {command}."),
+            count => format!("For details, see {command}. --all adds {}{kind}.", counted(count, "incident")),
         });
     }
 
@@ -131,10 +141,17 @@ impl<'t> ProblemText<'t> {
                 self.member(&member);
             }
         }
-        if detail >= IncidentDetail::Usual {
-            if let Some(whole) = &view.part_of {
-                self.line(2, &format!("Part of an incident: {whole}."));
+        if detail == IncidentDetail::MemberReasons {
+            for reason in view.members().filter_map(|member| member.reason).take(NAMES) {
+                self.line(2, &reason);
             }
+        }
+        if detail >= IncidentDetail::Usual
+            && let Some(whole) = &view.part_of
+        {
+            self.line(2, &format!("Part of an incident: {whole}."));
+        }
+        if detail >= IncidentDetail::Commands {
             self.commands(view, detail);
         }
     }
@@ -220,13 +237,20 @@ impl<'t> ProblemText<'t> {
         if let Some(next) = view.next {
             self.command("Next", next, Tone::Dim);
         }
-        let shown = if detail == IncidentDetail::All { usize::MAX } else { PER_INCIDENT };
+        let shown = match detail {
+            IncidentDetail::All => usize::MAX,
+            IncidentDetail::Usual => PER_INCIDENT,
+            _ => 1,
+        };
         for repair in view.repairs.iter().take(shown) {
             self.command("Repair", &repair.command, Tone::Plain);
             self.reason(4, repair.note.as_deref());
         }
         if let more @ 1.. = view.repairs.len().saturating_sub(shown) {
             self.line(2, &format!("and {}; see --all", counted(more, "more repair")));
+        }
+        if detail < IncidentDetail::Usual {
+            return;
         }
         for hint in view.hints.iter().take(shown) {
             self.line(2, &format!("Hint: {hint}"));
@@ -239,7 +263,11 @@ impl<'t> ProblemText<'t> {
 
     /// Commands are copied, so they are not wrapped.
     fn command(&mut self, label: &str, command: &str, tone: Tone) {
-        self.text += &table::painted(&format!("  {label}: {}", visible(command)), tone, self.style.color);
+        let line = format!("  {label}: {}", visible(command));
+        if let Some(width) = self.style.width {
+            self.continued_rows += line.chars().count().saturating_sub(1) / width.max(1);
+        }
+        self.text += &table::painted(&line, tone, self.style.color);
         self.text.push('\n');
     }
 

@@ -9,7 +9,11 @@ pub enum IncidentDetail {
     Reason,
     /// Its times and its causes.
     Causes,
-    /// Its other problems if they are few, the commands, and an empty line.
+    /// The suggested command and the first repair.
+    Commands,
+    /// The reasons of its first few problems.
+    MemberReasons,
+    /// Its other problems if they are few, the hints, and an empty line.
     Usual,
     /// Every problem and every repair.
     All,
@@ -28,7 +32,7 @@ pub fn share_lines(
     are_errors: &[bool],
     height: impl Fn(usize, IncidentDetail) -> usize,
 ) -> Vec<IncidentDetail> {
-    use IncidentDetail::{Causes, Headline, Omitted, Reason, Usual};
+    use IncidentDetail::{Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
     let positions = |is_error: bool| (0..are_errors.len()).filter(move |at| are_errors.get(*at) == Some(&is_error));
     let (errors, warnings) = (Vec::from_iter(positions(true)), Vec::from_iter(positions(false)));
     let all = [errors.as_slice(), warnings.as_slice()].concat();
@@ -39,7 +43,9 @@ pub fn share_lines(
         (&errors, Headline, Reason),
         (&warnings, Omitted, Headline),
         (&all, Headline, Causes),
-        (&all, Causes, Usual),
+        (&all, Causes, Commands),
+        (&all, Commands, MemberReasons),
+        (&all, MemberReasons, Usual),
     ];
     for (step, (positions, least, level)) in steps.into_iter().enumerate() {
         for (rank, &position) in positions.iter().enumerate() {
@@ -62,7 +68,7 @@ pub fn share_lines(
 
 #[cfg(test)]
 mod tests {
-    use super::IncidentDetail::{Causes, Headline, Omitted, Reason, Usual};
+    use super::IncidentDetail::{Causes, Commands, Headline, MemberReasons, Omitted, Reason, Usual};
     use super::*;
 
     /// Each level takes one line more than the one before it.
@@ -76,7 +82,8 @@ mod tests {
         assert_eq!(details(1, &incidents), [Headline, Headline, Headline, Omitted]);
         assert_eq!(details(4, &incidents), [Reason, Headline, Headline, Omitted]);
         assert_eq!(details(8, &incidents), [Causes, Reason, Reason, Headline]);
-        assert_eq!(details(13, &incidents), [Usual, Causes, Causes, Causes]);
+        assert_eq!(details(13, &incidents), [Commands, Causes, Causes, Causes]);
+        assert_eq!(details(21, &incidents), [Usual, MemberReasons, MemberReasons, MemberReasons]);
     }
 
     #[test]

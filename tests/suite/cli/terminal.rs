@@ -242,6 +242,16 @@ fn the_incidents_of_a_hundred_nodes_fit_one_screen() {
 
 #[test]
 #[ignore = "needs script from util-linux"]
+fn a_small_screen_uses_its_free_lines_and_says_where_the_rest_is() {
+    let text = plain(&shown(80, 24, &[], &["doctor", "--until", "18:19:30", &fixture("post-mortem/acl.tar.xz")]));
+    assert!(text.lines().map(|line| line.width().div_ceil(80).max(1)).sum::<usize>() < 24, "{text}");
+    for words in ["shop/cart is crash-looping", "Repair: nomad node eligibility", "see `doctor NAME`"] {
+        assert!(text.contains(words), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "needs script from util-linux"]
 fn each_error_keeps_its_headline_on_a_small_screen() {
     let text = plain(&shown(80, 24, &[], &["doctor", &fixture("incidents/fleet-operations/raft.tar.zst")]));
     assert!(text.lines().count() < 24 && text.lines().all(|line| line.width() <= 80), "{text}");
