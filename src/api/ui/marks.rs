@@ -124,7 +124,8 @@ impl TimeMarks {
         let plan = AuditPlan { fail_on: FailOn::default(), filter: &Filter::default(), types };
         let audit = record::audit(&plan, &mut replay, AuditOptions::default(), run, ())?;
         let (problems, path) = (doctor.problems(replay.state()), Path::new(&evidence.window.path));
-        let report = DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete, path);
+        let report = DoctorReport::new(problems, &audit.faults, doctor.now(), audit.complete, path)
+            .suggesting_backups(&evidence);
         // `finish` folds the variables that `nomad-restart` wrote into its restarts.
         let writers = VariableWriters::among(&history.acts, history.namesakes());
         Ok(TimeMarks::new(&report, &history.finish(), writers, range))

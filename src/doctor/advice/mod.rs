@@ -9,6 +9,7 @@
 //! The advice is worked out anew whenever its inputs change, so it never outlasts the state that supported it.
 
 mod decision;
+mod details;
 mod eligibility;
 mod revert;
 mod room;
@@ -58,6 +59,7 @@ pub(super) fn advise(target: &CheckTarget, problems: &mut [Problem], cluster: &C
     for problem in problems.iter_mut() {
         problem.withdraw_repair();
         problem.hints.clear();
+        problem.links.live_detail = None;
     }
     match target {
         CheckTarget::Scheduler => problems.iter_mut().for_each(|problem| advise_on_scheduler(problem, cluster)),
@@ -86,8 +88,13 @@ fn advise_on_scheduler(problem: &mut Problem, cluster: &ClusterView<'_>) {
 
 fn advise_on_job(key: &JobKey, problems: &mut [Problem], cluster: &ClusterView<'_>, inputs: &mut AdviceInputs) {
     let Some(row) = cluster.state.job(key).filter(|row| !row.stop) else { return };
-    let Some(symptoms) = JobSymptoms::of(problems) else { return };
-    let advice = decision::decide(&JobSituation::of(&CheckedJob::new(cluster, row), &symptoms, inputs));
+    let advice = JobSymptoms::of(problems)
+        .map(|symptoms| decision::decide(&JobSituation::of(&CheckedJob::new(cluster, row), &symptoms, inputs)))
+        .unwrap_or_default();
+    let job = CheckedJob::new(cluster, row);
+    for problem in problems.iter_mut() {
+        problem.links.live_detail = details::live_detail(problem, &job, inputs).map(Box::new);
+    }
     if advice == Advice::default() {
         return;
     }

@@ -61,11 +61,11 @@ impl CommandScope<'_> {
         NomadCommand::new(subcommand).in_region(self.region)
     }
 
-    fn in_namespace(self, subcommand: &str) -> NomadCommand {
+    pub fn in_namespace(self, subcommand: &str) -> NomadCommand {
         self.in_region(subcommand).in_namespace(&self.job.namespace)
     }
 
-    fn for_job(self, subcommand: &str) -> NomadCommand {
+    pub fn for_job(self, subcommand: &str) -> NomadCommand {
         self.in_namespace(subcommand).with(&self.job.id)
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::facts::ProblemFacts;
 use super::repair::RepairBasis;
-use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
 use crate::doctor::checks::support::places::Place;
 use crate::doctor::checks::support::shared_error::SharedError;
 use crate::doctor::checks::support::terms::NeededObject;
@@ -36,6 +36,8 @@ pub(crate) struct ProblemLinks {
     /// The command that the check suggests. An older ledger has only its text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) next: Option<NextCommand>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) live_detail: Option<Box<LiveDetail>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) repair_basis: Option<RepairBasis>,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::causes::room::FreeRoom;
 use crate::doctor::checks::CheckId;
-use crate::doctor::cluster::acts::ChangedObject;
+use crate::doctor::cluster::acts::ActChange;
 use crate::doctor::cluster::errors::ExternalSystem;
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::{Problem, ProblemStage};
@@ -46,7 +46,7 @@ enum CauseFinding<'p> {
 
 /// An attribution in words. A list prints the label and the clause, and running text prints the sentence.
 pub struct AttributionWords {
-    /// `Cause`, or `What came before "crash loop" (since 12:00:03)`.
+    /// `Cause`, or `What came before the crash loop (since 12:00:03)`.
     pub label: String,
     pub clause: String,
     /// The whole statement, without the time of the act and without a full stop.
@@ -74,18 +74,22 @@ impl<'p> CauseAttribution<'p> {
         matches!(self.finding, CauseFinding::Unknown | CauseFinding::NotShared)
     }
 
-    /// Returns true if the act is only the node's own report of the problem, such as the missed heartbeat of a dead node.
+    /// Returns true if the act is the problem itself, and adds neither a sender nor an earlier time. The missed heartbeat
+    /// of a dead node is an example.
     pub(crate) fn restates(&self, problem: &Problem) -> bool {
-        self.act().is_some_and(|cause| {
-            let is_about_node = cause.act.as_ref().is_some_and(|act| matches!(act.object, ChangedObject::Node { .. }));
-            let is_own_report =
-                [CheckId::NodeDown, CheckId::DriverUnhealthy].iter().any(|check| check.name() == problem.check);
-            is_about_node
-                && is_own_report
-                && cause.by.is_none()
-                && cause.operation.is_none()
-                && cause.index == problem.since.index
-        })
+        let Some(cause) = self.act() else { return false };
+        let (Some(act), Some(check)) = (&cause.act, CheckId::named(&problem.check)) else { return false };
+        let is_the_symptom = matches!(
+            (check, &act.change),
+            (CheckId::NodeDown, ActChange::MissedHeartbeat { restore: None } | ActChange::MarkedDown)
+                | (CheckId::DriverUnhealthy, ActChange::Reregistered { .. })
+                | (CheckId::DrainUnfinished, ActChange::DrainStarted { message: None })
+                | (CheckId::NodeIneligible, ActChange::MadeIneligible { were_plans_rejected: false })
+                | (CheckId::DeploymentPaused, ActChange::Paused)
+                | (CheckId::DeploymentFailed | CheckId::DeploymentReverted, ActChange::MarkedFailed)
+                | (CheckId::SchedulerPaused | CheckId::RegistrationRejected, ActChange::SwitchedOn { .. })
+        );
+        is_the_symptom && cause.by.is_none() && cause.operation.is_none() && cause.index == problem.since.index
     }
 
     /// Returns true if a heading that has printed the attributions `known` leaves something for this one to say.
@@ -121,7 +125,7 @@ impl<'p> CauseAttribution<'p> {
                 Some(until) => format!("from {} until {}", moment(stage.since), moment(until)),
                 None => format!("since {}", moment(stage.since)),
             };
-            format!("\"{}\" ({period})", stage.check.replace('_', " "))
+            format!("{} ({period})", stage_noun(stage))
         });
         let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
         let label = match self.finding {
@@ -168,6 +172,28 @@ impl<'p> CauseAttribution<'p> {
             _ => None,
         };
         AttributionWords { label, clause, sentence, at }
+    }
+}
+
+/// Names a stage in a sentence. Only an outage has several stages, so only its symptoms need a name.
+fn stage_noun(stage: &ProblemStage) -> &'static str {
+    match CheckId::named(&stage.check) {
+        Some(CheckId::Unplaceable) => "the failed placement",
+        Some(CheckId::RunUnfinished) => "the unfinished run",
+        Some(CheckId::AllocsLost) => "the loss of allocations",
+        Some(CheckId::Preempted) => "the preemption",
+        Some(CheckId::CrashLoop) => "the crash loop",
+        Some(CheckId::CannotStart) => "the failure to start",
+        Some(CheckId::TemplateWaiting) => "the blocked template",
+        Some(CheckId::ReschedulesExhausted) => "the final failure",
+        Some(CheckId::TaskFailed) => "the task's failure",
+        Some(CheckId::WaitingForScheduler) => "the wait for the scheduler",
+        Some(CheckId::GroupReplaced) => "the replacement of the group",
+        Some(CheckId::TooFewRunning) => "the shortfall",
+        Some(CheckId::Interrupted) => "the interruption",
+        Some(CheckId::DeploymentFailed) => "the failed deployment",
+        Some(CheckId::DeploymentReverted) => "the rollback",
+        _ => "the symptom",
     }
 }
 

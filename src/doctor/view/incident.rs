@@ -73,7 +73,7 @@ pub struct IncidentView<'p> {
     pub period: ViewPeriod,
     /// The start of the incident, if `period` is that of a problem which began later.
     pub earlier_start: Option<Mark>,
-    /// It is empty if several objects have no known cause, since their headline says what they share.
+    /// It is empty if the cause only repeats the headline, or if several objects have no known cause.
     pub attributions: Vec<CauseAttribution<'p>>,
     /// `None` while a listed problem is open, and if the evidence does not show how the incident ended.
     pub ending: Option<EndingView<'p>>,
@@ -320,6 +320,7 @@ impl<'p> IncidentView<'p> {
     fn lead_with(&mut self, lead: &'p Problem) {
         let Account { headline, reason } = lead.account(self.clock.today);
         (self.headline, self.reason, self.lead) = (headline, reason, Some(lead));
+        self.attributions.retain(|attribution| !attribution.restates(lead));
         self.others.retain(|other| !std::ptr::eq(*other, lead));
     }
 
@@ -340,8 +341,7 @@ impl<'p> IncidentView<'p> {
 
     /// The attributions that add something to the headline.
     pub(crate) fn telling_attributions(&self) -> impl Iterator<Item = &CauseAttribution<'p>> {
-        let is_restated = |one: &CauseAttribution<'_>| self.lead.is_some_and(|lead| one.restates(lead));
-        self.attributions.iter().filter(move |one| !one.names_nothing() && !is_restated(one))
+        self.attributions.iter().filter(|one| !one.names_nothing())
     }
 }
 

@@ -1,46 +1,72 @@
-//! Chooses the command that shows more about a problem or an incident.
+//! Chooses the command that shows more about a problem or an incident. Its output must add to the problem's cause.
 
-use crate::acts::object::ObjectKind;
 use crate::acts::operations::{Operation, OperationKind};
-use crate::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
-use crate::doctor::checks::support::commands::NextCommand;
+use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
+use crate::doctor::checks::support::terms::ProblemObject;
 use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
-use crate::fsm::id::Id;
+use crate::evidence::Evidence;
 use crate::shell::quote;
+use crate::types::{Index, JobKey};
 
 impl NextCommand {
-    /// Returns a history that shows the act of a cause, or `None` if an older release stored only its text.
-    ///
-    /// The history begins with the act, so that the act is neither far down nor folded into earlier ones of its kind.
-    fn showing(cause: &ProblemCause) -> Option<Self> {
+    /// Returns the command for a problem, or `None` if an older release stored only its text. `log` is `None` for a ledger.
+    fn choose(problem: &Problem, log: Option<&Evidence>) -> Option<Self> {
+        if let Some(logs) = problem.task_logs() {
+            return Some(logs);
+        }
+        if let Some(changes) = NextCommand::showing_update(problem, log) {
+            return Some(changes);
+        }
+        if let Some(history) = problem.cause.as_ref().and_then(NextCommand::listing_parts) {
+            return Some(history);
+        }
+        Some(match (problem.links.next.as_ref()?, &problem.cause, &problem.repair) {
+            (NextCommand::History(_), None, Some(repair)) => NextCommand::Repair(repair.command.clone()),
+            // The cause already says what happened to this allocation, and the history adds what became of its job.
+            (NextCommand::Why(_), Some(_), _) if problem.object_kind == ProblemObject::Job => {
+                let job = JobKey::new(problem.namespace.as_deref().unwrap_or_default(), &*problem.object);
+                NextCommand::History(vec![format!("job:{job}")])
+            }
+            (NextCommand::History(_), Some(_), _) if problem.object_kind == ProblemObject::Scheduler => {
+                NextCommand::History(Vec::new())
+            }
+            (of_check, ..) => of_check.clone(),
+        })
+    }
+
+    /// Returns a command that prints the fields which the blamed version changed. Without a log, only Nomad can.
+    fn showing_update(problem: &Problem, log: Option<&Evidence>) -> Option<Self> {
+        let (job, entry) = problem.blamed_update()?;
+        let LiveDetail::VersionChanges { entry: known, command } = problem.live_detail()? else { return None };
+        if *known != entry {
+            return None;
+        }
+        if log.is_some_and(|log| has_state_before(log, entry)) {
+            return Some(NextCommand::JobDiff { job: job.clone(), entry });
+        }
+        Some(NextCommand::Nomad(command.clone()))
+    }
+
+    /// Returns a history that lists the acts or the allocations which a cause only sums up.
+    fn listing_parts(cause: &ProblemCause) -> Option<Self> {
         let act = cause.act.as_ref()?;
         if let Some(operation) = cause.operation.as_deref().filter(|operation| sender_of(operation).is_some()) {
             return Some(NextCommand::showing_operation(operation));
         }
-        let entry = cause.index.to_string();
-        let selection = match (&act.object, &act.change) {
-            // A history has no line for a configuration that only a snapshot shows.
-            (_, ActChange::SwitchedOn { is_exact: false, .. }) => return Some(NextCommand::SchedulerConfig),
+        let ChangedObject::Job(key) = &act.object else { return None };
+        let mut arguments = vec!["--since".to_owned(), cause.index.to_string(), "--all".to_owned()];
+        match act.change {
             // The history of a parent leaves out the allocations of its runs.
-            (ChangedObject::Job(key), ActChange::RunsPlaced { .. } | ActChange::RunsOverdue { .. }) => {
-                vec!["--all".to_owned(), "--filter".to_owned(), format!("parent={key}")]
+            ActChange::RunsPlaced { .. } | ActChange::RunsOverdue { .. } => {
+                arguments.extend(["--filter".to_owned(), format!("parent={key}")]);
             }
-            (ChangedObject::Job(key), ActChange::Failed | ActChange::Placed | ActChange::Signalled { .. }) => {
-                vec!["--all".to_owned(), format!("job:{key}")]
-            }
-            (ChangedObject::Job(key), _) => vec![format!("job:{key}")],
-            (ChangedObject::Deployment { id } | ChangedObject::Node { id, .. }, _) => vec![short(&Id::new(id))],
-            (ChangedObject::Variable(key), _) => vec![format!("{}:{key}", ObjectKind::Variable.prefix())],
-            (ChangedObject::Policy { name }, _) => vec![format!("{}:{name}", ObjectKind::Policy.prefix())],
-            (ChangedObject::RootKey { id }, _) => vec![format!("{}:{id}", ObjectKind::RootKey.prefix())],
-            // Several volumes can have one name.
-            (ChangedObject::Volume { .. }, _) => vec!["--until".to_owned(), entry.clone()],
-            (ChangedObject::SchedulerConfig | ChangedObject::Cluster, _) => Vec::new(),
-        };
-        Some(NextCommand::History([vec!["--since".to_owned(), entry], selection].concat()))
+            ActChange::Failed | ActChange::Placed | ActChange::Signalled { .. } => arguments.push(format!("job:{key}")),
+            _ => return None,
+        }
+        Some(NextCommand::History(arguments))
     }
 
     /// The history of a sender lists the acts of an operation one by one. That of the cluster has one line for them.
@@ -58,14 +84,20 @@ impl NextCommand {
 
     pub fn evidence_use(&self) -> EvidenceUse {
         match self {
-            NextCommand::History(_)
-            | NextCommand::Why(_)
-            | NextCommand::Audit { .. }
-            | NextCommand::SchedulerConfig => EvidenceUse::Replays,
+            NextCommand::History(_) | NextCommand::Why(_) | NextCommand::Audit { .. } | NextCommand::JobDiff { .. } => {
+                EvidenceUse::Replays
+            }
             NextCommand::EntryTypes => EvidenceUse::Reads,
             NextCommand::Nomad(_) | NextCommand::Repair(_) => EvidenceUse::Nothing,
         }
     }
+}
+
+/// Returns true if the log has this entry, and a replay can reach the entry before it.
+fn has_state_before(evidence: &Evidence, entry: Index) -> bool {
+    let Some((first, last)) = evidence.log.bounds() else { return false };
+    let mut bases = evidence.snapshots.iter().map(|snapshot| snapshot.info().index).chain([Index(0)]);
+    entry <= last && bases.any(|base| base < entry && first <= base.next())
 }
 
 /// Returns who sent the acts of an operation. The nodes of an upgrade or a replacement register by themselves.
@@ -109,27 +141,39 @@ impl Problem {
         next.map_or_else(|| EvidenceUse::of_released_command(&self.next), NextCommand::evidence_use)
     }
 
-    fn suggest(&mut self, command: NextCommand) {
-        (self.next, self.links.next) = (command.line(), Some(command));
+    fn live_detail(&self) -> Option<&LiveDetail> {
+        if self.open { self.links.live_detail.as_deref() } else { None }
     }
 
-    /// Settles the commands that a report prints for the problem. `path` is that of the evidence.
+    fn task_logs(&self) -> Option<NextCommand> {
+        let LiveDetail::TaskLogs(command) = self.live_detail()? else { return None };
+        Some(NextCommand::Nomad(command.clone()))
+    }
+
+    /// Settles the command that a report prints for the problem. `path` is that of the evidence.
     pub(crate) fn suggest_commands(&mut self, path: &str) {
-        match (self.cause.as_ref().and_then(NextCommand::showing), &self.repair, &self.links.next) {
-            (Some(history), ..) => self.suggest(history),
-            (None, Some(repair), Some(NextCommand::History(_))) => {
-                self.suggest(NextCommand::Repair(repair.command.clone()))
-            }
-            _ => {}
+        self.suggest(None, &format!(" {}", quote(path)));
+    }
+
+    /// Chooses the command again if it depends on whether the reader has a log. `path` is quoted, and follows a space.
+    pub(crate) fn suggest_for_log(&mut self, log: Option<&Evidence>, path: &str) {
+        if NextCommand::showing_update(self, log).is_some() {
+            self.suggest(log, path);
+        }
+    }
+
+    fn suggest(&mut self, log: Option<&Evidence>, path: &str) {
+        if let Some(command) = NextCommand::choose(self, log) {
+            (self.next, self.links.next) = (command.line(), Some(command));
         }
         if self.evidence_use() != EvidenceUse::Nothing {
-            self.next += &format!(" {}", quote(path));
+            self.next += path;
         }
     }
 }
 
 impl<'p> Incident<'p> {
-    /// Returns the command that shows the cause of an open incident, or else that of one of its worst problems.
+    /// Returns the command for the operation behind an open incident, or else that of one of its worst problems.
     #[doc(hidden)]
     pub fn next_command(&self) -> Option<&'p str> {
         let has_cause = |problem: &Problem| {
@@ -137,6 +181,9 @@ impl<'p> Incident<'p> {
         };
         let open = self.problems.iter().filter(|problem| problem.open);
         let lead = open.min_by_key(|problem| (!has_cause(problem), problem.severity))?;
+        if lead.task_logs().is_some() {
+            return Some(&lead.next);
+        }
         Some(self.operation_history.unwrap_or(&lead.next))
     }
 }

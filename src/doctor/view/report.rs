@@ -116,11 +116,12 @@ impl DoctorReport {
         }
     }
 
-    /// Adds the backups of this evidence to the suggested commands that replay it.
+    /// Suggests the commands that need this log, and adds its backups to the commands that replay it.
     #[doc(hidden)]
     pub fn suggesting_backups(mut self, evidence: &Evidence) -> Self {
         let options = shell::backup_options(evidence);
         for problem in &mut self.problems {
+            problem.suggest_for_log(Some(evidence), &self.local_arguments[0]);
             if problem.evidence_use() == EvidenceUse::Replays {
                 problem.next += &options;
             }
@@ -136,6 +137,9 @@ impl DoctorReport {
     /// `knows_id` says whether the ledger has an event of an allocation or another object.
     pub(crate) fn suggest_ledger(&mut self, ledger: &Path, knows_id: impl Fn(&str) -> bool) {
         let (log, ledger) = (self.local_arguments.concat(), ledger.to_string_lossy());
+        for problem in &mut self.problems {
+            problem.suggest_for_log(None, &log);
+        }
         let problems = self.problems.iter_mut().filter(|problem| match &problem.links.next {
             Some(NextCommand::History(_)) => true,
             Some(NextCommand::Why(id)) => knows_id(id),

@@ -62,10 +62,9 @@ fn an_ended_problem_does_not_claim_that_its_job_has_never_worked() {
 #[test]
 fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
     for output in &outputs("platform/log-shipper", LONG_NIGHT)[..3] {
-        let output = output.replace("&quot;", "\"");
         let (before, _) = output.split_once(": tomasz updated platform/log-shipper").unwrap();
         // The log is compacted, so it cannot rule out that nodes had left shortly before.
-        let (_, period) = before.rsplit_once("What came before \"unplaceable\" (from ").unwrap();
+        let (_, period) = before.rsplit_once("What came before the failed placement (from ").unwrap();
         assert!(period.contains(" until ") && period.len() < 60, "{period}");
     }
 }

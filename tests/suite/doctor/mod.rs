@@ -22,10 +22,12 @@ mod nights;
 mod outages;
 mod reasoning;
 mod repairs;
+mod runs;
 mod severity;
 mod stops;
 mod subjects;
 mod verdicts;
+mod wording;
 
 use serde_json::Value;
 
@@ -41,6 +43,7 @@ const VERDICTS: &str = "incidents/verdicts/server.tar.xz";
 const ORDINARY_DAY: &str = "incidents/ordinary-day/raft.tar.xz";
 const SILENT_OUTAGES: &str = "incidents/silent-outages/raft.tar.xz";
 const RENAMED_GROUP: &str = "reports/group-renamed/raft.tar.xz";
+const FIRST_WEEK: &str = "incidents/first-week/raft.tar.xz";
 const POST_MORTEM: &str = "post-mortem/acl-end.tar.xz";
 
 /// The document for complete evidence. The exit code must fit it.

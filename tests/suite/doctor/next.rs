@@ -1,11 +1,12 @@
-//! `Next:` leads to output that shows the act that `doctor` names.
+//! `Next:` leads to output that adds to what `doctor` has said.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::{FIRST_WEEK, NIGHT_1, problems};
 use crate::support::cases::fixtures;
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::full;
@@ -25,50 +26,40 @@ fn recordings(folder: &Path) -> Vec<PathBuf> {
     fs::read_dir(folder).unwrap().flat_map(|entry| below(entry.unwrap().path())).collect()
 }
 
-/// Returns each suggested command with the entries that its output must show. `text` lists the same incidents.
-fn expectations<'r>(report: &'r Value, text: &'r str) -> BTreeMap<&'r str, BTreeSet<u64>> {
-    let mut entries = BTreeMap::<_, BTreeSet<_>>::new();
-    for problem in report["problems"].as_array().unwrap() {
-        entries.entry(problem["next"].as_str().unwrap()).or_default().extend(problem["cause"]["index"].as_u64());
-    }
-    let open = report["incidents"].as_array().unwrap().iter().filter(|incident| incident["open"] == true);
-    for (incident, paragraph) in open.zip(text.split("\n\n")) {
-        let Some(cause) = incident["cause"]["index"].as_u64() else { continue };
-        let next = paragraph.lines().find_map(|line| line.strip_prefix("  Next: "));
-        entries.entry(next.unwrap_or_else(|| panic!("no command in {paragraph}"))).or_default().insert(cause);
-    }
-    entries.retain(|_, entries| !entries.is_empty());
-    entries
-}
-
-/// Returns the numbers that stand alone, which leaves out those in times and names, and the index of a row of `state`.
-fn entries_in(output: &str) -> BTreeSet<u64> {
-    let words =
-        output.split([' ', ',', '\n']).map(|word| word.trim_start_matches("\"ModifyIndex\":").trim_end_matches('.'));
-    words.filter_map(|word| word.parse().ok()).collect()
-}
-
 fn output_of(command: &str) -> String {
     let words = shlex::split(command).unwrap();
     assert_eq!(words[0], "raftscope", "{command}");
     run(&Vec::from_iter(words[1..].iter().map(String::as_str))).stdout
 }
 
+fn next(evidence: &str, options: &[&str]) -> String {
+    problems(evidence, options)[0]["next"].as_str().unwrap().to_owned()
+}
+
+/// Returns true if the output has a changed field of a job, or a row of a history for another entry than the cause.
+fn adds_to_cause(output: &str, cause: u64) -> bool {
+    output.lines().any(|line| {
+        let entry = line.split("  ").find_map(|cell| cell.trim().parse::<u64>().ok());
+        line.starts_with("Jobs ") || entry.is_some_and(|entry| entry != cause)
+    })
+}
+
 #[test]
-fn the_next_command_shows_the_entry_of_every_cause() {
+fn the_next_command_shows_more_than_the_cause() {
     let (mut checked, mut misses) = (0, Vec::new());
     for recording in recordings(&fixtures()) {
         let ran = run(&["doctor", "--all", "--format", "json", recording.to_str().unwrap()]);
         // Some archives hold several servers, or are damaged on purpose.
         let Ok(report) = serde_json::from_str::<Value>(&ran.stdout) else { continue };
-        let text = run(&["doctor", recording.to_str().unwrap()]).stdout;
-        let all = expectations(&report, &text);
+        let problems = report["problems"].as_array().unwrap().iter().filter(|one| one["check"] != "wrong_count");
+        let commands = problems.filter_map(|one| Some((one["next"].as_str()?, one["cause"]["index"].as_u64()?)));
+        let all = BTreeSet::from_iter(commands.filter(|(command, _)| command.starts_with("raftscope ")));
         let step = if full() { 1 } else { all.len().div_ceil(SAMPLE).max(1) };
-        for (command, entries) in all.into_iter().step_by(step) {
-            let output = output_of(command);
-            let numbers = entries_in(&output);
-            misses.extend(entries.difference(&numbers).map(|entry| format!("{command} does not show {entry}")));
-            checked += entries.len();
+        for (command, cause) in all.into_iter().step_by(step) {
+            if !adds_to_cause(&output_of(command), cause) {
+                misses.push(format!("{command} adds nothing to entry {cause}"));
+            }
+            checked += 1;
         }
     }
     assert!(misses.is_empty(), "{}", misses.join("\n"));
@@ -76,9 +67,30 @@ fn the_next_command_shows_the_entry_of_every_cause() {
 }
 
 #[test]
-fn the_next_command_of_a_broken_variable_shows_its_writer() {
-    let text = run_to(1, &["doctor", "payments", &fixture(super::NIGHT_1)]).stdout;
-    let history = output_of(text.lines().find_map(|line| line.strip_prefix("  Next: ")).unwrap());
-    let write = history.lines().find(|line| line.contains(" 206 ")).unwrap();
-    assert!(write.contains("nomad/jobs/payments") && write.ends_with("contractor"), "{history}");
+fn a_crash_leads_to_the_logs_of_its_task() {
+    assert_eq!(next(FIRST_WEEK, &["--until", "210", "api"]), "nomad alloc logs -stderr 91cd9f39 t");
+    assert_eq!(next(NIGHT_1, &["payments"]), "nomad alloc logs -stderr -namespace=prod ea387bd3 main");
+}
+
+#[test]
+fn no_logs_are_suggested_for_a_collected_allocation_or_a_task_that_never_started() {
+    assert!(next(NIGHT_1, &["import-ledger"]).starts_with("raftscope why "));
+    assert!(next(super::VAULT_NIGHT, &["payments/card-api"]).starts_with("raftscope why "));
+}
+
+#[test]
+fn an_update_leads_to_the_fields_that_it_changed() {
+    let changes = output_of(&next(FIRST_WEEK, &["cart"]));
+    assert!(changes.lines().any(|line| line.contains("Checks.0.Path") && line.ends_with("/healthz")), "{changes}");
+}
+
+#[test]
+fn without_a_log_nomad_compares_the_versions() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
+    run_to(0, &["audit", "--exit-zero", "--db", &ledger, &fixture(NIGHT_1)]);
+    for path in [ledger, fixture("night-1/backup.snap")] {
+        let text = run_to(0, &["doctor", "frontend", &path]).stdout;
+        assert!(text.contains("  Next: nomad job history -p -version=1 -namespace=prod frontend\n"), "{text}");
+    }
 }

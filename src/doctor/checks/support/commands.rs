@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::shell::quote;
+use crate::types::{Index, JobKey};
 
 /// The command that shows more about a problem.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -17,11 +18,24 @@ pub(crate) enum NextCommand {
     },
     /// `raftscope info --types`.
     EntryTypes,
-    /// `raftscope state`, for the scheduler's configuration.
-    SchedulerConfig,
+    /// `raftscope diff`, for what this entry changed in a job.
+    JobDiff {
+        job: JobKey,
+        entry: Index,
+    },
     Nomad(NomadCommand),
     /// The command line of the problem's repair.
     Repair(String),
+}
+
+/// What the cluster still has that says more about an open problem.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum LiveDetail {
+    /// The command prints the error output of a task that crashed.
+    TaskLogs(NomadCommand),
+    /// The command prints how the version that this entry made differs from the one before it.
+    VersionChanges { entry: Index, command: NomadCommand },
 }
 
 /// A command line for Nomad's own program.
@@ -86,7 +100,9 @@ impl NextCommand {
             NextCommand::Why(id) => format!("raftscope why {}", quote(id)),
             NextCommand::Audit { has_healed_too: false } => "raftscope audit".to_owned(),
             NextCommand::Audit { has_healed_too: true } => "raftscope audit --all".to_owned(),
-            NextCommand::SchedulerConfig => "raftscope state --tables SchedulerConfig".to_owned(),
+            NextCommand::JobDiff { job, entry } => {
+                format!("raftscope diff --tables Jobs {} {entry} {}", entry.prev(), quote(&format!("job:{job}")))
+            }
             NextCommand::EntryTypes => "raftscope info --types".to_owned(),
             NextCommand::Nomad(command) => command.line(),
             NextCommand::Repair(line) => line.clone(),

@@ -140,7 +140,7 @@ fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
         wait_for(&ledger, last);
         let [recorded, replayed] = [&ledger.path, &whole].map(|path| {
             let problems = run(&["doctor", "--all", "--until", &last.to_string(), "--jq", ".problems[]", path]).stdout;
-            problems.replace(path, "PATH")
+            super::comparable(&problems, path)
         });
         assert_eq!(recorded, replayed, "at entry {last}");
         compared += recorded.lines().count();

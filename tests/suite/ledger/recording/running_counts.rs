@@ -22,7 +22,7 @@ fn recounted_entries(ledger: &TestLedger, count: &str) -> Vec<u64> {
 
 fn problems_at(entry: u64, path: &str) -> Value {
     let answer = run(&["doctor", "--all", "--json", "--until", &entry.to_string(), path]);
-    serde_json::from_str::<Value>(&answer.stdout.replace(path, "PATH")).unwrap()["problems"].take()
+    serde_json::from_str::<Value>(&super::comparable(&answer.stdout, path)).unwrap()["problems"].take()
 }
 
 fn assert_recounts_are_exact(log: &str, count: &str) {

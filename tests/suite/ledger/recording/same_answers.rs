@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::TestLedger;
+use super::{TestLedger, comparable};
 use crate::support::commands::{fixture, run};
 use crate::support::dice::{Dice, seed};
 use crate::support::full;
@@ -47,7 +47,7 @@ fn assert_same_answers(name: &str) {
         let answer = |command: &[&str], path: &str| run(&[command, &["--json", "--until", &at, path]].concat());
         let [of_log, of_ledger] = [&log, &ledger.path].map(|path| {
             let doctor = answer(&["doctor", "--all"], path);
-            let diagnosis = serde_json::from_str::<Value>(&doctor.stdout.replace(path.as_str(), "PATH")).unwrap();
+            let diagnosis = serde_json::from_str::<Value>(&comparable(&doctor.stdout, path)).unwrap();
             let history = |what: &[&str]| answer(&[&["history", "--since", &since], what].concat(), path).stdout;
             let histories =
                 [history(&[]), history(&[job])].map(|text| serde_json::from_str(&text).unwrap_or(Value::Null));
@@ -83,7 +83,7 @@ fn assert_same_verdicts(log: &str, dice: &mut Dice) {
         let at = (change + dice.below(reach.min(last - change + 1))).to_string();
         let [of_log, of_ledger] = [log, &ledger.path].map(|path| {
             let answer = run(&["doctor", "--all", "--json", "--until", &at, job, path]);
-            (answer.code, serde_json::from_str::<Value>(&answer.stdout.replace(path, "PATH")).unwrap())
+            (answer.code, serde_json::from_str::<Value>(&comparable(&answer.stdout, path)).unwrap())
         });
         assert_eq!(of_log, of_ledger, "{log} at {at}, {job}");
     }

@@ -1,0 +1,86 @@
+//! Finds the logs and the versions that Nomad still has for a problem. `view/next.rs` decides whether to suggest them.
+
+use super::AdviceInputs;
+use super::steps::CommandScope;
+use crate::acts::short;
+use crate::acts::tasks::RestartReason;
+use crate::doctor::checks::CheckId;
+use crate::doctor::checks::support::commands::LiveDetail;
+use crate::doctor::cluster::acts::{ActChange, ChangedObject};
+use crate::doctor::cluster::job::{CheckedAlloc, CheckedJob};
+use crate::doctor::cluster::targets::CheckTarget;
+use crate::doctor::problems::problem::Problem;
+use crate::fsm::id::Id;
+use crate::fsm::state::fold;
+use crate::health::tasks::TrackedTask;
+use crate::types::{Index, JobKey};
+
+impl Problem {
+    /// Returns the job and the entry of the cause or suspect, if that is a version which changed more than counts.
+    pub(crate) fn blamed_update(&self) -> Option<(&JobKey, Index)> {
+        let cause = self.cause.as_ref()?;
+        let act = cause.act.as_ref()?;
+        match (&act.object, &act.change) {
+            (ChangedObject::Job(key), ActChange::Updated { .. } | ActChange::Reverted { .. }) => {
+                Some((key, cause.index))
+            }
+            _ => None,
+        }
+    }
+}
+
+pub fn live_detail(problem: &Problem, job: &CheckedJob<'_>, inputs: &mut AdviceInputs) -> Option<LiveDetail> {
+    let Some((alloc, task)) = crashed_task(problem, job) else { return version_changes(problem, job) };
+    if alloc.row.job_key != job.row.key {
+        // The allocation of a run can be collected without any change to the parent.
+        inputs.dependency.get_or_insert_with(|| CheckTarget::Job(alloc.row.job_key.clone()));
+    }
+    let scope = CommandScope { region: &job.cluster.region(), job: &job.row.key };
+    Some(LiveDetail::TaskLogs(scope.in_namespace("alloc logs -stderr").with(short(&alloc.row.id)).with(&task.name)))
+}
+
+fn version_changes(problem: &Problem, job: &CheckedJob<'_>) -> Option<LiveDetail> {
+    let (key, entry) = problem.blamed_update()?;
+    // The advice is not renewed when another job loses its old versions.
+    if *key != job.row.key {
+        return None;
+    }
+    let mut versions = job.cluster.state.versions(&fold(key)).iter();
+    let version = versions.find(|version| version.key == *key && version.job_modify_index == entry)?.version;
+    let scope = CommandScope { region: &job.cluster.region(), job: key };
+    Some(LiveDetail::VersionChanges { entry, command: scope.for_job(&format!("job history -p -version={version}")) })
+}
+
+/// Returns the task whose crash the problem describes, in an allocation in which it has crashed.
+fn crashed_task<'e>(problem: &Problem, job: &CheckedJob<'e>) -> Option<(CheckedAlloc<'e>, &'e TrackedTask)> {
+    let symptom = &problem.stage_facts().find(|stage| stage.symptom.check().name() == problem.check)?.symptom;
+    let mut named = problem.evidence.allocations.iter().filter_map(|id| job.cluster.alloc(&Id::new(id)));
+    if symptom.check() == CheckId::FrequentRestarts {
+        return named.find_map(|alloc| Some((alloc, alloc.tracked.tasks.iter().find(|task| keeps_crashing(task))?)));
+    }
+    let name = &symptom.failure()?.task;
+    named.chain(job.unsettled.iter().copied()).find_map(|alloc| {
+        let (alloc, task) = last_attempt(job, alloc, name)?;
+        let has_output = !task.run.as_ref()?.failure.is_at_start();
+        let is_reachable = !matches!(alloc.row.client_status.as_str(), "lost" | "unknown");
+        (has_output && is_reachable).then_some((alloc, task))
+    })
+}
+
+/// A replacement inherits the failures of a task, but their output stays with the allocation before it.
+fn last_attempt<'e>(
+    job: &CheckedJob<'e>,
+    alloc: CheckedAlloc<'e>,
+    name: &str,
+) -> Option<(CheckedAlloc<'e>, &'e TrackedTask)> {
+    let earlier = job.slot(alloc).into_iter().flat_map(|slot| &slot.allocs).filter_map(|id| job.cluster.alloc(id));
+    let failures = earlier.chain([alloc]).flat_map(CheckedAlloc::failures);
+    let own = failures.filter(|failing| failing.task.has_failed_here && *failing.task.name == *name);
+    let last = own.max_by_key(|failing| (failing.alloc.row.indexes.create, &failing.alloc.row.id))?;
+    Some((last.alloc, last.task))
+}
+
+fn keeps_crashing(task: &TrackedTask) -> bool {
+    task.frequent_restarts()
+        .is_some_and(|restarts| matches!(restarts.last.reason, RestartReason::Crash | RestartReason::Check))
+}
