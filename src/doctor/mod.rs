@@ -75,6 +75,7 @@ pub use problems::repair::ProblemRepair;
 pub use problems::repair::RepairKind;
 pub(crate) use problems::running_counts::RunningCounts;
 pub(crate) use problems::wrong_count;
+pub(crate) use view::attribution::check_words;
 #[doc(hidden)]
 pub use view::attribution::{AttributionWords, CauseAttribution};
 #[doc(hidden)]

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
-use super::outline::{NumberedIncident, ReportClock, check_words, numbers};
-use crate::doctor::{JobStop, LowestCapacity, Mark, Problem, ProblemObject};
+use super::outline::{NumberedIncident, ReportClock, numbers};
+use crate::doctor::{JobStop, LowestCapacity, Mark, Problem, ProblemObject, check_words};
 use crate::words::counted;
 
 const ROWS: usize = 80;

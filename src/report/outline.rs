@@ -105,11 +105,6 @@ pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {
     (!problem.open, !problem.outage, problem.severity, Reverse(lacking))
 }
 
-/// `crash loop` for `crash_loop`.
-pub(super) fn check_words(check: &str) -> String {
-    check.replace('_', " ")
-}
-
 /// Writes points in the log for a reader who knows the date and the zone of `today`.
 #[derive(Clone, Copy)]
 pub(super) struct ReportClock {

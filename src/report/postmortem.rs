@@ -233,6 +233,10 @@ impl PostMortem {
         }
     }
 
+    pub(super) fn has_no_entries(&self) -> bool {
+        self.doctor.at.index == Index(0) && self.doctor.problems.is_empty()
+    }
+
     pub(super) fn open(&self) -> impl Iterator<Item = &Problem> {
         self.doctor.problems.iter().filter(|problem| problem.open)
     }

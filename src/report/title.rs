@@ -20,6 +20,7 @@ pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops));
     match &mortem.subject {
         _ if !clauses.is_empty() => clauses.join("; "),
+        _ if mortem.has_no_entries() => "There are no entries to examine".to_owned(),
         _ if !mortem.doctor.complete => "The evidence is incomplete".to_owned(),
         ReportSubject::Job(job) => format!("The evidence shows no incident of {} in this period", job_name(job)),
         ReportSubject::Sender(sender) => format!("The evidence links no incident to {sender}"),

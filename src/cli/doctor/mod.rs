@@ -186,6 +186,9 @@ impl ProblemListing {
         }
         match output.style.format {
             Format::Table if !report.is_examined || (reporter.is_quiet() && verdict == AuditVerdict::Clean) => {}
+            Format::Table if report.at.index == Index(0) && report.problems.is_empty() => {
+                output.text("There are no entries to examine, so there is no diagnosis.\n")?;
+            }
             Format::Table => {
                 let mut words = ProblemText::new(&report, &output.style);
                 words.open(self.all);

@@ -125,7 +125,7 @@ impl<'p> CauseAttribution<'p> {
                 Some(until) => format!("from {} until {}", moment(stage.since), moment(until)),
                 None => format!("since {}", moment(stage.since)),
             };
-            format!("{} ({period})", stage_noun(stage))
+            format!("the {} ({period})", check_words(&stage.check))
         });
         let of_symptom = symptom.as_ref().map(|symptom| format!(" of {symptom}")).unwrap_or_default();
         let label = match self.finding {
@@ -175,26 +175,27 @@ impl<'p> CauseAttribution<'p> {
     }
 }
 
-/// Names a stage in a sentence. Only an outage has several stages, so only its symptoms need a name.
-fn stage_noun(stage: &ProblemStage) -> &'static str {
-    match CheckId::named(&stage.check) {
-        Some(CheckId::Unplaceable) => "the failed placement",
-        Some(CheckId::RunUnfinished) => "the unfinished run",
-        Some(CheckId::AllocsLost) => "the loss of allocations",
-        Some(CheckId::Preempted) => "the preemption",
-        Some(CheckId::CrashLoop) => "the crash loop",
-        Some(CheckId::CannotStart) => "the failure to start",
-        Some(CheckId::TemplateWaiting) => "the blocked template",
-        Some(CheckId::ReschedulesExhausted) => "the final failure",
-        Some(CheckId::TaskFailed) => "the task's failure",
-        Some(CheckId::WaitingForScheduler) => "the wait for the scheduler",
-        Some(CheckId::GroupReplaced) => "the replacement of the group",
-        Some(CheckId::TooFewRunning) => "the shortfall",
-        Some(CheckId::Interrupted) => "the interruption",
-        Some(CheckId::DeploymentFailed) => "the failed deployment",
-        Some(CheckId::DeploymentReverted) => "the rollback",
-        _ => "the symptom",
-    }
+/// Returns a noun for the symptom of a check, such as `failed placement` for `unplaceable`.
+pub(crate) fn check_words(check: &str) -> String {
+    let noun = match CheckId::named(check) {
+        Some(CheckId::Unplaceable) => "failed placement",
+        Some(CheckId::RunUnfinished) => "unfinished run",
+        Some(CheckId::AllocsLost) => "loss of allocations",
+        Some(CheckId::Preempted) => "preemption",
+        Some(CheckId::CannotStart) => "failure to start",
+        Some(CheckId::TemplateWaiting) => "blocked template",
+        Some(CheckId::ReschedulesExhausted) => "final failure",
+        Some(CheckId::TaskFailed) => "task failure",
+        Some(CheckId::WaitingForScheduler) => "wait for the scheduler",
+        Some(CheckId::GroupReplaced) => "replacement of the group",
+        Some(CheckId::TooFewRunning) => "shortfall",
+        Some(CheckId::Interrupted) => "interruption",
+        Some(CheckId::DeploymentFailed) => "failed deployment",
+        Some(CheckId::DeploymentReverted) => "rollback",
+        Some(CheckId::DeploymentStalled) => "stalled deployment",
+        _ => return check.replace('_', " "),
+    };
+    noun.to_owned()
 }
 
 impl ExternalSystem {

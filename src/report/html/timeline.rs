@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use super::grid::{SHORTEST, TimeGrid, percent};
 use super::problems::{ENDED, ERROR, WARNING, look};
 use super::text::{Moments, counted, more, visible, with_code};
-use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject};
+use crate::doctor::{Mark, Problem, ProblemCause, ProblemObject, check_words};
 use crate::report::ReportPage;
 use crate::report::axis::TimeAxis;
 use crate::report::fit::Allowance;
@@ -215,7 +215,7 @@ impl Drawing<'_> {
     fn bar(&self, &Bar { problem, left, width, row }: &Bar<'_>, all: &[Bar<'_>]) -> Markup {
         let (look, top) = (look(problem), DOTS + row * ROW);
         let older = if problem.since.or_earlier || self.axis.begins_after(problem.since) { "… " } else { "" };
-        let label = format!("{older}{} {}", look.sign, problem.check.replace('_', " "));
+        let label = format!("{older}{} {}", look.sign, check_words(&problem.check));
         let letters = (label.chars().count() + 1) as f64;
         let is_alone = all.iter().filter(|bar| bar.row == row).count() == 1;
         let fits = width > letters * WIDE_LETTER;

@@ -10,6 +10,9 @@ use crate::words::times::TimeStyle;
 const INCIDENTS: usize = 10;
 
 pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
+    if mortem.has_no_entries() {
+        return String::new();
+    }
     let (incidents, clock) = (&outline.incidents, outline.clock);
     let serious = outline.split().0.len();
     let items = Vec::from_iter(outline.shown_first(INCIDENTS).iter().map(|one| item(one, clock)));

@@ -4,8 +4,8 @@
 //! the stage that began then.
 
 use super::{FEW_PROBLEMS, PostMortemRow, RowKind};
-use crate::doctor::{Mark, Problem, ProblemStage};
-use crate::report::outline::{NumberedIncident, check_words};
+use crate::doctor::{Mark, Problem, ProblemStage, check_words};
+use crate::report::outline::NumberedIncident;
 use crate::words::counted;
 
 /// A moment in the course of one problem.
