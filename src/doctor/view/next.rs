@@ -1,6 +1,7 @@
 //! Chooses the command that shows more about a problem or an incident. Its output must add to the problem's cause.
 
 use crate::acts::operations::{Operation, OperationKind};
+use crate::acts::short;
 use crate::doctor::causes::cause::ProblemCause;
 use crate::doctor::checks::support::commands::{LiveDetail, NextCommand};
 use crate::doctor::checks::support::terms::ProblemObject;
@@ -8,6 +9,7 @@ use crate::doctor::cluster::acts::{ActChange, ChangedObject};
 use crate::doctor::incidents::Incident;
 use crate::doctor::problems::problem::Problem;
 use crate::evidence::Evidence;
+use crate::fsm::id::Id;
 use crate::shell::quote;
 use crate::types::{Index, JobKey};
 
@@ -32,6 +34,13 @@ impl NextCommand {
             }
             (NextCommand::History(_), Some(_), _) if problem.object_kind == ProblemObject::Scheduler => {
                 NextCommand::History(Vec::new())
+            }
+            // Several volumes can have one name, so the history is that of the node which the cause names.
+            (NextCommand::History(_), Some(cause), _)
+                if problem.object_kind == ProblemObject::Volume
+                    && let Some(ChangedObject::Node { id, .. }) = cause.act.as_ref().map(|act| &act.object) =>
+            {
+                NextCommand::History(vec![short(&Id::new(id))])
             }
             (of_check, ..) => of_check.clone(),
         })

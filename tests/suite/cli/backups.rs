@@ -64,9 +64,9 @@ fn every_replaying_command_starts_from_the_backup() {
 #[test]
 fn suggested_commands_carry_the_option_and_run() {
     let (log, backups) = (hidden("raft.tar.gz"), hidden("backups"));
-    let of_problems = ["doctor", "--all", "--raw-output", "--jq", r#".problems[] | " " + .next"#];
-    for command in [&of_problems[..], &["--until", "160"]] {
-        let page = run(&[command, &[&log, "--backup", &backups]].concat()).stdout;
+    let of_problems = ["doctor", "--all", "--raw-output", "--jq", r#".problems[] | " " + .next"#, &log];
+    for command in [&of_problems[..], &[&log, "--until", "160"]] {
+        let page = run(&[command, &["--backup", &backups]].concat()).stdout;
         let next = page.lines().filter(|line| line.contains(&log)).filter_map(|line| line.split_once(" raftscope "));
         let next: Vec<_> = next.map(|(_, line)| shlex::split(line).unwrap()).collect();
         assert!(!next.is_empty() && next.iter().all(|words| words.contains(&backups)), "{page}");

@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use super::{NIGHT_1, names, problems, report};
 use crate::support::commands::{fixture, refused, run, run_to};
+use crate::support::suggestions::comparable;
 
 #[test]
 fn a_dead_node_with_200_jobs_is_one_item() {
@@ -46,7 +47,12 @@ fn every_suggested_command_answers() {
     let commands: BTreeSet<_> = all.iter().filter_map(|p| p["next"].as_str()?.strip_prefix("raftscope ")).collect();
     assert!(commands.len() > 10);
     for words in commands.into_iter().map(|command| shlex::split(command).unwrap()) {
-        assert!(run_to(0, &Vec::from_iter(words.iter().map(String::as_str))).stdout.lines().count() > 1, "{words:?}");
+        // `diff` exits with 1 if it finds a difference.
+        let code = i32::from(words[0] == "diff");
+        assert!(
+            run_to(code, &Vec::from_iter(words.iter().map(String::as_str))).stdout.lines().count() > 1,
+            "{words:?}"
+        );
     }
 }
 
@@ -115,7 +121,7 @@ fn a_ledger_has_the_problems_of_its_log() {
     let (log, ledger) = (fixture(NIGHT_1), dir.path().join("ledger.db").to_str().unwrap().to_owned());
     run_to(0, &["audit", "--db", &ledger, &log]);
     let [from_log, from_ledger] = [&log, &ledger].map(|path| run_to(1, &["doctor", "--all", path]).stdout);
-    assert_eq!(from_ledger.replace(&ledger, &log), from_log);
+    assert_eq!(comparable(&from_ledger, &ledger), comparable(&from_log, &log));
 }
 
 #[cfg(unix)]

@@ -128,10 +128,7 @@ fn an_operation_is_one_incident_although_its_problems_do_not_overlap() {
         in_bulk(crash("c", 600), "proven", 9),
         in_bulk(crash("d", 700), "proven", 9),
     ];
-    assert_eq!(
-        headlines(problems),
-        ["ci added task proxy to 9 jobs; c and d are affected; 2 other jobs were affected earlier"]
-    );
+    assert_eq!(headlines(problems), ["ci added task proxy to 9 jobs; c and d are affected; 2 are no longer affected"]);
 }
 
 #[test]

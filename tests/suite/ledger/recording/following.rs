@@ -12,6 +12,7 @@ use super::{ACTS, CHILDREN, FAULTS, GAPS, PROBLEMS, TIMELINE, TestLedger};
 use crate::follow::recordings::Playback;
 use crate::follow::server;
 use crate::support::commands::{fixture, refused, run};
+use crate::support::suggestions::comparable;
 use crate::support::synth::bolt::{Db, Layout, Transaction};
 use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::server::Backend;
@@ -140,7 +141,7 @@ fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
         wait_for(&ledger, last);
         let [recorded, replayed] = [&ledger.path, &whole].map(|path| {
             let problems = run(&["doctor", "--all", "--until", &last.to_string(), "--jq", ".problems[]", path]).stdout;
-            super::comparable(&problems, path)
+            comparable(&problems, path)
         });
         assert_eq!(recorded, replayed, "at entry {last}");
         compared += recorded.lines().count();

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::TestLedger;
 use crate::ledger::file::released;
 use crate::support::commands::{fixture, run};
+use crate::support::suggestions::comparable;
 
 const BACKLOG: &str = "incidents/night-2/backlog/server.tar.xz";
 
@@ -22,7 +23,7 @@ fn recounted_entries(ledger: &TestLedger, count: &str) -> Vec<u64> {
 
 fn problems_at(entry: u64, path: &str) -> Value {
     let answer = run(&["doctor", "--all", "--json", "--until", &entry.to_string(), path]);
-    serde_json::from_str::<Value>(&super::comparable(&answer.stdout, path)).unwrap()["problems"].take()
+    serde_json::from_str::<Value>(&comparable(&answer.stdout, path)).unwrap()["problems"].take()
 }
 
 fn assert_recounts_are_exact(log: &str, count: &str) {

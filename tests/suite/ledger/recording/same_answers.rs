@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
-use super::{TestLedger, comparable};
+use super::TestLedger;
 use crate::support::commands::{fixture, run};
 use crate::support::dice::{Dice, seed};
 use crate::support::full;
+use crate::support::suggestions::comparable;
 
 const MOMENTS: usize = 6;
 const MOST_JOBS: usize = 40;

@@ -42,8 +42,13 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
                 _ => "",
             };
             let cause = [problem, incident].iter().find_map(|one| one["cause"]["text"].as_str()).unwrap_or(no_cause);
-            // Several dead nodes do not each repeat that their heartbeats stopped.
-            let cause = if problem["check"] == "node_down" && incident["cause"].is_null() { "" } else { cause };
+            // The page omits a cause that only repeats its problem.
+            let is_state =
+                ["node_down", "registration_rejected", "scheduler_paused", "deployment_paused", "node_ineligible"]
+                    .contains(&problem["check"].as_str().unwrap());
+            let adds_nothing =
+                problem["cause"]["by"].is_null() && problem["cause"]["index"] == problem["since"]["index"];
+            let cause = if is_state && adds_nothing { "" } else { cause };
             let has_both =
                 |incident: &String| incident.contains(problem["text"].as_str().unwrap()) && incident.contains(cause);
             assert!(incidents.iter().any(has_both), "{problem}");
