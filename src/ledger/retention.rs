@@ -76,8 +76,10 @@ const REMOVE: &[&str] = &[
     "DELETE FROM snapshot WHERE idx <= ?1 AND id IS NOT (SELECT max(id) FROM snapshot WHERE idx = ?1)",
     "DELETE FROM job_row WHERE idx < ?1",
     "DELETE FROM count_row WHERE idx < ?1",
-    // An object keeps the row that holds at the start, with the entry since which it has held.
-    "DELETE FROM health WHERE idx <= ?1 AND (condition = 'idle' OR id NOT IN (
+    // An object that still exists keeps the row that holds at the start, with the entry since which it has held.
+    "DELETE FROM health WHERE idx <= ?1 AND (
+         (condition = 'idle' AND (namespace, object) NOT IN (SELECT namespace, job FROM job_row WHERE idx = ?1))
+         OR id NOT IN (
          SELECT first_value(id) OVER (PARTITION BY object_kind, namespace, object ORDER BY idx DESC, id DESC)
            FROM health WHERE idx <= ?1))",
     "DELETE FROM entry WHERE idx <= ?1",

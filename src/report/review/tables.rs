@@ -19,10 +19,11 @@ const FEW_JOBS: usize = 30;
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
 const SERVICE_NOTES: &str = "\"Worked\" is the share of the covered time in which the job was not down. It leaves out \
-    the time before the job existed, and while it was stopped, purged or scaled to 0. A job is down while it, or one \
-    of its groups, has no working allocation, and degraded while it has too few. An allocation works while its main \
-    tasks and sidecars run, even if a health check fails. The outages are those of `raftscope doctor --all`, whether \
-    the job was down or degraded. The times also include first starts and brief replacements. Scalings are not deploys.";
+    the time before the job existed, and while it was stopped, purged, scaled to 0 or without an eligible node. A job \
+    is down while it has no working allocation, or while one group has none and another is whole. It is degraded while \
+    it has too few. An allocation works while its main tasks and sidecars run, even if a health check fails. The \
+    outages are those of `raftscope doctor --all`, whether the job was down or degraded. The times also include first \
+    starts and brief replacements. Scalings are not deploys.";
 const PARENT_NOTES: &str = "A run counts once, however often Nomad retried it, and belongs to the period in which it \
     ended. The last success can be older than the period.";
 
@@ -163,7 +164,7 @@ impl ReviewedJob<7> for ServiceReview {
     const NOTES: &'static str = SERVICE_NOTES;
 
     fn is_notable(&self) -> bool {
-        self.had_trouble() || self.times.share().is_none()
+        self.had_trouble() || self.times.share().is_none() || self.times.without_nodes >= SECOND
     }
 
     fn row(&self, name: String) -> [String; 7] {

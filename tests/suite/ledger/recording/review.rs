@@ -163,6 +163,7 @@ fn the_time_that_retention_removed_is_unknown() {
     let covered = seconds_in(cells(&report, "consumer")[0].strip_prefix("100% of ").unwrap());
     assert!((1140.0..=1200.0).contains(&covered), "{report}");
     assert_eq!(cells(&report, "search")[1], "1 min 41 s");
+    assert!(!report.contains("review-101 | unknown"), "this job was stopped before the removed time ended: {report}");
 }
 
 #[test]
