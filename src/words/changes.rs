@@ -16,6 +16,15 @@ pub(crate) fn job_changes(changes: &[JobChange]) -> Vec<String> {
     first_job_changes(changes, 12)
 }
 
+/// Nomad copies some blocks from a job to its groups, and from a group to its tasks.
+fn is_inherited(change: &JobChange) -> bool {
+    match change {
+        JobChange::Block { block, .. } => *block == ChangedBlock::Update,
+        JobChange::Field { name, .. } => name == "RestartPolicy",
+        _ => false,
+    }
+}
+
 /// Returns at most `shown` phrases, and one more that counts the other fields.
 pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<String> {
     let mut phrases = Vec::new();
@@ -23,8 +32,9 @@ pub(crate) fn first_job_changes(changes: &[JobChange], shown: usize) -> Vec<Stri
     let mut unnamed = 0_usize;
     for change in changes {
         let mut own = job_change(change);
-        // Nomad copies some blocks from a job to its groups, and from a group to its tasks.
-        own.retain(|phrase| seen.insert(phrase.clone()));
+        if is_inherited(change) {
+            own.retain(|phrase| seen.insert(phrase.clone()));
+        }
         let room = SETTINGS_PER_BLOCK.min(shown - phrases.len());
         let unlisted = match change {
             JobChange::Others(count) => *count,

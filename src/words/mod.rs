@@ -71,7 +71,13 @@ pub(crate) fn time_span(nanos: i64) -> String {
     }
 }
 
-/// Formats an upper bound, as after "within". Its seconds are rounded up.
+/// Formats an upper bound, as after "within". Every unit is rounded up.
 pub(crate) fn time_bound(nanos: i64) -> String {
-    time_span(nanos.saturating_add(999_999_999))
+    let unit = match nanos / 1_000_000_000 {
+        ..120 => 1,
+        120..7200 => 60,
+        7200..259_200 => 3600,
+        _ => 86_400,
+    };
+    time_span(nanos.saturating_add(unit * 1_000_000_000 - 1))
 }

@@ -193,7 +193,7 @@ impl LogMoment {
                 if times.first_after(cutoff).is_none() {
                     let after = times.outside(time, "after", first);
                     // Nobody asks for a time of day that is still to come.
-                    if PartialTime::of(self).is_some_and(PartialTime::lacks_date) {
+                    if matches!(self, LogMoment::Clock(_)) {
                         return Err(Error::OutOfEvidence(after));
                     }
                     notes.warn(after);

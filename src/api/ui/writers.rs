@@ -16,6 +16,8 @@ pub(super) struct PageWrite {
     /// This is empty if the entry names no sender.
     by: String,
     when: String,
+    /// A restored backup can give another variable the same index.
+    path: String,
 }
 
 /// The writes of variables, by their entries.
@@ -25,14 +27,14 @@ impl VariableWriters {
     pub(super) fn among(acts: &[Act], namesakes: &Namesakes) -> Self {
         let mut writes = HashMap::new();
         for act in acts {
-            let is_write = matches!(&act.action, Action::Object(object, _) if object.kind == ObjectKind::Variable);
-            if !is_write || act.standing > ActStanding::Unproven {
+            let Action::Object(object, _) = &act.action else { continue };
+            if object.kind != ObjectKind::Variable || act.standing > ActStanding::Unproven {
                 continue;
             }
             let event = Event::from(act);
             let by = visible(&namesakes.distinct(&event.by, &event.accessor)).into();
             let at = Mark { index: event.index, time: event.time.map(|at| at.time), or_earlier: false };
-            writes.insert(event.index, PageWrite { by, when: at.words(None) });
+            writes.insert(event.index, PageWrite { by, when: at.words(None), path: object.key.id.to_string() });
         }
         VariableWriters(writes)
     }

@@ -23,7 +23,7 @@ pub(super) fn day_and_clock(text: &str) -> Option<LogMoment> {
     }
     let mut words = Vec::from_iter(text.split(' ').map(|word| word.trim_end_matches(',')));
     if let [day @ ("today" | "yesterday"), rest @ ..] = &words[..] {
-        let (time, offset) = clock_or_midnight(rest)?;
+        let (time, offset) = if rest.is_empty() { (Time::midnight(), None) } else { clock(&rest.join(" "))? };
         let offset = offset.unwrap_or(if is_utc { Offset::UTC } else { IN_ZONE });
         return Some(LogMoment::Day { yesterday: *day == "yesterday", time, offset });
     }

@@ -76,7 +76,7 @@ impl PartialTime {
         Some(LogMoment::Ago(start + as_utc.duration_since(Timestamp::MIN)))
     }
 
-    pub(super) fn lacks_date(self) -> bool {
+    fn lacks_date(self) -> bool {
         self.local.date() == NO_DATE
     }
 

@@ -223,9 +223,10 @@ const showWriter = async ({ variable, namespace }) => {
   if (signal.aborted) return;
   if (!response.ok) return drawVerdict('', line('The variable cannot be read at this moment.'));
   const index = (await response.json()).ModifyIndex;
-  /** @type {?{by: string, when: string}} */
-  const write = await worthWaitingFor(fetchPart(`writer?entry=${index}`, moment, signal));
+  /** @type {?{by: string, when: string, path: string}} */
+  const found = await worthWaitingFor(fetchPart(`writer?entry=${index}`, moment, signal));
   if (signal.aborted) return;
+  const write = found?.path === variable ? found : null;
   const when = momentButton({ index, text: write?.when ?? `entry ${index}` });
   if (write?.by) drawVerdict('', line(`This variable was last written by ${write.by} at `, when, '.'));
   else drawVerdict('', line('This variable was last written at ', when, '. The sender is unknown.'));
