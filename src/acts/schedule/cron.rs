@@ -75,11 +75,12 @@ impl Field {
     }
 
     fn set(&self, list: &str) -> Option<BTreeSet<i16>> {
-        let mut set = BTreeSet::new();
+        let mut values = Vec::new();
         for item in items(list) {
-            set.extend(self.values(item)?);
+            values.extend(self.values(item)?);
         }
-        Some(set)
+        // The doctor parses a schedule at every launch, and building a set at once is much faster than inserting into it.
+        Some(BTreeSet::from_iter(values))
     }
 }
 
