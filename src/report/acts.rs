@@ -92,7 +92,8 @@ impl PersonActs {
     }
 
     /// The acts up to the entry `last`, each with its sender, and one line for each operation.
-    pub(super) fn finish(&mut self, last: Index) -> Vec<PersonAct> {
+    /// `shared_causes` has the operations that are behind an incident of several objects.
+    pub(super) fn finish(&mut self, last: Index, shared_causes: &HashSet<Index>) -> Vec<PersonAct> {
         let mut names = HashSet::new();
         let asked = self.acts.iter().filter(|act| act.is_asked);
         let asked_operations: HashSet<Index> =
@@ -102,6 +103,10 @@ impl PersonActs {
                 None => (ActRole::Single, String::new()),
                 // The dispatches all belong to one lane, where the line of the burst stands for them.
                 Some(Operation { kind: OperationKind::Dispatches { .. }, .. }) => return None,
+                // The reader of a report on one job needs to know of the other jobs only if they share its cause.
+                Some(operation) if is_asked && !shared_causes.contains(&operation.id()) => {
+                    (ActRole::Step(operation.id()), String::new())
+                }
                 Some(operation) => (ActRole::Step(operation.id()), operation.remark(false, &self.namesakes)),
             };
             let by: Arc<str> = shared(&mut names, self.namesakes.distinct(&sender.by, &sender.accessor).into());

@@ -9,6 +9,8 @@ use crate::words::{first_of, times};
 
 /// If a report has more incidents than this, only the serious ones get a section.
 const FEW_INCIDENTS: usize = 8;
+/// A summary names the objects of an incident if it has at most this many.
+const FEW_NAMES: usize = 4;
 
 pub(super) struct ReportOutline<'p> {
     pub incidents: Vec<NumberedIncident<'p>>,
@@ -63,6 +65,9 @@ impl NumberedIncident<'_> {
     /// Returns the sentences that follow the headline in a summary, without their full stops.
     pub fn explanation(&self, clock: ReportClock) -> Vec<String> {
         let mut sentences = Vec::new();
+        if (2..=FEW_NAMES).contains(&self.view.names.len()) {
+            sentences.push(format!("Affected: {}", self.view.names.join(", ")));
+        }
         if self.view.cause_in_headline.is_none() {
             // The cause of a lesser stage must not pass for that of the whole incident.
             if self.view.attributions.first().is_none_or(|first| first.act().is_none()) {

@@ -135,7 +135,9 @@ impl PostMortem {
     #[doc(hidden)]
     pub fn of_person_acts(mut doctor: DoctorReport, unlisted: usize, mut all: PersonActs, start: Option<Mark>) -> Self {
         doctor.hide_local_paths();
-        let mut acts = all.finish(doctor.at.index);
+        let shared = doctor.whole_incidents().into_iter().filter(|incident| incident.objects > 1);
+        let shared = shared.filter_map(|incident| Some(all.operations.of_entry(incident.cause?.index)?.id())).collect();
+        let mut acts = all.finish(doctor.at.index, &shared);
         let causes = doctor.problems.iter().flat_map(Problem::all_causes);
         let operations_of_causes = HashMap::from_iter(
             causes.filter_map(|cause| Some((cause.index, all.operations.of_entry(cause.index)?.id()))),

@@ -45,7 +45,15 @@ fn incidents(subject: &ReportSubject, ReportOutline { incidents, impact, .. }: &
     let headline = first.view.headline.to_string();
     Some(match subject {
         ReportSubject::Sender(sender) => format!("{count} followed acts of {sender}{open}"),
-        _ if incidents.len() == 1 && !first.view.is_open => impact.past_outages_of_only_job().unwrap_or(headline),
+        _ if incidents.len() == 1 && !first.view.is_open => impact.past_outages_of_only_job().unwrap_or_else(|| {
+            headline
+                + &first
+                    .view
+                    .period
+                    .length()
+                    .map(|length| format!("; the incident lasted {length}"))
+                    .unwrap_or_default()
+        }),
         ReportSubject::Job(job) if !first.view.is_open => {
             impact.past_outages_of_only_job().unwrap_or_else(|| format!("{} had {count}", job_name(job)))
         }

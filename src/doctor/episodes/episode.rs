@@ -203,6 +203,11 @@ impl Episode {
                 stage.worst = description.clone();
             } else if !description.has_other_reason(&stage.worst) {
                 stage.worst.explanation = description.explanation.clone();
+                // Clients report one by one, so the first report of the worst failure has only some of its allocations.
+                let scopes = description.symptom.scope().zip(stage.worst.symptom.scope());
+                if description.extent == stage.worst.extent && scopes.is_some_and(|(new, old)| new.is_wider_than(old)) {
+                    stage.worst.symptom = description.symptom.clone();
+                }
             }
             (stage.until, stage.is_cause_outdated, stage.latest) = (None, false, description);
         }

@@ -181,6 +181,21 @@ impl Problem {
         })
     }
 
+    /// Returns true if another problem of the same object has the same symptom for all of this one's time.
+    pub(crate) fn is_covered_by(&self, other: &Problem) -> bool {
+        let end = |problem: &Problem| problem.until.map_or(Index(u64::MAX), |until| until.index);
+        let is_alike =
+            (self.check == other.check && other.since.index < self.since.index) || self.counts_restarts_of(other);
+        is_alike
+            && self.object_key() == other.object_key()
+            && other.since.index <= self.since.index
+            && end(self) <= end(other)
+    }
+
+    fn counts_restarts_of(&self, other: &Problem) -> bool {
+        self.check == CheckId::FrequentRestarts.name() && other.check == CheckId::CrashLoop.name()
+    }
+
     /// Returns the facts of the problem. Those of an older release's problem are made from its sentence.
     pub(crate) fn facts_or_older(&self) -> Option<Arc<ProblemFacts>> {
         self.links.facts.clone().or_else(|| ProblemFacts::of_sentence(self).map(Arc::new))

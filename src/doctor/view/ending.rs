@@ -32,8 +32,8 @@ impl<'p> EndingView<'p> {
             .iter()
             .max_by_key(|problem| (weight(problem), problem.until.map(|until| until.index)))?;
         let view = EndingView::of(last)?;
-        let names_object =
-            incident.problems.iter().any(|other| other.object_key() != last.object_key() && !view.holds_for(other));
+        let mut peers = incident.problems.iter().filter(|other| weight(other) == weight(last));
+        let names_object = peers.any(|other| other.object_key() != last.object_key() && !view.holds_for(other));
         Some(EndingView { names_object, ..view })
     }
 

@@ -283,10 +283,14 @@ impl<'p> Incident<'p> {
             period: ViewPeriod::of(first, whole.clock),
             earlier_start: Some(self.since).filter(|since| is_all_of_it && since.index < first.since.index),
             attributions: first.attributions(),
-            ending: EndingView::of(first).or(whole.ending),
+            ending: EndingView::of(first),
             part_of: is_part.then(|| whole.headline.to_string()),
             ..whole
         };
+        // If the first problem only gave way to another, as a stalled deployment does, the incident went on.
+        if view.ending.is_none() && whole.ending.is_some() {
+            (view.period, view.ending, view.earlier_start) = (whole.period, whole.ending, None);
+        }
         view.lead_with(first);
         if let Some(note) = self.brief.and_then(|brief| brief.reason.as_ref()).filter(|_| is_all_of_it) {
             let start = view.reason.take().map_or(format!("{}:", first.object_name()), |reason| reason + ";");

@@ -67,6 +67,9 @@ pub(super) fn diagnosis(page: &ReportPage, mortem: &PostMortem, title: &str) -> 
     if let Some(problems) = totals.open_words() {
         more += &format!(" {problems} {} open.", if totals.open() == 1 { "is" } else { "are" });
     }
+    if is_on_cluster && let Some(ended) = totals.ended_words() {
+        more += &format!(" {ended}.");
+    }
     html! { (head(page, outlook, title, &more)) @if is_on_cluster { (filter_warning(page)) } }
 }
 

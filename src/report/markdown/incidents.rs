@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use super::text::{command, plain};
 use crate::doctor::{
-    CauseAttribution, Incident, IncidentView, ProblemCause, ProblemObject, ProblemRepair, ProblemSeverity, ViewPeriod,
+    CauseAttribution, Incident, IncidentView, Problem, ProblemCause, ProblemObject, ProblemRepair, ProblemSeverity,
+    ProblemView, ViewPeriod,
 };
 use crate::report::fit::Allowance;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
@@ -69,11 +70,14 @@ fn details(one: &NumberedIncident<'_>, clock: ReportClock) -> String {
     items.push(format!("**When:** {}{}", period(view.period, clock), earlier.unwrap_or_default()));
     items.extend(view.attributions.iter().map(|attribution| cause(attribution, clock)));
     items.extend(view.ending.map(|ending| format!("**End:** {}", plain(&ending.sentence(clock.today.time)))));
-    match view.members().len() {
+    // The restarts within a crash loop would only be counted a second time.
+    let is_repeated = |problem: &Problem| view.lead.is_some_and(|lead| problem.is_covered_by(lead));
+    let members = Vec::from_iter(view.members().filter(|member| !is_repeated(member.problem)).take(PROBLEMS + 1));
+    match members.len() {
         0 => {}
         1..=PROBLEMS => {
             let label = if view.lead.is_some() { "Also" } else { "Problems" };
-            items.push(format!("**{label}:**{}", problems(view, clock)));
+            items.push(format!("**{label}:**{}", problems(&members, clock)));
         }
         _ => items.push(affected(&one.incident, NAMES)),
     }
@@ -132,9 +136,9 @@ fn repairs(view: &IncidentView<'_>) -> Option<String> {
 }
 
 /// A nested list. A cause that several problems in a row have is spelled out for the first of them.
-fn problems(view: &IncidentView<'_>, clock: ReportClock) -> String {
+fn problems(members: &[ProblemView<'_>], clock: ReportClock) -> String {
     let (mut text, mut last_causes) = (String::new(), String::new());
-    for member in view.members() {
+    for member in members {
         text += &format!("\n  - {} ({})", plain(&member.headline.to_string()), clock.span(member.period));
         text.extend(member.reason.iter().map(|reason| format!(". {}", plain(reason))));
         let causes = String::from_iter(member.attributions.iter().map(|attribution| {

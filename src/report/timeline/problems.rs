@@ -42,6 +42,9 @@ pub(super) fn rows(NumberedIncident { number, incident, .. }: &NumberedIncident<
     let problems = incident.notable_problems();
     let mut rows = Vec::new();
     for problem in &problems {
+        if problems.len() <= FEW_PROBLEMS && problems.iter().any(|other| problem.is_covered_by(other)) {
+            continue;
+        }
         rows.extend(turns(problem).into_iter().map(|ProblemTurn { at, kind, words }| PostMortemRow {
             at,
             kind,

@@ -23,7 +23,7 @@ fn a_proven_cause_is_called_the_cause() {
         assert!(output.contains("Cause: marek deleted the ACL policy"), "{output}");
     }
     let [_, markdown, html, metrics] = all;
-    assert!(markdown.contains("| 893 | cause |") && html.contains("<circle class=\"led\""), "{markdown}");
+    assert!(markdown.contains("| 893 | cause |") && html.contains("●</text>"), "{markdown}");
     assert!(metrics.contains(",cause=\"marek deleted") && metrics.contains("sender=\"marek\""), "{metrics}");
 }
 
@@ -36,7 +36,7 @@ fn a_suspect_is_only_what_came_before() {
     }
     let [_, markdown, html, metrics] = all;
     assert!(markdown.contains("| 1332 | came before |") && !markdown.contains("| cause |"), "{markdown}");
-    assert!(!html.contains("<circle class=\"led\""));
+    assert!(html.contains("○</text>") && !html.contains("●</text>"));
     assert!(metrics.contains("suspect=\"tomas reverted"), "{metrics}");
     assert!(!metrics.contains("cause=\"") && !metrics.contains("sender=\""), "{metrics}");
 }

@@ -74,3 +74,15 @@ fn a_ledger_keeps_the_endings_of_its_log() {
     run(&["audit", "--db", &ledger, &log]);
     assert_eq!(endings(&ledger), endings(&log));
 }
+
+/// The folder's README has the answers. Two of the outages had an attempt that did not help.
+#[test]
+fn only_the_act_that_helped_is_the_repair() {
+    let recording = "incidents/repaired/raft.tar.xz";
+    assert_endings(
+        recording,
+        &["payments 98 repaired 172", "invoices 191 repaired 228", "gateway 217 repaired 249", "stock 264 no_act null"],
+    );
+    let text = run_to(0, &["doctor", "--all", &fixture(recording)]).stdout;
+    assert!(!text.contains("in 1 of 2 allocations"), "both allocations of each job failed: {text}");
+}

@@ -129,5 +129,5 @@ fn a_piped_backup_gets_a_name_and_advice_on_the_next_command() {
     assert!(!run_to(1, &["doctor", &monday]).stderr.contains(ADVICE));
     let front = piped(&["-"]);
     assert!(front.stdout.starts_with("standard input: a snapshot") && front.stderr.contains(ADVICE));
-    assert!(piped(&["report", "--format", "markdown", "-"]).stdout.starts_with("# raftscope report on a Nomad"));
+    assert!(piped(&["report", "--format", "markdown", "-"]).stdout.starts_with("# raftscope report on 20"));
 }

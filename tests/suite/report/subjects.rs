@@ -64,3 +64,13 @@ fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
     let failures = table.iter().filter(|row| row[2] != "problem ended" && row[3].contains("deployment"));
     assert_eq!(Vec::from_iter(failures.map(|row| &row[1])), ["1019"], "{table:#?}");
 }
+
+#[test]
+fn a_deployment_that_stalled_and_then_failed_lasts_until_its_repair() {
+    let report = markdown(&["checkout", &fixture("incidents/docker-deploys/later.tar.xz")]);
+    assert!(
+        title(&report).ends_with("lasted 12 min") && section(&report, "Summary").contains("(11:05:06 to 11:17:22)"),
+        "{report}"
+    );
+    assert_eq!(report.matches("problem began | shop/checkout: stalled deployment").count(), 1, "{report}");
+}

@@ -42,6 +42,13 @@ struct FailingShare {
 }
 
 impl FailureScope {
+    /// Returns true if more allocations or more nodes have the failure than in the other scope.
+    pub fn is_wider_than(&self, other: &FailureScope) -> bool {
+        let size =
+            |scope: &FailureScope| (scope.share.as_ref().map_or(i64::MAX, |share| share.failing), scope.nodes.len());
+        size(self) > size(other)
+    }
+
     /// The words that follow the symptom, each part with its separator.
     pub fn words(&self, wording: Wording) -> String {
         let share = self.share.as_ref().map(|FailingShare { failing, wanted, group }| {

@@ -265,11 +265,7 @@ impl HealthStanding {
                 HealthStanding::Parent(Box::new(ParentStanding {
                     since: older(own.since, known.since),
                     has_succeeded: own.has_succeeded || (own.since.or_earlier && known.has_succeeded),
-                    last_success: if own.since.or_earlier {
-                        own.last_success.or(known.last_success)
-                    } else {
-                        own.last_success
-                    },
+                    last_success: own.last_success.or(known.last_success),
                     ..*own
                 }))
             }
