@@ -71,7 +71,11 @@ impl FreeRoom {
     }
 
     /// The scheduler reports a failure before it places the allocations that do fit, so those change the answer.
+    /// Once the last of them has a place, the room no longer explains anything.
     pub fn is_outdated(&self, job: &CheckedJob<'_>) -> bool {
+        if job.short_since().is_some() && job.unplaced_group().is_none() {
+            return false;
+        }
         let since_evaluation = job.tracked.unplaced.as_ref().and_then(|unplaced| unplaced.last.elapsed(self.at));
         job.tracked.allocs.last_placed > self.at.index || since_evaluation.is_some_and(|time| time > FAIL_AFTER)
     }

@@ -86,3 +86,13 @@ fn only_the_act_that_helped_is_the_repair() {
     let text = run_to(0, &["doctor", "--all", &fixture(recording)]).stdout;
     assert!(!text.contains("in 1 of 2 allocations"), "both allocations of each job failed: {text}");
 }
+
+#[test]
+fn a_repaired_problem_is_described_as_it_was_before_the_repair() {
+    let recording = "incidents/repaired-by-others/raft.tar.xz";
+    assert_endings(recording, &["media 76 repaired 104", "notifier 121 repaired 144", "profile 163 repaired 202"]);
+    let text = run_to(0, &["doctor", "--all", &fixture(recording)]).stdout;
+    for words in ["indexer held 2600 MB", "does not allow the following capabilities", "after Nomad reverted profile"] {
+        assert!(text.contains(words), "{words}: {text}");
+    }
+}

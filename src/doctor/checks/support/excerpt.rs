@@ -50,13 +50,14 @@ fn length(text: &str) -> usize {
     text.chars().count()
 }
 
-/// A number stays with its label, as in `Code: 403`. A clause that two callers added in a row counts once.
+/// A value stays with its label, as in `Code: 403` or `not allowed: [a]`. A clause that two callers added in a row
+/// counts once.
 fn clauses(error: &str) -> Vec<String> {
     let mut clauses: Vec<String> = Vec::new();
     for part in error.split(": ") {
         match clauses.last_mut() {
             Some(last) if last == part => {}
-            Some(last) if is_label_of_code(last) && part.starts_with(|c: char| c.is_ascii_digit()) => {
+            Some(last) if is_value_of(last, part) => {
                 *last += &format!(": {part}");
             }
             _ => clauses.push(part.to_owned()),
@@ -65,8 +66,10 @@ fn clauses(error: &str) -> Vec<String> {
     clauses
 }
 
-fn is_label_of_code(clause: &str) -> bool {
-    ["code", "Code", "status", "Status"].iter().any(|label| clause.ends_with(label))
+fn is_value_of(clause: &str, part: &str) -> bool {
+    let is_label_of_code = ["code", "Code", "status", "Status"].iter().any(|label| clause.ends_with(label));
+    (is_label_of_code && part.starts_with(|c: char| c.is_ascii_digit()))
+        || (part.starts_with('[') && part.ends_with(']'))
 }
 
 /// Returns the positions of the clauses to keep.
