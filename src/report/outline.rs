@@ -101,11 +101,12 @@ fn is_serious(incident: &Incident<'_>) -> bool {
     problems.any(|problem| problem.severity == ProblemSeverity::Error || (problem.open && problem.links.is_fault))
 }
 
-/// Sorts the open problems first, and then by the share and the number of the allocations that were lacking.
+/// Sorts the open problems first, and then by the share and the number of missing allocations in their headlines.
 pub(super) fn worst_first(problem: &Problem) -> impl Ord + use<> {
-    let lacking = problem.shortfall.map_or((0, 0), |lowest| {
-        let count = lowest.wanted.saturating_sub(lowest.working);
-        (count.saturating_mul(100) / lowest.wanted.max(1), count)
+    let supply = problem.links.facts.as_ref().and_then(|facts| facts.supply.as_ref());
+    let lacking = supply.map_or((0, 0), |supply| {
+        let count = supply.wanted.saturating_sub(supply.running);
+        (count.saturating_mul(100) / supply.wanted.max(1), count)
     });
     (!problem.open, !problem.outage, problem.severity, Reverse(lacking))
 }

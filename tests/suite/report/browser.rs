@@ -260,6 +260,6 @@ fn the_first_screen_has_every_serious_incident_and_links_to_its_details() {
     assert_eq!(browser.eval("document.querySelectorAll('#overview .span rect').length"), 6);
     browser.eval("document.querySelectorAll('#overview .span')[1].click()");
     let details = browser.eval("document.querySelector(':target').closest('article').innerText");
-    assert!(["prod/waf", "prod/ws-gateway"].iter().all(|job| details.as_str().unwrap().contains(job)), "{details}");
+    assert_eq!(details.as_str().unwrap().matches("is down: 0 of 6").count(), 2, "{details}");
     no_complaints(&mut browser, &file);
 }
