@@ -12,10 +12,12 @@ pub(super) fn of(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
         [first, others @ ..] if others.iter().all(|other| (&other.job, other.until) == (&first.job, first.until)) => {
             Some(first.headline(outline.clock))
         }
-        [first, others @ ..] if others.iter().all(|other| other.job == first.job) => {
-            Some(format!("{} was stopped or purged {} times", job_name(&first.job), others.len() + 1))
-        }
-        stops => Some(format!("jobs were stopped or purged {} times", stops.len())),
+        [first, others @ ..] if others.iter().all(|other| other.job == first.job) => Some(format!(
+            "{} was stopped, purged or scaled to 0 on {} occasions",
+            job_name(&first.job),
+            others.len() + 1
+        )),
+        stops => Some(format!("jobs were stopped, purged or scaled to 0 on {} occasions", stops.len())),
     };
     let clauses = Vec::from_iter(incidents(&mortem.subject, outline).into_iter().chain(stops));
     match &mortem.subject {

@@ -113,7 +113,7 @@ fn worked_at_once(version: JobVersion<'_>, job: &CheckedJob<'_>) -> bool {
     first.any(|alloc| alloc.tracked.tasks.iter().all(|task| !task.has_failed_here))
 }
 
-/// Returns true if the version goes back behind a suspect version, or changes a value that the suspect had changed.
+/// Returns true if the version reverts to one before a suspect, or changes a value that the suspect had changed.
 fn changes_a_cause(
     version: JobVersion<'_>,
     act: &KnownAct,
@@ -133,7 +133,7 @@ fn changes_a_cause(
     })
 }
 
-/// Takes a field before and after one update, and before and after another.
+/// Returns true if two updates changed the same value. `rows` holds a field before and after each update.
 fn change_same_value(rows: [&Row; 4]) -> bool {
     let [a, b, c, d] = rows;
     if is_same(a, b) || is_same(c, d) {

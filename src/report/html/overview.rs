@@ -96,6 +96,7 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
         return html! {};
     }
     let grid = TimeGrid::spanning(&extent(&rows, mortem.doctor.at), page, mortem, 1);
+    let more_stops = mortem.doctor.stops.len().saturating_sub(MAX_STOPS);
     let rest = outline.incidents.len() - shown.len();
     html! {
         section #overview aria-label="Overview" {
@@ -118,6 +119,7 @@ pub fn section(page: &ReportPage, mortem: &PostMortem, outline: &ReportOutline<'
                         p { @for sentence in &row.explanation { (visible(sentence)) ". " } }
                     }
                 }
+                @if more_stops > 0 { li { a href="#impact" { (counted(more_stops, "more stop")) } } }
                 @if rest > 0 { li { a href="#more-incidents" { (counted(rest, "more incident")) } } }
             }
         }

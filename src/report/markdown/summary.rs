@@ -4,6 +4,7 @@ use super::text::plain;
 use crate::acts::job_name;
 use crate::report::outline::{NumberedIncident, ReportClock, ReportOutline};
 use crate::report::postmortem::{PostMortem, ReportSubject};
+use crate::words::counted;
 use crate::words::times::TimeStyle;
 
 /// The summary lists at most this many incidents.
@@ -34,8 +35,11 @@ pub(super) fn section(mortem: &PostMortem, outline: &ReportOutline<'_>) -> Strin
     }
     let list = if items.is_empty() { String::new() } else { items.concat() + "\n" };
     let stops = mortem.doctor.stops.iter().take(INCIDENTS);
-    let stops =
+    let mut stops =
         String::from_iter(stops.map(|stop| format!("{} ({}).\n\n", plain(&stop.headline(clock)), stop.span(clock))));
+    if let more @ 1.. = mortem.doctor.stops.len().saturating_sub(INCIDENTS) {
+        stops += &format!("This summary leaves out {}.\n\n", counted(more, "more stop"));
+    }
     format!("## Summary\n\n{answer}\n\n{list}{stops}{scope}\n")
 }
 
