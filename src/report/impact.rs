@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::fit::Allowance;
 use super::length::{ReportLength, SECOND};
 use super::outline::{NumberedIncident, ReportClock, numbers};
-use crate::doctor::{JobStop, LowestCapacity, Mark, Problem, ProblemObject, check_words};
+use crate::doctor::{JobStop, LowestCapacity, Mark, Problem, ProblemObject, ProblemSeverity, check_words};
 use crate::words::counted;
 
 const ROWS: usize = 80;
@@ -190,13 +190,18 @@ impl AffectedJob<'_> {
         })
     }
 
-    /// `was down for 3 min 11 s`. It returns `None` if the job has no counts, or if a gap hides the end of an outage.
+    /// `was down for 3 min 11 s`. It returns `None` if the job has no counts, if a gap hides the end of an outage, or
+    /// if another incident of the job may matter more.
     fn past_outages(&self, now: Mark) -> Option<String> {
         let lowest = self.lowest().filter(|lowest| lowest.capacity.is_short())?;
         if self.problems.iter().any(|problem| problem.until.is_none_or(|until| until.or_earlier)) {
             return None;
         }
         let outages = Vec::from_iter(self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()));
+        let mut errors = self.problems.iter().filter(|problem| problem.severity == ProblemSeverity::Error);
+        if errors.any(|error| outages.iter().all(|outage| outage.incident != error.incident)) {
+            return None;
+        }
         let outages = AffectedJob { problems: outages, ..AffectedJob::default() };
         let (whole, down) = (outages.length(now), outages.length_at(lowest, now));
         let count = outages.periods(now, |_| true).len();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::EndedProblem;
 use super::decision::{EndingCandidate, EndingEvidence};
+use crate::acts::job_changes::JobChange;
 use crate::acts::versions::is_same;
 use crate::doctor::checks::{CheckId, CheckRole};
 use crate::doctor::cluster::acts::{ActChange, KnownAct};
@@ -26,10 +27,26 @@ pub fn candidates(ended: EndedProblem<'_>, job: &CheckedJob<'_>) -> Vec<EndingCa
     for version in history.until(ended.until.index).filter(|version| ended.covers(version.at())) {
         let act = act_of(version, &job.row.key, job.cluster);
         if let Some(evidence) = evidence_for(version, &act, ended, job, &history) {
-            candidates.push(EndingCandidate::new(act, evidence));
+            candidates.push(EndingCandidate::new(in_order_of_cause(act, ended), evidence));
         }
     }
     candidates
+}
+
+/// Sorts the changes of an update like those of the cause, which begin with the field that bears on the failure.
+fn in_order_of_cause(mut act: KnownAct, ended: EndedProblem<'_>) -> KnownAct {
+    let blamed = Vec::from_iter(ended.problem.cause.iter().flat_map(|cause| cause.job_changes()).map(field_of));
+    if let ActChange::Updated { changes, .. } = &mut Arc::make_mut(&mut act.what).change {
+        changes.sort_by_cached_key(|change| blamed.iter().take_while(|field| **field != field_of(change)).count());
+    }
+    act
+}
+
+fn field_of(change: &JobChange) -> Vec<&str> {
+    match change.settings().and_then(|settings| settings.listed.first()?.path.first()) {
+        Some(step) => vec![&step.field],
+        None => change.path(),
+    }
 }
 
 /// Returns the act that made a version. A rollback is the act of whoever failed the deployment, or else of Nomad.

@@ -287,8 +287,8 @@ impl<'p> Incident<'p> {
             part_of: is_part.then(|| whole.headline.to_string()),
             ..whole
         };
-        // If the first problem only gave way to another, as a stalled deployment does, the incident went on.
-        if view.ending.is_none() && whole.ending.is_some() {
+        // A deployment that has stalled is no better when Nomad fails it, so it lasts until its incident ends.
+        if first.check == CheckId::DeploymentStalled.name() && view.ending.is_none() && whole.ending.is_some() {
             (view.period, view.ending, view.earlier_start) = (whole.period, whole.ending, None);
         }
         view.lead_with(first);

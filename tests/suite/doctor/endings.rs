@@ -84,6 +84,7 @@ fn only_the_act_that_helped_is_the_repair() {
         &["payments 98 repaired 172", "invoices 191 repaired 228", "gateway 217 repaired 249", "stock 264 no_act null"],
     );
     let text = run_to(0, &["doctor", "--all", &fixture(recording)]).stdout;
+    assert!(text.contains("to version 3: user payments → nobody, image"), "{text}");
     assert!(!text.contains("in 1 of 2 allocations"), "both allocations of each job failed: {text}");
 }
 
