@@ -198,8 +198,10 @@ impl AffectedJob<'_> {
             return None;
         }
         let outages = Vec::from_iter(self.problems.iter().copied().filter(|problem| problem.links.lowest.is_some()));
-        let mut errors = self.problems.iter().filter(|problem| problem.severity == ProblemSeverity::Error);
-        if errors.any(|error| outages.iter().all(|outage| outage.incident != error.incident)) {
+        let is_first_start = outages.iter().all(|outage| outage.never_worked);
+        let mut rivals =
+            self.problems.iter().filter(|problem| is_first_start || problem.severity == ProblemSeverity::Error);
+        if rivals.any(|rival| outages.iter().all(|outage| outage.incident != rival.incident)) {
             return None;
         }
         let outages = AffectedJob { problems: outages, ..AffectedJob::default() };

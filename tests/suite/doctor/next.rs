@@ -13,6 +13,8 @@ use crate::support::full;
 
 /// Without `RAFTSCOPE_FULL`, so many commands of each recording are run.
 const SAMPLE: usize = 3;
+/// A fleet has the same command for each of hundreds of jobs, so even a full run takes a sample.
+const FULL_SAMPLE: usize = 12;
 
 /// Returns every archive and backup below a folder.
 fn recordings(folder: &Path) -> Vec<PathBuf> {
@@ -54,7 +56,7 @@ fn the_next_command_shows_more_than_the_cause() {
         let problems = report["problems"].as_array().unwrap().iter().filter(|one| one["check"] != "wrong_count");
         let commands = problems.filter_map(|one| Some((one["next"].as_str()?, one["cause"]["index"].as_u64()?)));
         let all = BTreeSet::from_iter(commands.filter(|(command, _)| command.starts_with("raftscope ")));
-        let step = if full() { 1 } else { all.len().div_ceil(SAMPLE).max(1) };
+        let step = all.len().div_ceil(if full() { FULL_SAMPLE } else { SAMPLE }).max(1);
         for (command, cause) in all.into_iter().step_by(step) {
             if !adds_to_cause(&output_of(command), cause) {
                 misses.push(format!("{command} adds nothing to entry {cause}"));
