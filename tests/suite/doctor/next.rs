@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use serde_json::Value;
 
@@ -28,10 +29,12 @@ fn recordings(folder: &Path) -> Vec<PathBuf> {
     fs::read_dir(folder).unwrap().flat_map(|entry| below(entry.unwrap().path())).collect()
 }
 
+/// Bash splits the command, because a name with control characters is quoted as `$'…'`.
 fn output_of(command: &str) -> String {
-    let words = shlex::split(command).unwrap();
+    let split = Command::new("bash").arg("-c").arg(format!("printf '%s\\0' {command}")).output().unwrap();
+    let words = Vec::from_iter(std::str::from_utf8(&split.stdout).unwrap().split_terminator('\0'));
     assert_eq!(words[0], "raftscope", "{command}");
-    run(&Vec::from_iter(words[1..].iter().map(String::as_str))).stdout
+    run(&words[1..]).stdout
 }
 
 fn next(evidence: &str, options: &[&str]) -> String {
