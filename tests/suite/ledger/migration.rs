@@ -72,7 +72,7 @@ fn a_migration_keeps_every_stored_value() {
 
 #[test]
 fn an_older_ledger_answers_alike_before_and_after_its_migration() {
-    for schema in [4, 7, 8, 9, 10, 11] {
+    for schema in [4, 7, 8, 9, 10, 11, 12] {
         let (_dir, db) = released(schema, "real-2.0.5-s1");
         let questions: [&[&str]; 5] =
             [&["history", "--all"], &["history", "etl"], &["doctor", "--all"], &["why", "162"], &["spec", "web"]];

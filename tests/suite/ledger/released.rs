@@ -5,6 +5,7 @@ use std::fs;
 
 use raftscope::entry::message_type::MessageTypes;
 use raftscope::ledger::{Ledger, SCHEMA_VERSION};
+use regex_lite::Regex;
 use rusqlite::Connection;
 
 use crate::ledger::file::released;
@@ -34,7 +35,10 @@ const SCHEMA_10: [(i64, &str, &str); 2] =
 const SCHEMA_11: [(i64, &str, &str); 2] =
     [(11, "horizontal_hey", "horizontal_hey"), (11, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
 
-/// Ledgers of schemas 10 and 11 with their logs. The last two have incidents with causes, and a history that a rebuild
+const SCHEMA_12: [(i64, &str, &str); 2] =
+    [(12, "horizontal_hey", "horizontal_hey"), (12, "real-2.0.5-s1", "oracles/real-2.0.5/s1")];
+
+/// Ledgers of schemas 10 to 12 with their logs. The last two have incidents with causes, and a history that a rebuild
 /// undid.
 const WITH_IDS: [(&str, &str); 4] = [
     ("horizontal_hey", "horizontal_hey"),
@@ -87,7 +91,9 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 
 #[test]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11) {
+    for (schema, name, log) in
+        LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11).chain(SCHEMA_12)
+    {
         let (_dir, db) = released(schema, name);
         ask(&db, "CREATE VIEW mine AS SELECT idx, parent, hash FROM count_change JOIN entry USING (idx)");
         let queries = queries(&db);
@@ -95,7 +101,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
         assert_eq!(
             before.len(),
             match schema {
-                9..=11 => 15,
+                9..=12 => 15,
                 8 => 14,
                 _ => 13,
             }
@@ -111,7 +117,9 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 
 #[test]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
-    for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11) {
+    for (schema, name, log) in
+        LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11).chain(SCHEMA_12)
+    {
         let (dir, db) = released(schema, name);
         let last: u64 = ask(&db, "SELECT max(idx) FROM entry").trim().parse().unwrap();
         let findings = queries(&db).lines().find(|sql| sql.contains("FROM finding")).unwrap().to_owned();
@@ -160,12 +168,12 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 }
 
 #[test]
-fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_and_11() {
+fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_to_12() {
     let columns = |db: &str| {
         let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
         BTreeSet::from_iter(ask(db, sql).lines().map(String::from))
     };
-    for schema in [10, 11] {
+    for schema in [10, 11, 12] {
         let (dir, migrated) = released(schema, "real-2.0.5-s1");
         let promised = columns(&migrated);
         assert!(promised.len() > 300);
@@ -184,6 +192,43 @@ fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
 #[test]
 fn schema_11_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
     assert_keeps_acts_and_ids(11);
+}
+
+#[test]
+fn schema_12_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
+    assert_keeps_acts_and_ids(12);
+}
+
+/// `fixtures/README.md` describes the recording.
+#[test]
+fn a_recorders_ledger_of_schema_12_keeps_its_ids_senders_and_review() {
+    let (_dir, db) = released(12, "recorder");
+    let assert_answers = || {
+        let problems = run(&["doctor", "--all", "-r", "--jq", r#".problems[] | "\(.object)=\(.id)""#, &db]).stdout;
+        for problem in [
+            "payments=48fa566c724a",
+            "db-014=d4d1b4be313e",
+            "search=35832a112dac",
+            "invoice-export=93b5a0b7db97",
+            "postgres=9f5c38caa322",
+        ] {
+            assert!(problems.contains(problem), "{problem} is not among {problems}");
+        }
+        for (line, pattern) in [
+            ("doctor 803635cabec7", r"prod/payments[\s\S]*config-sync.*nomad/jobs/payments.*2206"),
+            ("history prod/search", r"2200 .*search:1\.0.*1\.1.*release[\s\S]*2867 .*revert.*release"),
+            (
+                "report --since 08:09:14 --until 08:33:20 --format markdown",
+                r"prod/postgres .*71\.7\d%.*6 min 48 s[\s\S]*prod/invoice-export \| 24 \| 6 \|",
+            ),
+        ] {
+            let answer = run_to(0, &Vec::from_iter(line.split(' ').chain([db.as_str()]))).stdout;
+            assert!(Regex::new(pattern).unwrap().is_match(&answer), "{line}: {answer}");
+        }
+    };
+    assert_answers();
+    audit(&db, &fixture("ledgers/recorder-11beb42a/raft.tar.xz"));
+    assert_answers();
 }
 
 fn assert_keeps_acts_and_ids(schema: i64) {
@@ -221,7 +266,7 @@ fn assert_keeps_acts_and_ids(schema: i64) {
 
 #[test]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
-    for schema in [4, 7, 9, 10, 11] {
+    for schema in [4, 7, 9, 10, 11, 12] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
         audit(&db, &fixture("oracles/real-2.0.5/s1"));
         assert_eq!(ask(&db, "SELECT job, idx, until_idx, lasts, cause_idx FROM fault"), "etl|162|209|0|156\n");
