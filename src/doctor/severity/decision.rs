@@ -44,7 +44,26 @@ pub fn urgency(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
     of_outage.into_iter().chain(of_shortfall).fold(of_effect(effect, harm), Urgency::min)
 }
 
+/// The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.
+/// Returns `None` if the other runs of the job do not decide.
+fn of_one_run(effect: SymptomEffect, harm: &MeasuredHarm) -> Option<Urgency> {
+    let others = harm.other_runs?;
+    match effect {
+        SymptomEffect::Unplaced { .. } | SymptomEffect::Failures { .. } if harm.has_never_worked => None,
+        SymptomEffect::Queued { since } | SymptomEffect::Failures { since, .. } => {
+            Some(others.without_success_for(FAIL_AFTER.max(others.longest_run.saturating_mul(2)), since))
+        }
+        SymptomEffect::Unplaced { since } | SymptomEffect::Delay { since, .. } => {
+            Some(others.without_success_for(FAIL_AFTER, since))
+        }
+        _ => None,
+    }
+}
+
 fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
+    if let Some(urgency) = of_one_run(effect, harm) {
+        return urgency;
+    }
     match effect {
         SymptomEffect::Nothing => Urgency::Never,
         SymptomEffect::Stuck | SymptomEffect::Damage | SymptomEffect::MostRunsFail => Urgency::Now,
@@ -54,17 +73,6 @@ fn of_effect(effect: SymptomEffect, harm: &MeasuredHarm) -> Urgency {
             Urgency::Now
         }
         SymptomEffect::Blocked { since } => Urgency::after(TIME_TO_PROVIDE, since),
-        // The trouble of one run matters once its job gets no work done. A run that is at work gets the time to finish.
-        SymptomEffect::Queued { since } | SymptomEffect::Failures { since, .. }
-            if let Some(others) = harm.other_runs =>
-        {
-            others.without_success_for(FAIL_AFTER.max(others.longest_run.saturating_mul(2)), since)
-        }
-        SymptomEffect::Unplaced { since } | SymptomEffect::Delay { since, .. }
-            if let Some(others) = harm.other_runs =>
-        {
-            others.without_success_for(FAIL_AFTER, since)
-        }
         // No run has succeeded yet, so nothing shows how long a queued run should wait.
         SymptomEffect::Queued { .. } => Urgency::Never,
         // A log without times cannot show that a wait is short.

@@ -48,11 +48,11 @@ fn answer(mortem: &PostMortem, outline: &ReportOutline<'_>) -> String {
     let totals = mortem.doctor.totals();
     let mut answer = match totals.open_words() {
         None if !mortem.doctor.complete => "**The evidence is incomplete.** It shows no open incident.".to_owned(),
-        None if let ReportSubject::Job(job) = &mortem.subject => {
-            format!("**No incident of {} is open.**", plain(&job_name(job)))
-        }
-        None if outline.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
-        None => "**No incident is open.**".to_owned(),
+        None => match &mortem.subject {
+            ReportSubject::Job(job) => format!("**No incident of {} is open.**", plain(&job_name(job))),
+            _ if outline.is_filtered || mortem.unlisted > 0 => "**No matching incident is open.**".to_owned(),
+            _ => "**No incident is open.**".to_owned(),
+        },
         Some(problems) if totals.incidents == 1 => format!("**1 incident is open**, with {problems}."),
         Some(problems) => format!("**{} incidents are open**, with {problems}.", totals.incidents),
     };

@@ -371,9 +371,10 @@ impl Verdict {
             (Subject::Node(id, _), Some(standing)) => {
                 VerdictFinding::HealthStanding { standing, allocs: Some(cluster.health.allocs_on(id).count()) }
             }
-            (Subject::Object(object), _) if let Some(holders) = standing::holders(object, cluster) => {
-                VerdictFinding::Volume(holders)
-            }
+            (Subject::Object(object), standing) => match standing::holders(object, cluster) {
+                Some(holders) => VerdictFinding::Volume(holders),
+                None => return Verdict::new(subject, standing),
+            },
             (_, standing) => return Verdict::new(subject, standing),
         };
         Some(Verdict { subject, finding })
