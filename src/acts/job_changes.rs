@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::hidden_values::{HiddenSetting, HiddenValue};
 use super::job_settings::{ChangedSettings, SettingsDiff};
-use crate::entry::redact::{Redactor, Secrecy};
+use crate::entry::redact::{CredentialVariables, Redactor, Secrecy};
 use crate::rows::Row;
 
 /// `within` names the group or task if there are several.
@@ -205,6 +205,8 @@ pub(super) fn changes_and_values(before: &Row, after: &Row) -> (Vec<JobChange>, 
         redactor: Redactor::hiding(),
         settings: SettingsDiff::new(before, after),
     };
+    let variables = [before, after].map(|job| &job[CredentialVariables::FIELD]);
+    diff.redactor.enter_record(Row::secrets_of(variables, Secrecy::ROW.value(CredentialVariables::FIELD.as_bytes()).0));
     diff.object(before, after, Secrecy::ROW, JobPlace::default());
     let unnamed = diff.others.len().saturating_sub(NAMED_FIELDS);
     diff.changes.extend(diff.others.into_iter().take(NAMED_FIELDS));
@@ -250,6 +252,7 @@ impl JobDiff<'_> {
                 // Servers write these by themselves.
                 "CreateIndex" | "JobModifyIndex" | "ModifyIndex" | "SubmitTime" | "Version" | "VersionTag" => {}
                 "NomadTokenID" | "Stable" | "Status" | "StatusDescription" | "Stop" => {}
+                CredentialVariables::FIELD => {}
                 // A stop switches scaling off until the job is started again.
                 "Enabled" if self.was_stopped => {}
                 _ => self.field(key, old, new, secrecy.value(key.as_bytes()).0, at),

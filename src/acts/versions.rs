@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::VersionSource;
 pub(crate) use super::job_changes::is_same;
 use super::job_changes::{self, JobChange};
+use crate::entry::redact::CredentialVariables;
 use crate::fsm::row::Job;
 use crate::fsm::state::{State, fold};
 use crate::rows::{Bodies, Row, StateRow};
@@ -20,13 +21,13 @@ pub(crate) struct KeptVersion {
 /// In the methods, `older` are the kept versions before this one, in order.
 impl KeptVersion {
     /// The oldest first, without those that cannot be read.
-    pub fn all(key: &JobKey, state: &State, bodies: &dyn Bodies) -> Vec<Self> {
+    pub fn all(key: &JobKey, state: &State, bodies: &dyn Bodies, variables: &CredentialVariables) -> Vec<Self> {
         let versions = state.versions(&fold(key)).iter().filter(|version| version.key == *key);
-        versions.filter_map(|job| Self::read(job, bodies)).collect()
+        versions.filter_map(|job| Self::read(job, bodies, variables)).collect()
     }
 
-    fn read(job: &Arc<Job>, bodies: &dyn Bodies) -> Option<Self> {
-        let row = StateRow::Job(job.clone()).build(bodies).ok()?;
+    fn read(job: &Arc<Job>, bodies: &dyn Bodies, variables: &CredentialVariables) -> Option<Self> {
+        let row = variables.attach(StateRow::Job(job.clone()).build(bodies).ok()?);
         let mut unscaled = row.clone();
         for group in unscaled.list_mut("TaskGroups") {
             group.set("Count", 0);

@@ -24,6 +24,7 @@ use raftscope::replay::range::{LogMoment, Range, parse_number};
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
 use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
+use raftscope::rows::LogBodies;
 use raftscope::shell::quote;
 use raftscope::types::Index;
 use raftscope::words::times;
@@ -510,6 +511,15 @@ impl Output {
 
     pub fn redactor(&self) -> Redactor {
         if self.show_secrets { Redactor::showing() } else { Redactor::hiding() }
+    }
+
+    /// A redactor that also hides the credentials among the variables of the jobs in these replays' current states.
+    pub fn redactor_for(&self, replays: &[&Replay]) -> Redactor {
+        let mut redactor = self.redactor();
+        for replay in replays {
+            redactor.variables().learn_state(replay.state(), &LogBodies::of(&replay.evidence));
+        }
+        redactor
     }
 
     pub fn rows<R: JsonRow + ?Sized>(&self, fields: &'static [Field<R>]) -> RowWriter<'_, R> {

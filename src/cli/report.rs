@@ -301,6 +301,7 @@ impl ReportCommand {
             reporter.run_to(replay, index, &mut [&mut probe, tracks])?;
             // An entry that is lost or cannot be decoded has a finding that says so.
             let Some(entry) = &probe.entry else { continue };
+            redactor.variables().learn_state(replay.state(), &bodies);
             let explanation = Explanation::new(entry, &bodies, &self.query.rows.types, &mut redactor, &replay.altered)?;
             let changes: Vec<_> = explanation.changes.iter().filter(|line| !line.is_index_only()).collect();
             entries.push(ExplainedEntry {

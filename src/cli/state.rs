@@ -88,7 +88,7 @@ impl StateCommand {
             Format::Ndjson => json::print_lines,
             _ => json::print,
         };
-        print(&self.output, &wanted, &mut TablePrinter::new(&replay.evidence, self.output.redactor()))?;
+        print(&self.output, &wanted, &mut TablePrinter::new(&replay.evidence, self.output.redactor_for(&[&replay])))?;
         if self.output.style.format == Format::Table {
             let claims = claims::of_rows(&wanted, &replay)?;
             if !claims.is_empty() {

@@ -206,7 +206,7 @@ impl WhyCommand {
             let why = replay.reached.stopped_by.iter().map(|damage| format!(": {}", damage.detail)).collect::<String>();
             return Err(Error::OutOfEvidence(format!("the replay does not come to entry {at}{why}")));
         };
-        let mut redactor = self.output.redactor();
+        let mut redactor = self.output.redactor_for(&[replay]);
         let mut explanation = Explanation::new(entry, &bodies, &self.types.0, &mut redactor, &replay.altered)?;
         let style = &self.output.style;
         if style.format == Format::Json {

@@ -186,6 +186,9 @@ fn differing(
 ) -> Result<BTreeMap<JobKey, JobFields>, Error> {
     let bodies = sides.map(|(server, _)| LogBodies::of(&server.log.evidence));
     let states = sides.map(|(_, state)| state);
+    for (state, bodies) in states.iter().zip(&bodies) {
+        redactor.variables().learn_state(state, bodies);
+    }
     let mut found: BTreeMap<JobKey, JobFields> = BTreeMap::new();
     for table in [TableName::Jobs, TableName::JobSummaries] {
         let rows: [BTreeMap<RowId, StateRow>; 2] = states.map(|state| rows::all(table, state).into_iter().collect());

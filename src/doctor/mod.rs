@@ -121,7 +121,8 @@ impl<'b> Doctor<'b> {
     /// For a replay that has not run yet.
     pub fn new(replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         // The entries before the base can use tokens that are older than the log.
-        let (stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
+        let (mut stored, mut tracker) = (StoredValues::new(bodies), Tracker::default());
+        stored.learn_variables(replay.state());
         tracker.load_tokens(replay.state(), &stored);
         Doctor {
             stored,
@@ -259,6 +260,7 @@ impl<'b> Doctor<'b> {
     }
 
     fn examine_all(&mut self, state: &State, index: Index, occasion: Occasion, is_restored: bool) {
+        self.stored.learn_variables(state);
         let heard = self.tracker.health.now();
         let snapshot = self.snapshots.iter().find(|snapshot| snapshot.index == index);
         let taken = snapshot.and_then(clock::taken_at).map(|at| at.time);
@@ -316,6 +318,7 @@ impl Subscriber for Doctor<'_> {
         let time = own_time.or(self.tracker.health.now().time);
         self.tracker.advance(Mark { index: record.index, time, or_earlier: false });
         let message = decode(record);
+        self.stored.variables.learn_entry(record.data);
         self.reader.scope = scope_for(message.as_ref());
         self.reader.unreplayed(record);
         self.tracker.note_acts(self.reader.acts.drain(..), own_time.is_some());
@@ -349,6 +352,7 @@ impl Subscriber for Doctor<'_> {
         self.advance(entry.record.index, time);
         self.reader.scope = scope_for(entry.message.and_then(|message| message.as_ref().ok()));
         self.reader.entry(entry);
+        self.stored.variables.learn_entry(entry.record.data);
         self.tracker.entry(&entry, self.now, &self.stored, &self.reader.senders);
         self.tracker.note_acts(self.reader.acts.drain(..), time.is_some());
         if self.now.index.0.is_multiple_of(SWEEP_ENTRIES) {

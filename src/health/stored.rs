@@ -9,15 +9,19 @@ use std::sync::Arc;
 use super::needs::JobNeeds;
 use super::resources::ResourceAmounts;
 use crate::entry::body::details::JobDetails;
+use crate::entry::redact::CredentialVariables;
 use crate::entry::wire::Wire;
 use crate::evidence::msgpack::Reader;
 use crate::fsm::row::{Job, Origin};
+use crate::fsm::state::State;
 use crate::rows::bodies::Body;
 use crate::rows::{Bodies, Row, RowError, StateRow, canonical};
 use crate::types::Index;
 
 pub struct StoredValues<'b> {
     bodies: &'b dyn Bodies,
+    /// The credentials that are attached to the rows of jobs. Whoever quotes from those rows lets them learn first.
+    pub variables: CredentialVariables,
     jobs: Cache<Origin, Option<Rc<Row>>>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>>,
     demands: Cache<(Origin, Arc<str>), ResourceAmounts>,
@@ -63,6 +67,7 @@ impl<'b> StoredValues<'b> {
     pub fn new(bodies: &'b dyn Bodies) -> Self {
         StoredValues {
             bodies,
+            variables: CredentialVariables::default(),
             jobs: Cache::new(256),
             versions: Cache::new(256),
             demands: Cache::new(4096),
@@ -77,13 +82,21 @@ impl<'b> StoredValues<'b> {
 
     /// A job as it was submitted.
     pub fn job(&self, origin: Origin) -> Option<Rc<Row>> {
-        self.jobs.get(origin, || canonical::job_of(origin, None, self).ok().map(Rc::new))
+        self.jobs.get(origin, || self.with_variables(canonical::job_of(origin, None, self)))
     }
 
     /// Returns a version of a job as the state has it. Its status and its flag `Stable` can be out of date.
     pub fn version(&self, job: &Arc<Job>) -> Option<Rc<Row>> {
         self.versions
-            .get((job.origin, job.job_modify_index), || StateRow::Job(job.clone()).build(self).ok().map(Rc::new))
+            .get((job.origin, job.job_modify_index), || self.with_variables(StateRow::Job(job.clone()).build(self)))
+    }
+
+    fn with_variables(&self, job: Result<Row, RowError>) -> Option<Rc<Row>> {
+        Some(Rc::new(self.variables.attach(job.ok()?)))
+    }
+
+    pub fn learn_variables(&mut self, state: &State) {
+        self.variables.learn_state(state, self.bodies);
     }
 
     /// Returns what one allocation of a group asks for.

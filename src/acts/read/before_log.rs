@@ -96,7 +96,7 @@ impl ActReader<'_> {
     }
 
     fn older_versions(&mut self, job: &Job, state: &State) {
-        let mut kept = KeptVersion::all(&job.key, state, self.bodies);
+        let mut kept = KeptVersion::all(&job.key, state, self.bodies, &self.variables);
         while let Some(version) = kept.pop() {
             let sender = version.submitter(&kept).map_or(Sender::Unnamed, |token| self.senders.of_accessor(token));
             let (made_by, changes) = (version.source(&kept), version.changes(&kept));

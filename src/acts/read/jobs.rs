@@ -19,7 +19,7 @@ use crate::entry::body::alloc::DesiredTransitions;
 use crate::entry::body::eval::EvalBody;
 use crate::entry::body::job::{JobBody, JobRegister, ScalingEventRegister};
 use crate::fsm::row::{Job, Origin};
-use crate::rows::{Row, StateRow, canonical};
+use crate::rows::{Row, StateRow};
 use crate::types::JobKey;
 
 /// Whether a job is a launch of a periodic job.
@@ -153,9 +153,14 @@ impl ActReader<'_> {
         let before = self.recall.job_before(key, self.at.index);
         let groups = body.groups.iter().map(|g| GroupCount { name: g.name.to_string(), count: g.count }).collect();
         let edit = edit(register, body, before.value().is_some_and(|job| job.is_stopped));
-        let row = |origin: Option<Origin>| canonical::job_of(origin?, None, self.bodies).ok();
-        let mut changes =
-            || Some(compare(edit, &row(before.value()?.spec)?, &row(self.carried_spec(register, body))?, values));
+        let mut changes = || {
+            Some(compare(
+                edit,
+                &self.job_row(before.value()?.spec)?,
+                &self.job_row(self.carried_spec(register, body))?,
+                values,
+            ))
+        };
         match (&before, edit, changes()) {
             (Prior::Absent, ..) => JobAction::Registered(groups),
             (_, JobEdit::Scaled, None) => JobAction::ScaledTo(groups),

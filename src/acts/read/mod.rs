@@ -38,6 +38,7 @@ use super::object::ObjectId;
 use super::senders::{Sender, Senders};
 use super::{Act, ActStanding, Action, ClusterAction, Effect, Scope, Stamp};
 use crate::entry::message::Message;
+use crate::entry::redact::CredentialVariables;
 use crate::evidence::configuration::Server;
 use crate::evidence::{Evidence, LogType, Record};
 use crate::fsm::id::Id;
@@ -74,6 +75,7 @@ pub(crate) struct ActReader<'b> {
     /// The effect of the current entry.
     effect: Effect,
     bodies: &'b dyn Bodies,
+    variables: CredentialVariables,
     /// Without it, only replayed entries count.
     evidence: Option<Arc<Evidence>>,
     /// The state machine, not the leader, checks the index that a register enforces.
@@ -120,6 +122,7 @@ impl<'b> ActReader<'b> {
             at: Stamp::default(),
             effect: Effect::Applied,
             bodies,
+            variables: CredentialVariables::default(),
             evidence: None,
             checks_job_index: false,
             first_entry: Index(0),
@@ -164,6 +167,7 @@ impl<'b> ActReader<'b> {
             reader.recall = Recall::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
             reader.senders.up_to_base(replay);
         }
+        reader.variables.learn_state(replay.state(), bodies);
         reader.learn_names(replay.state());
         reader.learn_links(replay.state());
         reader.first_servers(&replay.evidence);
@@ -190,6 +194,7 @@ impl<'b> ActReader<'b> {
 
     /// The next entries are applied to `state`.
     fn resume(&mut self, state: &State) {
+        self.variables.learn_state(state, self.bodies);
         self.learn_names(state);
         self.learn_links(state);
         self.learn_lost_nodes(state);
@@ -229,7 +234,8 @@ impl<'b> ActReader<'b> {
 
     /// `None` if the evidence cannot be read again; the act then has less detail.
     fn build(&self, row: &StateRow) -> Option<Row> {
-        row.build(self.bodies).ok()
+        let built = row.build(self.bodies).ok()?;
+        Some(if matches!(row, StateRow::Job(_)) { self.variables.attach(built) } else { built })
     }
 
     /// The struct `name` of Nomad, as an entry or a snapshot has it.
@@ -268,6 +274,7 @@ impl Subscriber for ActReader<'_> {
         self.advance(record, EntryTime::of_record(record));
         self.recall.began = self.recall.began.or(self.time.map(|at| at.time.as_nanosecond()));
         if let Some(message) = &decode(record) {
+            self.variables.learn_entry(record.data);
             self.senders.request(message, record);
             self.request(&Request { record, message, replayed: None });
         }
@@ -301,6 +308,7 @@ impl Subscriber for ActReader<'_> {
         self.advance(entry.record, EntryTime::of(&entry));
         self.senders.entry(&entry);
         if let Some(Ok(message)) = entry.message {
+            self.variables.learn_entry(entry.record.data);
             self.request(&Request { record: entry.record, message, replayed: Some(&entry) });
         }
     }

@@ -169,7 +169,7 @@ impl ActReader<'_> {
     }
 
     pub(super) fn job_row(&self, job: Option<Origin>) -> Option<Row> {
-        canonical::job_of(job?, None, self.bodies).ok()
+        Some(self.variables.attach(canonical::job_of(job?, None, self.bodies).ok()?))
     }
 
     /// A task that fails the same way again and again gets one line.

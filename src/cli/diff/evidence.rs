@@ -65,7 +65,7 @@ impl DiffCommand {
         let changes = diff::between(
             DiffSide { tables: &wanted(&old)?, bodies: &LogBodies::of(&old.evidence) },
             DiffSide { tables: &wanted(&new)?, bodies: &LogBodies::of(&new.evidence) },
-            &mut self.output.redactor(),
+            &mut self.output.redactor_for(&[&old, &new]),
         )?;
         let are_equal = changes.is_empty();
         if self.output.style.format == Format::Table {

@@ -123,6 +123,7 @@ impl DiffCommand {
         let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);
         reporter.run_to(&mut replay, a.min(b), &mut [])?;
         let first = wanted(&replay)?;
+        let mut redactor = self.output.redactor_for(&[&replay]);
         if replay.reached.stopped_by.is_none() && a != b {
             reporter.run_to(&mut replay, a.max(b), &mut [])?;
         }
@@ -133,7 +134,8 @@ impl DiffCommand {
             self.output.text(&format!("from {} to {}\n\n", words(a)?, words(b)?))?;
         }
         let bodies = LogBodies::of(&replay.evidence);
-        let changes = diff::changes(&before, &after, &bodies, &mut self.output.redactor())?;
+        redactor.variables().learn_state(replay.state(), &bodies);
+        let changes = diff::changes(&before, &after, &bodies, &mut redactor)?;
         let are_equal = changes.is_empty();
         self.print_changes(changes, reporter)?;
         let judged = self.query.replay.judge(replay, reporter);
@@ -192,7 +194,8 @@ impl DiffCommand {
     ) -> Result<(), Error> {
         let [a, b] = replays.each_ref().map(|replay| replay.chosen.rules.name());
         let is_table = self.output.style.format == Format::Table;
-        let (mut redactor, bodies) = (self.output.redactor(), LogBodies::of(&replays[0].evidence));
+        let (mut redactor, bodies) =
+            (self.output.redactor_for(&replays.each_ref()), LogBodies::of(&replays[0].evidence));
         let filter = &self.query.rows.filter;
         let choice = RowChoice { rows: &self.query.rows, replay: &replays[0], since: None };
         let (mut fields, mut rows, mut left_out) = (Vec::new(), 0, 0);

@@ -225,6 +225,7 @@ impl<'p> Pass<'p> {
     /// is the origin of a carved entry.
     fn entry(&mut self, record: &Record<'_>, replayed: Option<&Replayed<'_>>, salvaged: Option<SalvageMark>) {
         let Selection { filter, types, .. } = &self.command.rows;
+        self.decoder.learn_variables(record);
         if self.is_done() || !filter.may_match(record.index, record.term, carried::entry_type(record), self.last) {
             return;
         }

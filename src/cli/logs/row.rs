@@ -110,6 +110,11 @@ impl RowDecoder {
         RowDecoder { redactor, for_table }
     }
 
+    /// Must see every entry, also one that is not printed, because later entries can repeat the variables of its job.
+    pub fn learn_variables(&mut self, record: &Record<'_>) {
+        self.redactor.variables().learn_entry(record.data);
+    }
+
     /// The row of one entry; `facts` are its facts, where they are known already, and `salvaged` its
     /// origin where it is no entry of the log.
     pub fn row(

@@ -36,7 +36,10 @@ pub struct JobVersion<'v> {
 
 impl<'e> VersionHistory<'e> {
     pub fn of(cluster: &'e ClusterView<'e>, job: &JobKey) -> Self {
-        VersionHistory { cluster, kept: KeptVersion::all(job, cluster.state, cluster.stored) }
+        VersionHistory {
+            cluster,
+            kept: KeptVersion::all(job, cluster.state, cluster.stored, &cluster.stored.variables),
+        }
     }
 
     /// The versions up to an entry, the newest first. They end with the last one whose changes are known.

@@ -4,3 +4,4 @@ mod classified;
 #[cfg(unix)]
 mod docker;
 mod hidden;
+mod planted;

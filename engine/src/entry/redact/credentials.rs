@@ -3,6 +3,8 @@
 //! | found | example |
 //! | --- | --- |
 //! | the login in a URL or an image | `https://[Credential#1]@host/` |
+//! | a part of that login that the same text repeats | `invalid port ":[Credential#2]"` |
+//! | a random segment in the path of a URL or a check | `/health/[Credential#1]` |
 //! | a value after `=`, unless it is a number, a boolean or a download option such as `ref` | `?sig=[Credential#1]` |
 //! | after a credential's name: a quoted value, or 8 or more characters with letters and digits | `password: "[Credential#1]"` |
 //! | a bearer token, or a private key in PEM format | `Bearer [Credential#1]` |
@@ -12,13 +14,16 @@ use std::ops::Range;
 
 use super::copies::SHORTEST_COPY;
 use super::secrecy::SearchMode;
-use super::{acl_rules, name_hints, task_errors};
+use super::{acl_rules, name_hints, task_errors, urls};
 use crate::entry::json_text;
 
 /// The name of the markers for credentials.
 pub(super) const CREDENTIAL: &str = "Credential";
 
 const SHORTEST_TOKEN: usize = 16;
+
+/// The repeats of at most this many logins are searched for in one text, which bounds the time for a hostile one.
+const MAX_LOGINS: usize = 8;
 
 /// A part of a text that is hidden, and the name of its marker.
 pub(super) struct SecretSpan {
@@ -30,9 +35,24 @@ pub(super) struct SecretSpan {
 pub(super) struct SpanFinder<'t> {
     text: &'t str,
     spans: Vec<SecretSpan>,
+    logins: Vec<&'t str>,
 }
 
 impl<'t> SpanFinder<'t> {
+    fn new(text: &'t str) -> Self {
+        SpanFinder { text, spans: Vec::new(), logins: Vec::new() }
+    }
+
+    /// Returns the part of an address that follows its login, or all of it if it has none.
+    fn add_login(&mut self, name: &'static str, address: &'t str, is_url: bool) -> &'t str {
+        let Some(login) = urls::login(address).filter(|login| is_url || login.contains(':')) else { return address };
+        self.add(name, login);
+        if self.logins.len() < MAX_LOGINS && !self.logins.contains(&login) {
+            self.logins.push(login);
+        }
+        address.split_at(login.len()).1
+    }
+
     pub fn add(&mut self, name: &'static str, part: &'t str) {
         let start = (part.as_ptr() as usize).wrapping_sub(self.text.as_ptr() as usize);
         if !part.is_empty() {
@@ -49,14 +69,26 @@ pub(super) fn find(search: SearchMode, raw: &[u8]) -> Vec<SecretSpan> {
             || raw.utf8_chunks().any(|chunk| !find(search, chunk.valid().as_bytes()).is_empty());
         return Vec::from_iter(is_secret.then_some(SecretSpan { range: 0..raw.len(), name }));
     };
-    let mut found = SpanFinder { text, spans: Vec::new() };
+    let mut found = SpanFinder::new(text);
     match search {
         SearchMode::Address(_) => in_unit(text, search, &mut found),
         SearchMode::AclRules => acl_rules::suspect_parts(text).for_each(|part| in_prose(part, search, &mut found)),
         SearchMode::Setting | SearchMode::Reference if json_text::is_word(raw) && !text.contains("://") => {}
         SearchMode::Setting | SearchMode::Reference | SearchMode::Prose => in_prose(text, search, &mut found),
+        SearchMode::UrlPath => {
+            in_prose(text, SearchMode::Setting, &mut found);
+            let path = text.split_once("://").map_or(text, |(_, address)| address);
+            urls::random_words(path).into_iter().for_each(|word| found.add(name, word));
+        }
     }
     found.spans
+}
+
+/// Returns the values that follow the name of a credential in a text.
+pub(super) fn values_of_credentials(text: &str) -> Vec<&str> {
+    let mut found = SpanFinder::new(text);
+    labelled_values(text, &mut found);
+    found.spans.into_iter().filter_map(|span| text.get(span.range)).collect()
 }
 
 impl SearchMode {
@@ -69,9 +101,18 @@ fn in_prose<'t>(text: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     // Most messages lack what each kind of credential needs, and one pass shows that.
     let kinds = text.bytes().fold(0, |kinds, byte| kinds | BYTE_KINDS[usize::from(byte)]);
     let has_long_word = || text.as_bytes().split(|b| !is_word_byte(*b)).any(|word| word.len() >= SHORTEST_TOKEN);
-    if kinds & SIGN != 0 || (kinds & TOKEN == TOKEN && text.len() >= SHORTEST_TOKEN && has_long_word()) {
+    let has_url = kinds & LABEL != 0 && text.contains("://");
+    if has_url && kinds & SIGN != 0 {
+        for (_, address) in urls::quoted_urls(text).into_iter().filter_map(|url| url.split_once("://")) {
+            found.add_login(CREDENTIAL, address, true);
+        }
+    }
+    if has_url || kinds & SIGN != 0 || (kinds & TOKEN == TOKEN && text.len() >= SHORTEST_TOKEN && has_long_word()) {
         let units = text.split(|c: char| c.is_whitespace() || matches!(c, '"' | '\'' | '`'));
         units.for_each(|unit| in_unit(unit, search, found));
+    }
+    for login in std::mem::take(&mut found.logins) {
+        urls::repeats_of_login(login, text).into_iter().for_each(|part| found.add(CREDENTIAL, part));
     }
     if kinds & LABEL != 0 {
         labelled_values(text, found);
@@ -169,18 +210,15 @@ fn is_word_byte(byte: u8) -> bool {
 /// Finds what looks like a credential in a word, URL or tag.
 fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     let name = search.marker_name();
-    let (is_url, mut rest) = match unit.split_once("://") {
+    let (is_url, address) = match unit.split_once("://") {
         Some((scheme, rest)) if !scheme.contains('=') => (true, rest),
         _ => (false, unit),
     };
-    // Before the host of a URL, or of an image, which can have no scheme and end in a digest.
-    let address = rest.split_once("@sha256:").map_or(rest, |(address, _)| address);
-    let user = until(address, |c| c == '?').rsplit_once('@').or_else(|| until(address, |c| c == '/').rsplit_once('@'));
-    if let Some((user, _)) = user
-        && (is_url || user.contains(':'))
-    {
-        found.add(name, user);
-        rest = rest.get(user.len()..).unwrap_or_default();
+    // An image has no scheme, and can have a login too.
+    let rest = found.add_login(name, address, is_url);
+    if search != SearchMode::Reference && (is_url || matches!(search, SearchMode::Address(_))) {
+        let path = rest.split_once('/').map_or("", |(_, path)| path);
+        urls::random_words(path).into_iter().for_each(|word| found.add(name, word));
     }
     let is_query = unit.contains('?');
     for part in rest.split(|c| is_query && "?&#".contains(c)) {

@@ -72,12 +72,12 @@ const ADDRESSES: &str = "CanaryTags GetterSource Links TaggedAddresses Tags";
 /// Structs and lists of structs, whose fields have classes of their own.
 const STRUCTS: &str = "
     ACLBindingRules ACLRoles AccessibleTopology Actions Addresses Affinities Alloc AllocStates AllocatedResources
-    AllocsPreempted AllocsStopped AllocsUpdated Artifacts CNI CSIPluginConfig ChangeScript CheckRestart Checks
+    AllocsPreempted AllocsStopped AllocsUpdated Artifacts CNI CSIPluginConfig ChangeScript CheckRestart
     Children Claim Claims Connect Constraints Consul ConsulConfiguration ControllerInfo Cores Cpu Cron DNS Deployment
     DeploymentStatus DeploymentUpdate DeploymentUpdates DesiredTransition Disconnect Disk DispatchPayload
     DrainStrategy DynamicPorts EphemeralDisk Eval Events Expose Ingress Instances JobACL LastDrain Lifecycle Listeners
     Locality LogConfig Memory Mesh MeshGateway Metrics Migrate Multiregion NUMA NetworkStatus Networks Node NodeEvent
-    NodeInfo NodeNetworks NodePoolConfiguration NodePools NodePreemptions NodeResources Paths Periodic PlanAnnotations
+    NodeInfo NodeNetworks NodePoolConfiguration NodePools NodePreemptions NodeResources Periodic PlanAnnotations
     Ports PreemptedAllocs PreemptionConfig PreemptionEvals Preferred Processors Proxy Regions RelatedEvals
     RequestedCapabilities RequestedTopologies Required ReschedulePolicy RescheduleTracker Reserved ReservedResources
     Resources RestartPolicy Roles SDS Scaling ScalingEvent ScalingPolicies Schedule SchedulerConfiguration
@@ -115,6 +115,7 @@ static RULES: LazyLock<HashMap<&[u8], Vec<Rule>, FixedState>> = LazyLock::new(||
     add(Any, SETTINGS, Form::Plain, |_| Secrecy::SETTING);
     add(Any, ADDRESSES, Form::Plain, Partly);
     add(Any, STRUCTS, Form::Plain, |_| Secrecy::ROW);
+    add(Any, "Checks Paths", Form::Plain, |_| Secrecy::HTTP_ENDPOINT);
     add(Any, MAPS, Form::Plain, |_| Named);
     add(Any, "Hash Distances", Form::Bytes, |_| Open);
     add(Any, "Nodes", Form::Bytes, |_| Named);

@@ -5,8 +5,9 @@
 //! a token to the requests made with it. The same input always gives the same output.
 //!
 //! `Redactor` assigns the markers. `secrecy` decides from a value's place in a message or row whether it is secret. It
-//! uses the known fields in `fields`, and `name_hints` for unknown ones. `credentials`, `acl_rules` and `task_errors`
-//! find secrets inside longer texts, and `copies` finds copies of a secret in other fields.
+//! uses the known fields in `fields`, and `name_hints` for unknown ones. `credentials`, `urls`, `acl_rules` and
+//! `task_errors` find secrets inside longer texts. `copies` finds copies of a secret in other fields of its record, and
+//! `variables` finds the credentials that were passed to a job as variables.
 
 mod acl_rules;
 mod copies;
@@ -15,6 +16,8 @@ mod fields;
 mod name_hints;
 mod secrecy;
 mod task_errors;
+mod urls;
+mod variables;
 
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -36,6 +39,8 @@ pub use name_hints::suggests_credential;
 pub use secrecy::{Form, Owner, Secrecy};
 #[doc(hidden)]
 pub use task_errors::secret_part_of_command;
+#[doc(hidden)]
+pub use variables::CredentialVariables;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Marker {
@@ -68,6 +73,7 @@ pub struct Redactor {
     heads: HashMap<u64, u128, FixedState>,
     /// The secrets of what is being printed, from the outside in.
     records: Vec<RecordSecrets>,
+    variables: CredentialVariables,
 }
 
 /// Secrets up to this many bytes are remembered as they are, longer ones by their hash.
@@ -75,7 +81,13 @@ const SHORT: usize = 64;
 
 impl Redactor {
     pub fn hiding() -> Self {
-        Redactor { show: false, seen: HashMap::default(), heads: HashMap::default(), records: Vec::new() }
+        Redactor {
+            show: false,
+            seen: HashMap::default(),
+            heads: HashMap::default(),
+            records: Vec::new(),
+            variables: CredentialVariables::default(),
+        }
     }
 
     /// For `--unsafe-show-secrets`.
@@ -85,6 +97,12 @@ impl Redactor {
 
     pub(crate) fn is_hiding(&self) -> bool {
         !self.show
+    }
+
+    /// The variables whose values it hides in all searched text. Whoever prints jobs or allocations lets them learn first.
+    #[doc(hidden)]
+    pub fn variables(&mut self) -> &mut CredentialVariables {
+        &mut self.variables
     }
 
     /// Hides copies of these secrets in all searched text, until [`Redactor::leave_record`]. Records can be nested.
@@ -181,6 +199,8 @@ impl Redactor {
         let mut spans = credentials::find(search, raw);
         if search != SearchMode::Reference {
             self.records.iter().for_each(|record| record.find_copies(raw, &mut spans));
+            let copies = self.variables.find(raw);
+            spans.extend(copies.into_iter().map(|range| SecretSpan { range, name: variables::VARIABLE }));
         }
         self.find_earlier_secrets(search, raw, &mut spans);
         match (spans.first(), std::str::from_utf8(raw)) {

@@ -65,6 +65,8 @@ pub(super) enum SearchMode {
     Prose,
     /// A path, a host or an expression. A word is only taken for a token inside a URL.
     Setting,
+    /// A setting that is the path of a URL, as in an HTTP check.
+    UrlPath,
     /// A setting that names something, as an image does. It stays even if a secret of its record equals it.
     Reference,
     /// One URL, tag or address, even if it has spaces. Its markers get this name.
@@ -102,6 +104,10 @@ impl Secrecy {
     pub(super) const NAME: Secrecy = Secrecy::Partly("(name)");
     /// See [`SearchMode::Setting`]. A map in its place is a struct.
     pub(super) const SETTING: Secrecy = Secrecy::Partly("(setting)");
+    /// A health check or an exposed path. It is a struct whose `Path` is that of a URL, and not that of a file.
+    pub(super) const HTTP_ENDPOINT: Secrecy = Secrecy::Partly("(endpoint)");
+    /// See [`SearchMode::UrlPath`]. A map in its place is a struct.
+    const URL_PATH: Secrecy = Secrecy::Partly("(path)");
     /// See [`SearchMode::Reference`]. A map in its place is an unknown struct.
     pub(super) const REFERENCE: Secrecy = Secrecy::Partly("(reference)");
     /// ACL rules and selectors. They are full of `=` and of names, and people need to read them exactly.
@@ -136,7 +142,8 @@ impl Secrecy {
                 find(&[Owner::Unknown, Owner::Any], key).map(|(secrecy, form)| (secrecy.in_unknown_struct(), form))
             }
             Secrecy::Fields(owner) => find(&[owner, Owner::Any], key),
-            Secrecy::NAME | Secrecy::SETTING => find(&[Owner::Any], key),
+            Secrecy::HTTP_ENDPOINT if key == b"Path" => plain(Secrecy::URL_PATH),
+            Secrecy::NAME | Secrecy::SETTING | Secrecy::HTTP_ENDPOINT | Secrecy::URL_PATH => find(&[Owner::Any], key),
             Secrecy::Closed(owner, _) => find(&[owner], key).or(plain(self)),
             Secrecy::Named => plain(Secrecy::ROW),
             Secrecy::SecretList if key == b"Path" => plain(Secrecy::Secret("Path")),
@@ -189,6 +196,8 @@ impl Secrecy {
             Secrecy::Secrets | Secrecy::SecretList => TextClass::Secret("Secrets"),
             Secrecy::CREDENTIAL => TextClass::Secret("Token"),
             Secrecy::SETTING => TextClass::Searched(SearchMode::Setting),
+            Secrecy::HTTP_ENDPOINT => TextClass::Searched(SearchMode::Prose),
+            Secrecy::URL_PATH => TextClass::Searched(SearchMode::UrlPath),
             Secrecy::REFERENCE => TextClass::Searched(SearchMode::Reference),
             Secrecy::ACL_RULES => TextClass::Searched(SearchMode::AclRules),
             Secrecy::Partly(name) => TextClass::Searched(SearchMode::Address(name)),

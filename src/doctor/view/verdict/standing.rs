@@ -61,7 +61,7 @@ fn of_removed_job(key: &JobKey, cluster: &ClusterView<'_>) -> HealthStanding {
 /// The act is the one that made the first of the job's last versions that all run nothing for the same reason.
 fn of_idle_job(row: &Job, cluster: &ClusterView<'_>) -> HealthStanding {
     let is_alike = |job: &Job| job.stop == row.stop && (row.stop || has_only_zeros(job));
-    let mut older = KeptVersion::all(&row.key, cluster.state, cluster.stored);
+    let mut older = KeptVersion::all(&row.key, cluster.state, cluster.stored, &cluster.stored.variables);
     let idle = older.split_off(older.iter().rposition(|version| !is_alike(&version.job)).map_or(0, |last| last + 1));
     let first = idle.first().filter(|first| first.job.version == 0 || first.previous(&older).is_some());
     let reason = match first {
