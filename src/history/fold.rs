@@ -1,6 +1,10 @@
 //! Folds the repeats of an act into one line of a table.
+//!
+//! An act takes hundreds of bytes, and a long log has hundreds of thousands. So the acts stay in their vector, and
+//! everything else refers to them by position.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{Hash, Hasher};
 
 use jiff::SignedDuration;
 
@@ -21,6 +25,10 @@ const LONGEST_PAUSE: SignedDuration = SignedDuration::from_secs(60);
 /// An act that stands for its repeats.
 pub struct Folded {
     pub act: Act,
+    repeats: Option<RepeatCount>,
+}
+
+struct RepeatCount {
     /// Including the act itself.
     times: usize,
     /// The number of allocations with the repeats.
@@ -31,8 +39,8 @@ pub struct Folded {
 impl Folded {
     pub fn event(&self) -> Event {
         let mut event = Event::from(&self.act);
-        if self.times > 1 {
-            event.text += &words::repeats(self.times, self.allocs, self.act.at, self.last);
+        if let Some(RepeatCount { times, allocs, last }) = self.repeats {
+            event.text += &words::repeats(times, allocs, self.act.at, last);
         }
         event
     }
@@ -40,87 +48,122 @@ impl Folded {
 
 impl From<Act> for Folded {
     fn from(act: Act) -> Self {
-        Folded { times: 1, allocs: 1, last: act.at, act }
+        Folded { act, repeats: None }
     }
 }
 
-/// The acts of a series, each with its line.
-type Series = Vec<(usize, Act)>;
+/// The positions of the acts of a series.
+type Series = Vec<usize>;
+
+/// Compares acts by the object that they are about. It builds the names on demand, because most objects have one act.
+struct SeriesObject<'a>(&'a Act);
+
+impl SeriesObject<'_> {
+    fn key(&self) -> (TargetKind, [String; 3]) {
+        let Target { kind, namespace, job, object, .. } = self.0.target();
+        // Each try to place a job is another evaluation, and so is each answer to a request.
+        let (kind, object) = match self.0 {
+            act if is_failed_placement(act) => (TargetKind::Job, String::new()),
+            act if is_answer(act) => (kind, String::new()),
+            _ => (kind, object),
+        };
+        (kind, [namespace, job, object])
+    }
+}
+
+impl PartialEq for SeriesObject<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        self.key() == other.key()
+    }
+}
+
+impl Eq for SeriesObject<'_> {}
+
+impl Hash for SeriesObject<'_> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.key().hash(state);
+    }
+}
 
 /// Each series of repeats becomes one line, in the place of the first. Any other act on the same object ends a series.
 ///
 /// What clients say about tasks is folded over all allocations of a job instead, however long the pauses are. Such a
 /// series ends with an act that a person sent about the job, or with a line that is too detailed for the job's history.
-pub fn fold(mut acts: Vec<Act>) -> Vec<Folded> {
+pub fn fold(mut acts: Vec<Act>) -> impl Iterator<Item = Folded> {
     put_kills_first(&mut acts);
+    remove_restated_failures(&mut acts);
+    let mut counts = HashMap::new();
+    let mut is_repeat = vec![false; acts.len()];
+    for series in find_series(&acts).into_iter().filter(|series| series.len() >= FEWEST) {
+        counts.insert(series[0], count_repeats(&series, &acts));
+        for &line in &series[1..] {
+            is_repeat[line] = true;
+        }
+    }
+    acts.into_iter().enumerate().filter(move |(line, _)| !is_repeat[*line]).map(move |(line, mut act)| {
+        let repeats = counts.remove(&line);
+        if repeats.is_some()
+            && let Action::Alloc(_, AllocAction::Ended { nanos, .. }) = &mut act.action
+        {
+            *nanos = None;
+        }
+        Folded { act, repeats }
+    })
+}
+
+fn find_series(acts: &[Act]) -> Vec<Series> {
     let mut all_series: Vec<Series> = Vec::new();
-    let mut latest: HashMap<(TargetKind, [String; 3]), usize> = HashMap::new();
+    let mut latest: HashMap<SeriesObject<'_>, usize> = HashMap::new();
     let mut of_tasks: HashMap<[String; 2], HashMap<String, usize>> = HashMap::new();
     let mut line_after_answer = None;
-    for (line, act) in without_restated_failures(acts).into_iter().enumerate() {
+    for (line, act) in acts.iter().enumerate() {
         if act.is_gap() {
             latest.clear();
             of_tasks.clear();
         }
-        let Target { kind, namespace, job, object, .. } = act.target();
-        let job_key = [namespace.clone(), job.clone()];
-        if let Some(report) = common_report(&act) {
+        let Target { namespace, job, .. } = act.target();
+        let job_key = [namespace, job];
+        if let Some(report) = common_report(act) {
             let at = *of_tasks.entry(job_key).or_default().entry(report).or_insert(all_series.len());
             match all_series.get_mut(at) {
-                Some(series) => series.push((line, act)),
-                None => all_series.push(vec![(line, act)]),
+                Some(series) => series.push(line),
+                None => all_series.push(vec![line]),
             }
             continue;
         }
         if act.listed_in() != Scope::Job {
             of_tasks.remove(&job_key);
         }
-        // Each try to place a job is another evaluation, and so is each answer to a request.
-        let (kind, object) = match &act.action {
-            _ if is_failed_placement(&act) => (TargetKind::Job, String::new()),
-            Action::Eval(_, eval) if eval.answer.is_some() => (kind, String::new()),
-            _ => (kind, object),
-        };
-        let at = latest.entry((kind, [namespace, job, object])).or_insert(all_series.len());
+        let at = latest.entry(SeriesObject(act)).or_insert(all_series.len());
         // Requests and their answers take turns, so neither interrupts a series of the other.
-        let is_answer = matches!(&act.action, Action::Eval(_, eval) if eval.answer.is_some());
-        let is_answered = is_answer || line_after_answer == Some(line);
-        if is_answer {
+        let is_answered = is_answer(act) || line_after_answer == Some(line);
+        if is_answer(act) {
             line_after_answer = Some(line + 1);
         }
         let goes_on = |series: &&mut Series| {
-            series.last().is_some_and(|(before, last)| {
-                repeats(&act, last) && (line - before <= 1 + usize::from(is_answered) || is_soon(&act, last))
+            series.last().is_some_and(|&before| {
+                let last = &acts[before];
+                repeats(act, last) && (line - before <= 1 + usize::from(is_answered) || is_soon(act, last))
             })
         };
         match all_series.get_mut(*at).filter(goes_on) {
-            Some(series) => series.push((line, act)),
+            Some(series) => series.push(line),
             None => {
                 *at = all_series.len();
-                all_series.push(vec![(line, act)]);
+                all_series.push(vec![line]);
             }
         }
     }
-    let mut lines: Vec<_> = all_series.into_iter().flat_map(lines_of).collect();
-    lines.sort_by_key(|(line, _)| *line);
-    lines.into_iter().map(|(_, folded)| folded).collect()
+    all_series
 }
 
-fn lines_of(mut series: Series) -> Vec<(usize, Folded)> {
-    let times = series.len();
-    let Some(last) = series.last().map(|(_, act)| act.at).filter(|_| times >= FEWEST) else {
-        return series.into_iter().map(|(line, act)| (line, act.into())).collect();
-    };
-    let allocs = series.iter().filter_map(|(_, act)| match &act.action {
+fn count_repeats(series: &[usize], acts: &[Act]) -> RepeatCount {
+    let allocs = series.iter().filter_map(|&line| match &acts[line].action {
         Action::Alloc(alloc, _) => Some(&alloc.id),
         _ => None,
     });
-    let allocs = allocs.collect::<HashSet<_>>().len();
-    let (line, mut act) = series.swap_remove(0);
-    if let Action::Alloc(_, AllocAction::Ended { nanos, .. }) = &mut act.action {
-        *nanos = None;
-    }
-    vec![(line, Folded { act, times, allocs, last })]
+    let last = series.last().map(|&line| acts[line].at).unwrap_or_default();
+    RepeatCount { times: series.len(), allocs: allocs.collect::<HashSet<_>>().len(), last }
 }
 
 /// For an act that many allocations of a job can have, a key that is equal for its repeats.
@@ -153,7 +196,7 @@ fn put_kills_first(acts: &mut [Act]) {
 }
 
 /// Leaves out a failure if the line of its restart says the same. A client can report the restart in a later entry.
-fn without_restated_failures(acts: Vec<Act>) -> Vec<Act> {
+fn remove_restated_failures(acts: &mut Vec<Act>) {
     let mut unanswered: HashMap<(&Id, &str), Vec<(usize, &Trouble)>> = HashMap::new();
     let mut restated = HashSet::new();
     for (line, act) in acts.iter().enumerate() {
@@ -173,7 +216,8 @@ fn without_restated_failures(acts: Vec<Act>) -> Vec<Act> {
             _ => {}
         }
     }
-    acts.into_iter().enumerate().filter(|(line, _)| !restated.contains(line)).map(|(_, act)| act).collect()
+    let mut lines = 0..;
+    acts.retain(|_| lines.next().is_some_and(|line| !restated.contains(&line)));
 }
 
 fn repeats(act: &Act, last: &Act) -> bool {
@@ -187,6 +231,10 @@ fn repeats(act: &Act, last: &Act) -> bool {
         (action, last) => action == last,
     };
     is_same && (&act.sender, act.effect, act.standing) == (&last.sender, last.effect, last.standing)
+}
+
+fn is_answer(act: &Act) -> bool {
+    matches!(&act.action, Action::Eval(_, eval) if eval.answer.is_some())
 }
 
 fn is_failed_placement(act: &Act) -> bool {
@@ -225,14 +273,14 @@ mod tests {
     }
 
     fn indexes(acts: impl IntoIterator<Item = Act>) -> Vec<u64> {
-        fold(acts.into_iter().collect()).iter().map(|line| line.act.at.index.0).collect()
+        fold(acts.into_iter().collect()).map(|line| line.act.at.index.0).collect()
     }
 
     #[test]
     fn repeats_are_one_line_with_a_count() {
         let lines =
             fold(vec![evaluated(1, "a"), evaluated(2, "b"), evaluated(3, "a"), evaluated(601, "b"), evaluated(9, "a")]);
-        let texts: Vec<_> = lines.iter().map(|line| line.event().sentence()).collect();
+        let texts: Vec<_> = lines.map(|line| line.event().sentence()).collect();
         let folded = "a evaluation requested (3 times in 8 s, the last at entry 9)";
         assert_eq!(texts, [folded, "b evaluation requested", "b evaluation requested"]);
     }

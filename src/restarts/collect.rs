@@ -2,7 +2,7 @@
 //!
 //! `Collector` is the subscriber, and its `finish` method assembles the traces into restarts. `collect/details.rs`
 //! provides further details of a restart. `collect/settle.rs` forgets settled restarts, so that memory stays bounded
-//! while raftscope follows a log.
+//! while raftscope follows a log. It also forgets removed jobs that were never restarted, in every replay.
 
 mod details;
 mod settle;
@@ -277,6 +277,7 @@ impl Subscriber for Collector {
         self.counts.entry(&entry, at);
         self.records.follow(&entry);
         self.follow(&entry, at);
+        self.forget_removed_jobs(&entry);
         self.last = Moment { time: at.time.or(self.last.time), ..at };
     }
 }

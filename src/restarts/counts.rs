@@ -70,7 +70,7 @@ impl Counts {
             }
             counts.tenures.retain(|alloc, tenure| tenure.until.is_none() && state.alloc(alloc).is_some());
             counts.forget_samples();
-            state.job(job).is_some() || state.allocs_of(job).next().is_some()
+            is_in_state(job, state)
         });
     }
 
@@ -111,6 +111,11 @@ impl Counts {
             self.jobs.entry(key.clone()).or_default().want(job, at);
         }
     }
+}
+
+/// The allocations of a job can outlast it.
+pub(super) fn is_in_state(job: &JobKey, state: &State) -> bool {
+    state.job(job).is_some() || state.allocs_of(job).next().is_some()
 }
 
 fn is_running(alloc: &Alloc) -> bool {

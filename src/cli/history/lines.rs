@@ -9,7 +9,7 @@ use raftscope::evidence::Record;
 use raftscope::fsm::state::State;
 use raftscope::history::senders::Namesakes;
 use raftscope::history::subject::Subject;
-use raftscope::history::{Act, ActHistory, ActStanding, Event, OperationList, Scope, Wanted, fold};
+use raftscope::history::{Act, ActHistory, ActStanding, Event, Folded, OperationList, Scope, Wanted, fold};
 use raftscope::render::{Cell, Field, Format, RowWriter, Tone};
 use raftscope::replay::clock::EntryTime;
 use raftscope::replay::{Rebased, Replay, Replayed, Subscriber};
@@ -177,8 +177,21 @@ impl<'p> EventLines<'p> {
         namesakes: &Namesakes,
     ) -> Result<(), Error> {
         acts.retain(|act| self.takes(act) && !(self.operation_lines.is_some() && operations.stands_for(act)));
+        if self.is_table() {
+            self.print_lines(fold(acts), operations, namesakes)
+        } else {
+            self.print_lines(acts.into_iter().map(Folded::from), operations, namesakes)
+        }
+    }
+
+    fn print_lines(
+        &mut self,
+        lines: impl Iterator<Item = Folded>,
+        operations: &OperationList,
+        namesakes: &Namesakes,
+    ) -> Result<(), Error> {
         let has_remarks = self.is_table() && matches!(self.wanted.subject, Some(Subject::Job(_) | Subject::Node(..)));
-        for line in if self.is_table() { fold(acts) } else { acts.into_iter().map(Into::into).collect() } {
+        for line in lines {
             let (mut event, standing) = (line.event(), line.act.standing());
             if standing <= ActStanding::Unproven {
                 self.print_operations(event.index, namesakes)?;

@@ -1,12 +1,14 @@
-//! Bounds a collector that follows a log for months.
+//! Bounds a collector that reads a long log, or follows one for months.
 
 use std::collections::HashSet;
 
 use super::{Collector, RestartTraces};
 use crate::fsm::id::Id;
 use crate::fsm::state::State;
+use crate::replay::Replayed;
 use crate::restarts::batches::LONGEST_WAIT;
 use crate::restarts::clock::SECOND;
+use crate::restarts::counts::is_in_state;
 use crate::restarts::{Member, Moment, Restart, RestartStatus};
 use crate::types::{Index, JobKey};
 
@@ -58,6 +60,25 @@ impl Collector {
         self.clocks.retain(|node| state.node(node).is_some() || nodes.contains(node));
         self.strangers.clear();
         true
+    }
+
+    /// Forgets the jobs that left the state in this entry and were never restarted. Unlike [`Self::forget_settled`], this
+    /// loses no restart, so it also suits a replay that reads its restarts only at the end.
+    pub(super) fn forget_removed_jobs(&mut self, entry: &Replayed<'_>) {
+        let jobs = entry.net.jobs.iter().filter(|row| row.after.is_none()).map(|row| row.key);
+        let allocs = entry.net.allocs.iter().filter(|row| row.after.is_none()).filter_map(|row| row.before);
+        for job in jobs.chain(allocs.map(|alloc| &alloc.job_key)) {
+            if !is_in_state(job, entry.state) && !self.has_traces(job) {
+                self.jobs.remove(job);
+                self.counts.jobs.remove(job);
+            }
+        }
+    }
+
+    fn has_traces(&self, job: &JobKey) -> bool {
+        self.jobs.get(job).is_some_and(|traces| traces.members().next().is_some())
+            || self.records.0.contains_key(job)
+            || self.books.iter().any(|book| book.job == *job)
     }
 
     fn is_settled(&self, job: &JobKey, is_unfinished: bool) -> bool {
