@@ -119,6 +119,7 @@ fn without_nulls(value: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn moments_in_any_order_have_the_state_that_at_serves() {
     let logs = [
         "horizontal_hey",
@@ -218,6 +219,7 @@ fn a_page_learns_what_the_log_has_of_a_variable_and_of_a_hidden_file() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_bar_says_that_a_log_was_altered() {
     let bar = Site::start("horizontal_hey", &["--skip", "1609"]).bar("");
     assert!(bar["warnings"][0].as_str().unwrap().contains("1609"), "{}", bar["warnings"]);

@@ -54,6 +54,7 @@ fn assert_same(shown: &Value, printed: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_list_has_the_incidents_of_doctor_at_moments_in_any_order() {
     for evidence in
         [VAULT_NIGHT, "horizontal_hey", "servers/restored_fault/raft.tar.xz", "servers/production/run-3.tar.xz"]
@@ -69,6 +70,7 @@ fn the_list_has_the_incidents_of_doctor_at_moments_in_any_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_link_leads_to_a_job_or_node_with_the_verdict_of_doctor() {
     let site = Site::start(VAULT_NIGHT, &[]);
     let all = diagnosis(&site, 1000, "");

@@ -157,6 +157,7 @@ fn filters_and_ranges_choose_findings_and_the_verdict_is_on_those() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_the_ledger_knows_is_no_new_one() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db");

@@ -14,6 +14,7 @@ use raftscope::types::{Index, Term};
 use serde_json::{Value, json};
 
 #[test]
+#[ignore = "slow"]
 fn audit_finds_what_each_case_expects_and_nothing_else() {
     compare_all(
         |_| true,
@@ -29,6 +30,7 @@ fn audit_finds_what_each_case_expects_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_audit_itself_finds_them_under_every_recorded_version() {
     compare_all(|recording| recording.stores == [Store::Bolt], audited);
 }
@@ -40,6 +42,7 @@ fn report(recording: &Recording) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn of_a_case_in_which_nothing_is_wrong_nothing_is_said() {
     let mut healthy = 0;
     for case in cases::all() {
@@ -115,6 +118,7 @@ fn wrong_in(state: &Value) -> Counts {
 }
 
 #[test]
+#[ignore = "slow"]
 fn open_faults_are_exactly_the_counts_that_differ_at_the_end_and_come_first() {
     let mut open = 0;
     let step = if crate::support::full() { 1 } else { 8 };

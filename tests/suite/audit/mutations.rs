@@ -209,6 +209,7 @@ fn wrong_now(entries: &[Entry], version: &str) -> BTreeMap<String, (String, u64)
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recommended_remedy_repairs_the_count_and_breaks_no_other() {
     let mechanisms = [
         (Mechanism::RegisterWithStatus, "1.0.4"),

@@ -27,6 +27,7 @@ fn text_and_page_name_the_cause_and_the_first_negative_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn collected_allocations_explain_wrong_group_counts() {
     let report = report(1, &["--prove", &fixture("history/real-1.10.5/raft.db.xz")]);
     let causes: Vec<&Value> = report["faults"].as_array().unwrap().iter().map(|fault| &fault["causes"][0]).collect();

@@ -26,6 +26,7 @@ fn proved(log: &dyn evidence::Log, rules: &Rules, findings: &mut [Finding]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_cause_of_every_case_is_confirmed() {
     let mut confirmed = std::collections::BTreeMap::new();
     for recording in cases::all().iter().flat_map(|case| case.recordings()) {

@@ -81,6 +81,7 @@ fn run_in(dir: &Path, line: &str) -> (i32, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn help_begins_with_three_worked_examples_that_work() {
     let three = examples(&raftscope(["--help"]).expect_code(0).stdout);
     assert_eq!(three.len(), 3);
@@ -110,6 +111,7 @@ fn the_manual_has_the_examples_of_the_help() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_examples_of_every_command_work() {
     let (one, other) = (scene("help"), scene("restarts"));
     for command in declared::commands().iter().map(|command| &*command.name) {

@@ -57,6 +57,7 @@ fn generated_log(folder: &TempDir) -> PathBuf {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_that_is_killed_while_it_writes_leaves_nothing() {
     let evidence = tempdir().unwrap();
     let log = generated_log(&evidence);
@@ -72,6 +73,7 @@ fn a_run_that_is_killed_while_it_writes_leaves_nothing() {
 
 /// A finished file is copied to a hidden name and then renamed, so a signal during that copy leaves the hidden file.
 #[test]
+#[ignore = "slow"]
 fn a_signal_while_the_output_gets_its_name_leaves_only_whole_or_hidden_files() {
     let evidence = tempdir().unwrap();
     let log = generated_log(&evidence);

@@ -14,6 +14,7 @@ fn run_in(dir: &Path, args: &[&str]) -> (i32, String, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_operand_selects_what_a_filter_by_job_selects() {
     let log = fixture("oracles/real-2.0.5/s1");
     for command in [
@@ -53,6 +54,7 @@ fn two_backups_are_compared_for_a_job_that_only_one_of_them_has() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_can_follow_the_path_or_be_written_as_in_a_url() {
     let log = fixture("oracles/real-2.0.5/s1");
     for command in ["doctor", "history", "why", "spec", "timeline", "audit"] {

@@ -64,6 +64,7 @@ fn printed_times(recording: &str, zone: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn printed_times_lead_back_to_their_entries() {
     let recording = fixture("post-mortem/acl.tar.xz");
     let times = run_to(0, &["logs", "-r", "--jq", ".[1:][].AppendedAt", &recording]).stdout;

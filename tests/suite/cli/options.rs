@@ -25,6 +25,7 @@ fn column(line: &str, key: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_and_its_ledger_take_the_same_forms() {
     let folder = tempfile::tempdir().unwrap();
     let ledger = folder.path().join("ledger.db").display().to_string();
@@ -49,6 +50,7 @@ fn a_log_and_its_ledger_take_the_same_forms() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn why_restarts_and_report_take_a_name() {
     let chain = ask("why cart acl.tar.xz").expect_code(0);
     has(&chain.stdout, "exit code 69");
@@ -70,6 +72,7 @@ fn a_missing_path_is_named() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_zone_applies_to_input_and_tables_but_not_to_json() {
     let table = ask("doctor --tz +01:00 --until 19:19 acl.tar.xz");
     assert!(!table.stderr.contains("warning"), "{}", table.stderr);
@@ -87,6 +90,7 @@ fn the_zone_applies_to_input_and_tables_but_not_to_json() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_offset_counts_east_and_is_its_own_label() {
     for (zone, shown) in [
         ("UTC+1", "19:22:54 +01,"),

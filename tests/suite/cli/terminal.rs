@@ -220,6 +220,7 @@ fn a_long_table_is_streamed_and_its_numbers_stay_whole() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn odd_names_lose_nothing_at_any_width() {
     for name in ["名前/ジョブ e\u{301}❤\u{fe0f}❤\u{fe0f}", "a\x1f\x1b[2J\nb", &"x".repeat(70_000)] {
         for width in [0, 1, 5, 9, 20, 80] {

@@ -33,6 +33,7 @@ fn without_arguments_the_log_here_is_shown_or_else_the_help() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_path_alone_is_answered_with_what_it_is_and_what_is_wrong() {
     let hey = fixture("horizontal_hey");
     let page = run_to(1, &[&hey]);

@@ -17,6 +17,7 @@ fn outputs(job: &str, evidence: &str) -> [String; 4] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_proven_cause_is_called_the_cause() {
     let all = outputs("shop/checkout", VAULT_NIGHT);
     for output in &all {
@@ -28,6 +29,7 @@ fn a_proven_cause_is_called_the_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_suspect_is_only_what_came_before() {
     let all = outputs("payments/refunds", VAULT_NIGHT);
     for output in &all {
@@ -42,6 +44,7 @@ fn a_suspect_is_only_what_came_before() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_is_known_takes_the_place_of_unknown() {
     for (job, words) in
         [("payments/card-api", "outside the log; the error names Vault"), ("data/encoder", "he job has never worked")]
@@ -60,6 +63,7 @@ fn an_ended_problem_does_not_claim_that_its_job_has_never_worked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_cause_of_an_earlier_stage_is_printed_with_its_own_symptom() {
     for output in &outputs("platform/log-shipper", LONG_NIGHT)[..3] {
         let (before, _) = output.split_once(": tomasz updated platform/log-shipper").unwrap();

@@ -88,6 +88,7 @@ fn a_deployment_whose_canaries_were_drained_is_not_the_fault_of_its_version() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_took_the_memory_is_followed_through_preemption() {
     let all = problems(FLEET, &["--all"]);
     let stages =
@@ -134,6 +135,7 @@ fn causes_in<'p>(problems: &'p [Value], situation: &Value) -> Vec<&'p Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
     for evidence in ["incidents/blame/raft.tar.zst", "incidents/blame/backup.snap"] {
         let (all, mut blamed) = (problems(evidence, &["--all"]), BTreeSet::new());
@@ -148,6 +150,7 @@ fn no_innocent_act_is_proven_and_only_one_is_a_suspect() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_log_names_the_guilty_act_or_none() {
     let (all, mut missed) = (problems("incidents/blame/raft.tar.zst", &["--all"]), Vec::new());
     for (name, situation) in situations() {

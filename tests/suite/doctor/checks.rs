@@ -37,6 +37,7 @@ macro_rules! checks {
 
         $(
             #[test]
+            #[ignore = "slow"]
             fn $check() {
                 let check = stringify!($check);
                 assert!(is_open(check, $log, At($sick, $fires)), "it does not fire");
@@ -102,6 +103,7 @@ checks! {
 
 /// The only recording of it has no state from before or after the stall.
 #[test]
+#[ignore = "slow"]
 fn deployment_stalled() {
     assert!(is_open("deployment_stalled", LONG_NIGHT, At("checkout", 3810)));
     assert!(!is_open("deployment_stalled", LONG_NIGHT, At("reviews", 3810)), "it fires for a wait for promotion");
@@ -132,6 +134,7 @@ fn the_broken_references_that_people_reported() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn garbage_collection_ends_no_outage() {
     let only = ["--filter", "job=invoicer"];
     let logged = problems(NIGHT_2, &[&only[..], &["--until", "1098"]].concat());

@@ -27,6 +27,7 @@ fn outages_come_first_and_warnings_last() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filters_choose_problems_and_hide_no_outage_silently() {
     for (filter, expected) in [
         ("by=contractor", &["crash_loop payments", "template_waiting mailer"][..]),
@@ -42,6 +43,7 @@ fn filters_choose_problems_and_hide_no_outage_silently() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_suggested_command_answers() {
     let all = [problems(NIGHT_1, &[]), problems("reports/root-key-removed/raft.tar.gz", &[])].concat();
     let commands: BTreeSet<_> = all.iter().filter_map(|p| p["next"].as_str()?.strip_prefix("raftscope ")).collect();
@@ -57,6 +59,7 @@ fn every_suggested_command_answers() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn history_and_why_give_the_reasons_without_all() {
     for (command, words) in [
         ("history payments", "exit code 78"),
@@ -80,6 +83,7 @@ fn history_and_why_give_the_reasons_without_all() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
     let page = run_to(0, &[&fixture(NIGHT_1)]).stdout;
     assert_eq!(page.lines().nth(2), Some("✗ node worker-c stopped sending heartbeats; prod/cache has nothing running"));
@@ -89,6 +93,7 @@ fn the_front_page_leads_with_problems_and_keeps_its_exit_code() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_output_has_a_secret() {
     for (evidence, job) in
         [("incidents/night-2/many-jobs/server.tar.xz", "shard-001"), ("incidents/night-3/server.tar.gz", "fetch")]

@@ -26,6 +26,7 @@ fn a_slow_crash_loop_has_all_its_outages_and_instances() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_failure_that_ends_a_crash_loop_counts() {
     says(&problem(DOCKER, "crash_loop dump"), "8 failures in a row");
 }

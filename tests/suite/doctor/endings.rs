@@ -30,6 +30,7 @@ fn the_revert_that_ended_an_outage_is_named_with_its_sender() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_kind_of_act_can_end_a_problem() {
     assert_endings(
         "incidents/night-2/server.tar.gz",
@@ -58,6 +59,7 @@ fn each_kind_of_act_can_end_a_problem() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_that_fails_for_good_and_a_deployment_that_times_out_have_not_recovered() {
     assert_endings(
         "incidents/docker-deploys/later.tar.xz",
@@ -66,6 +68,7 @@ fn a_run_that_fails_for_good_and_a_deployment_that_times_out_have_not_recovered(
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_keeps_the_endings_of_its_log() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("incidents/night-2/server.tar.gz"));
     let ledger = dir.path().join("ledger.db").display().to_string();

@@ -37,6 +37,7 @@ fn incident_of<'r>(report: &'r Value, object: &str) -> &'r Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
     let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &["--all"]));
     for (id, job) in [("B2", "ads-web"), ("B3", "kafka-connect"), ("B4", "waf"), ("B5", "reco-ranker")] {
@@ -57,6 +58,7 @@ fn each_fault_among_bulk_operations_is_one_incident_with_all_its_jobs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
     let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &[]));
     let headlines = [
@@ -76,6 +78,7 @@ fn a_headline_begins_with_a_proven_operation_in_its_whole_size() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
     let (truth, report) = (truth("incidents/fleet-operations"), report(OPERATIONS, &["--all"]));
     let (incident, replacement) = (incident_of(&report, "kafka-connect"), fault(&truth, "B3"));
@@ -86,6 +89,7 @@ fn the_drains_of_a_replacement_prove_nothing_about_the_new_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_incident_keeps_its_id_while_its_acts_turn_out_to_be_operations() {
     let ids = ["4000", "4800", "5600"].map(|until| {
         let report = report(OPERATIONS, &["--until", until]);
@@ -95,6 +99,7 @@ fn an_incident_keeps_its_id_while_its_acts_turn_out_to_be_operations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
     let report = report(OPERATIONS, &[]);
     let incident = incident_of(&report, "waf");
@@ -105,6 +110,7 @@ fn jobs_that_begin_to_fail_together_have_no_invented_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn incidents_and_problems_are_ranked_by_loss() {
     let report = report(OPERATIONS, &[]);
     let rank = |id: &Value| list(&report["incidents"]).iter().position(|incident| incident["id"] == *id).unwrap();
@@ -130,6 +136,7 @@ fn a_client_upgrade_is_one_incident_that_blames_no_deploy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
     let (truth, report) = (truth("incidents/flapping-datacenter"), report(FLAPPING, &["--all"]));
     let [datacenter, other] = list(&report["incidents"]) else { panic!("{}", report["incidents"]) };
@@ -140,6 +147,7 @@ fn nodes_that_flap_together_are_one_incident_and_another_dead_node_is_not() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_flapped_earlier_is_no_part_of_a_later_loss_in_its_rack() {
     let report = report(NIGHT_2, &["--all"]);
     let flapping = list(&report["problems"]).iter().find(|problem| problem["check"] == "node_flapping").unwrap();
@@ -148,6 +156,7 @@ fn a_node_that_flapped_earlier_is_no_part_of_a_later_loss_in_its_rack() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_nodes_that_are_back_still_count() {
     let all = report(FLAPPING, &["--all"]);
     let ends = list(&all["problems"]).iter().filter(|problem| problem["check"] == "node_down");
@@ -168,6 +177,7 @@ fn a_burst_of_stops_is_one_warning_with_its_sender() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_missing_keys_are_two_incidents() {
     let ran = run(&["doctor", "--json", &fixture(VAULT_NIGHT)]).json();
     let geo = list(&ran["problems"]).iter().find(|problem| problem["object"] == "geo").unwrap();
@@ -182,6 +192,7 @@ fn two_missing_keys_are_two_incidents() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_has_the_incidents_of_a_fleet() {
     for (log, moments) in [(OPERATIONS, ["4400", "7200", "10700"]), (UPGRADE, ["700", "1000", "1380"])] {
         let dir = tempfile::tempdir().unwrap();

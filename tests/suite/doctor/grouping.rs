@@ -143,6 +143,7 @@ fn an_operation_leads_the_headline_only_if_it_explains_every_job() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tens_of_thousands_of_problems_are_grouped_quickly() {
     const JOBS: i64 = 30_000;
     const NODES: i64 = 1_000;

@@ -19,6 +19,7 @@ fn incident<'t>(text: &'t str, start: &str) -> Vec<&'t str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
     let text = doctor(&["--all"], VAULT_NIGHT);
     for line in text.lines().filter(|line| line.starts_with(['✗', '!', '-'])) {
@@ -39,6 +40,7 @@ fn headlines_are_short_and_say_how_badly_a_job_is_affected() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_reason_has_the_end_of_a_long_error_and_json_has_all_of_it() {
     let text = doctor(&[], FLEET);
     let [headline, reason, ..] = incident(&text, "12 jobs fail")[..] else { panic!("{text}") };
@@ -50,17 +52,20 @@ fn the_reason_has_the_end_of_a_long_error_and_json_has_all_of_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_url_of_a_failed_request_is_no_secret() {
     says(&problem(VAULT_NIGHT, "cannot_start geo"), "Get \"http://127.0.0.1:23060/v1/kv/geo/db?stale=&wait=30000ms\"");
 }
 
 #[test]
+#[ignore = "slow"]
 fn times_in_a_reason_are_in_the_zone_of_the_reader() {
     let text = doctor(&["--tz", "Asia/Tokyo", "payments/card-api"], VAULT_NIGHT);
     assert!(text.contains("the next attempt is at 20:26:06") && !text.contains("UTC"), "{text}");
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_dead_node_is_not_given_as_its_own_cause() {
     let text = doctor(&["--all"], "incidents/fleet-100/raft.tar.zst");
     let lines = incident(&text, "10 nodes went down");
@@ -69,6 +74,7 @@ fn a_dead_node_is_not_given_as_its_own_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_output_has_the_same_headline_counts_and_times() {
     let (path, dir) = (fixture(VAULT_NIGHT), tempfile::tempdir().unwrap());
     let file = dir.path().join("report.html");

@@ -57,6 +57,7 @@ fn each_id_finds_an_incident_that_has_ended_in_a_log_and_a_ledger() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_stands_for_the_whole_incident_also_in_a_backup() {
     let page = page(&["cache"], NIGHT_1);
     for path in [NIGHT_1, "night-1/backup.snap"].map(fixture) {

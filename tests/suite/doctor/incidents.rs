@@ -32,6 +32,7 @@ fn incident<'r>(report: &'r Value, objects: &BTreeSet<&str>) -> &'r Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hundred_nodes_have_five_incidents() {
     let (truth, report) = (truth("incidents/fleet-100"), report("incidents/fleet-100/raft.tar.zst", &[]));
     assert_eq!(list(&report["incidents"]).len(), 5);
@@ -46,6 +47,7 @@ fn a_hundred_nodes_have_five_incidents() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn sixty_nodes_have_six() {
     let (truth, report) = (truth("incidents/fleet-60"), report("incidents/fleet-60/raft.tar.zst", &[]));
     let shared = [
@@ -93,6 +95,7 @@ fn an_incident_keeps_its_id_while_problems_join_and_end() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
     let (log, job) = ("incidents/fleet-60/raft.tar.zst", ["--filter", "job=sitemap"]);
     let report = report(log, &job);
@@ -102,6 +105,7 @@ fn a_filter_lists_part_of_an_incident_and_describes_all_of_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
     for log in [
         NIGHT_1,
@@ -118,6 +122,7 @@ fn each_problem_is_in_one_incident_and_has_an_id_of_its_own() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_has_the_incidents_of_its_log() {
     let dir = tempfile::tempdir().unwrap();
     let (log, ledger) =

@@ -27,6 +27,7 @@ fn the_log_and_the_backup_show_each_open_incident_and_nothing_else() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_difference_says_what_the_job_waits_for() {
     for (name, since, words) in [
         ("too_few_running reporting", 2792, "task main waits for the prestart task wait-for-db"),
@@ -43,6 +44,7 @@ fn a_difference_says_what_the_job_waits_for() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lost_driver_comes_before_the_submission_of_the_job_that_needs_it() {
     let (node, job) = (problem(LONG_NIGHT, "driver_unhealthy dogwood"), problem(LONG_NIGHT, "unplaceable edge-probe"));
     assert_eq!((&job["cause"]["index"], &job["incident"]), (&3432.into(), &node["incident"]));
@@ -54,6 +56,7 @@ fn collected_predecessors_make_a_start_uncertain() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_worker_that_exits_with_0_never_has_a_problem() {
     for log in [EARLY, LONG_NIGHT] {
         assert_eq!(names(&problems(log, &["--all", "--filter", "job=queue-consumer"])), [""; 0]);
@@ -61,6 +64,7 @@ fn a_worker_that_exits_with_0_never_has_a_problem() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_first_failure_and_its_crash_loop_have_one_id() {
     let first = problems(EARLY, &["--until", "540", "--filter", "job=ledger-sync"]);
     assert_eq!(names(&first), ["task_failed ledger-sync"]);

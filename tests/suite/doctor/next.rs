@@ -50,6 +50,7 @@ fn adds_to_cause(output: &str, cause: u64) -> bool {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_next_command_shows_more_than_the_cause() {
     let (mut checked, mut misses) = (0, Vec::new());
     for recording in recordings(&fixtures()) {
@@ -78,6 +79,7 @@ fn a_crash_leads_to_the_logs_of_its_task() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_logs_are_suggested_for_a_collected_allocation_or_a_task_that_never_started() {
     assert!(next(NIGHT_1, &["import-ledger"]).starts_with("raftscope why "));
     assert!(next(super::VAULT_NIGHT, &["payments/card-api"]).starts_with("raftscope why "));

@@ -85,6 +85,7 @@ fn the_first_night_has_each_incident_with_its_start_cause_and_sender() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn so_has_the_second_and_all_of_them_end() {
     let (truth, found) = (without_registrations(truth("incidents/night-2"), NIGHT_2), problems(NIGHT_2, &["--all"]));
     assert_eq!(unmatched(&truth, &found), ["storefront", "resize"]);

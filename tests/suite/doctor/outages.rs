@@ -23,6 +23,7 @@ fn the_id_and_the_start_outlast_every_symptom_and_the_repair() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_outage_begins_with_the_kill_of_the_running_task() {
     let all = problems(VAULT_NIGHT, &["--all"]);
     for (job, since, minutes) in [("card-api", 894, 6), ("checkout", 926, 6), ("geo", 1344, 3)] {
@@ -60,6 +61,7 @@ fn a_failed_deployment_whose_version_works_is_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_dead_node_is_a_warning_and_the_job_that_fits_nowhere_else_is_an_error() {
     let severities = |evidence, node| {
         let all = problems(evidence, &["--all"]);

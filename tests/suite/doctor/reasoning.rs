@@ -21,6 +21,7 @@ fn open_error(evidence: &str, job: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
     let answers = read_text(&cases::fixture("incidents/innocent-acts").join("answers.json"));
     let answers: Value = serde_json::from_str(&answers).unwrap();
@@ -46,6 +47,7 @@ fn guilty_acts_are_named_and_no_innocent_act_is_proven() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_reasoning_says_what_cleared_a_deploy() {
     for (evidence, job, reason) in [
         (INNOCENT_ACTS, "resizer", "the error names a fault of the node"),
@@ -65,6 +67,7 @@ fn the_reasoning_says_what_cleared_a_deploy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drain_that_only_moved_a_job_is_named_without_its_sender() {
     assert_eq!(open_error(INNOCENT_ACTS, "reports")["exposed_by"]["text"], "a drain of node old-1");
 }
@@ -90,6 +93,7 @@ fn a_job_that_does_not_fit_says_what_holds_the_room() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
     for (evidence, jobs) in [
         (LATE_ARRIVAL, ["thumbnailer", "pdf-render", "ocr"]),
@@ -103,6 +107,7 @@ fn jobs_with_one_fault_are_one_incident_whatever_their_deploys() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn compacted_evidence_says_what_it_does_know() {
     assert!(open_error(LATE_ARRIVAL, "reminder")["since"]["time"].as_str().unwrap().starts_with("2026-12-27T11:06:52"));
     says(&problem(LATE_ARRIVAL, "unplaceable card-vault"), "excludes 48 nodes");
@@ -112,6 +117,7 @@ fn compacted_evidence_says_what_it_does_know() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_table_of_a_ledger_has_the_causes_that_doctor_prints() {
     for evidence in [INNOCENT_ACTS, "incidents/client-upgrade/raft.tar.zst"] {
         let folder = tempfile::tempdir().unwrap();

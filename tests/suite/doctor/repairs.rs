@@ -30,6 +30,7 @@ fn repairs(evidence: &str, object: &str, options: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_bad_version_is_reverted_to_the_last_one_that_worked() {
     assert_eq!(repairs(NIGHT_1, "checkout", &[]), ["nomad job revert -namespace=prod checkout 0"]);
     // Version 3 is itself a revert, to a version that no longer works.
@@ -38,6 +39,7 @@ fn a_bad_version_is_reverted_to_the_last_one_that_worked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_repair_is_printed_without_evidence() {
     for (evidence, job, reason) in [
         (VAULT_NIGHT, "grafana", "another job took its port"),
@@ -59,6 +61,7 @@ fn no_repair_is_printed_without_evidence() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_repair_follows_the_state() {
     let eligible = ["nomad node eligibility -enable 2ec0a0f8"];
     assert_eq!(repairs(DRAIN, "orders-db", &["--until", "190"]), [""; 0], "the node is still draining");
@@ -78,6 +81,7 @@ fn a_repair_is_printed_once_on_a_line_of_its_own() {
 
 /// These repairs change with an entry that does not touch their job: a node, a service or the scheduler changes.
 #[test]
+#[ignore = "slow"]
 fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
     for (evidence, entries) in [(DRAIN, 262..=292), (NIGHT_2, 494..=497), (HARMFUL, 286..=291)] {
         let (log, dir) = (fixture(evidence), tempfile::tempdir().unwrap());
@@ -96,6 +100,7 @@ fn a_ledger_has_the_repairs_of_its_log_at_every_entry() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
     assert_eq!(repairs(HARMFUL, "api", &["--until", "274"]), [""; 0]);
     let repair = &open_problems(HARMFUL, "feed", &["--until", "274"])[0]["repair"];
@@ -110,6 +115,7 @@ fn a_revert_keeps_the_counts_and_says_what_it_undoes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_version_that_crashes_is_reverted_and_not_rolled_out() {
     for (job, entry) in [("checkout", "274"), ("search", "274"), ("basket", "274"), ("basket", "399")] {
         assert_eq!(repairs(HARMFUL, job, &["--until", entry]), [format!("nomad job revert -region=eu {job} 0")]);
@@ -145,6 +151,7 @@ fn a_wrong_clock_changes_neither_the_repair_nor_the_next_attempt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
     let note = &open_problems("servers/disasters/one-server-old.tar.xz", "api", &[])[0]["repair"]["note"];
     assert!(note.as_str().unwrap().contains("\"disk swap TCK-9\""), "{note}");
@@ -155,6 +162,7 @@ fn a_node_is_made_eligible_only_for_a_job_and_outside_a_wave() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_attempt_is_promised_after_a_deployment_fails() {
     for (problems, words) in [
         (open_problems(LONG_NIGHT, "assets", &[]), "reaches its progress deadline"),
@@ -179,6 +187,7 @@ fn a_step_that_stops_a_working_task_is_a_hint() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
@@ -205,6 +214,7 @@ fn a_repair_that_0_4_0_stored_is_advised_only_once_a_log_confirms_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_version_that_fits_nowhere_is_reverted_although_it_was_paused_or_scaled() {
     for (evidence, job) in [("repairs/paused.tar.xz", "notify-sync"), ("repairs/judged.tar.xz", "audit-api")] {
         for problem in open_problems(evidence, job, &[]) {

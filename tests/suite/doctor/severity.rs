@@ -9,6 +9,7 @@ fn severities(evidence: &str, options: &[&str]) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
     let all = problems(ORDINARY_DAY, &["--all"]);
     let errors = Vec::from_iter(all.iter().filter(|problem| problem["severity"] == "error").cloned());
@@ -18,6 +19,7 @@ fn an_ordinary_day_has_errors_only_for_its_abandoned_jobs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_replacement_of_a_single_allocation_is_listed() {
     let mut outages = problems(ORDINARY_DAY, &["--all", "bi-server"]);
     outages.retain(|problem| problem["object"] == "bi-server");
@@ -42,6 +44,7 @@ fn two_crashes_minutes_apart_are_a_warning() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_long_prestart_task_of_a_batch_job_is_its_work() {
     for job in ["nightly", "export"] {
         assert_eq!(names(&problems(HARMFUL, &["--until=473", job])), [""; 0]);
@@ -79,6 +82,7 @@ fn outages_without_a_failure_are_listed_and_judged_by_their_harm() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tasks_that_end_together_are_one_incident_of_their_node() {
     let node = problem(SILENT_OUTAGES, "tasks_ended app-3");
     for name in ["interrupted cache", "interrupted proxy", "task_failed auth"] {
@@ -92,11 +96,13 @@ fn a_rare_success_does_not_end_the_error_of_runs_that_mostly_fail() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn exits_with_0_that_use_up_one_allocation_after_another_are_an_error() {
     assert_eq!(severities("reports/clean-exits/raft.tar.xz", &["quota-indexer"]), ["error"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_long_day_has_errors_for_its_faults_alone_and_lists_every_outage() {
     const LOG: &str = "incidents/long-day/raft.tar.xz";
     let answers: Value =

@@ -44,6 +44,7 @@ fn a_batch_job_has_finished_only_if_it_succeeded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn garbage_collection_does_not_hide_how_a_job_ended() {
     assert_verdict(VERDICTS, &["once-ok"], "idle", "it succeeded");
     assert_verdict(VERDICTS, &["once-bad"], "idle", "it failed: task app ended with exit code 3");

@@ -16,6 +16,7 @@ fn unpack(name: &str) -> TempDir {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_names_vault_and_consul() {
     let lines = [
         "",

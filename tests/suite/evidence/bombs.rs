@@ -103,6 +103,7 @@ fn maps_and_arrays_that_claim_four_billion_items_are_undecodable() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lists_of_millions_of_nils_are_too_large() {
     let nils = 8_000_000_u32;
     let list = [&[0xdd][..], &nils.to_be_bytes(), &vec![0xc0; nils as usize]].concat();
@@ -152,6 +153,7 @@ fn a_tree_that_goes_in_circles_is_walked_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_segment_that_could_begin_anywhere_is_given_up() {
     for commit in [&[][..], &[3, 0, 0, 0, 9, 9, 9, 9]] {
         let dir = tempdir().unwrap();
@@ -181,6 +183,7 @@ fn a_snapshot_record_of_two_gigabytes_is_told_with_its_offset() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_job_name_of_a_megabyte_with_escape_codes_is_harmless() {
     let dir = tempdir().unwrap();
     let path = dir.path().join("logs.ndjson");

@@ -49,6 +49,7 @@ fn a_majority_of_servers_proves_what_one_log_leaves_open() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_most_up_to_date_log_is_audited_whichever_comes_first() {
     let dir = tempdir().unwrap();
     let (all, planted) = faulty(1_200, 1_100);

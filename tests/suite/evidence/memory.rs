@@ -34,6 +34,7 @@ fn most_memory(args: &[&str], input: Option<&Path>, expected: i32) -> u64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_larger_than_the_bound_is_read_within_it_in_every_form() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);

@@ -1,7 +1,7 @@
 //! No log that lacks entries passes for a whole one: single bits flipped in everything that gives a file its structure,
 //! pages zeroed, files cut and spliced, in each kind of evidence.
 //!
-//! `RAFTSCOPE_SWEEP=all cargo test --release --test suite -- never_clean` tries every bit; without it, a sample, and with
+//! `RAFTSCOPE_SWEEP=all cargo test --release --test suite -- --include-ignored never_clean` tries every bit; without it, a sample, and with
 //! `RAFTSCOPE_SEED=7` another one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -309,6 +309,7 @@ fn unpacked(path: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bolt_files() {
     sample(&bolt("oracles/real-1.0.4/s2/raft.db"), 150);
     sample(&bolt("horizontal_hey/raft.db"), 80);

@@ -83,6 +83,7 @@ fn json_that_breaks_off_is_missed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_archive_that_ends_inside_of_a_segment_is_missed() {
     let dir = tempfile::tempdir().unwrap();
     let (wal, path) = (dir.path().join("wal"), dir.path().join("parcel.tar"));

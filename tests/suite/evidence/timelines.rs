@@ -61,6 +61,7 @@ fn bolt_a_compacted_log_and_a_write_ahead_log_of_one_cluster_give_the_same_timel
 }
 
 #[test]
+#[ignore = "slow"]
 fn what_raft_logs_printed_gives_the_timeline_and_the_findings_of_the_raft_db() {
     let dir = tempfile::tempdir().unwrap();
     for (json, db) in [

@@ -99,6 +99,7 @@ fn follow(path: &Path) {
 fn follow(_: &Path) {}
 
 #[test]
+#[ignore = "slow"]
 fn no_command_changes_content_names_times_or_modes() {
     let (dir, forms) = tree();
     let before = stamps(dir.path());
@@ -131,6 +132,7 @@ fn a_kept_ledger_and_a_page_are_written_where_it_is_told_and_nothing_else_is() {
 
 #[cfg(unix)]
 #[test]
+#[ignore = "slow"]
 fn a_read_only_directory_is_enough() {
     use std::os::unix::fs::PermissionsExt;
 

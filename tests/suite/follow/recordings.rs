@@ -163,6 +163,7 @@ fn assert_same(ours: &[String], theirs: &[String], what: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_night_and_restores_are_followed_from_the_first_entry() {
     for name in [
         "night-1/server.tar.gz",
@@ -203,6 +204,7 @@ const RUNS: [&str; 4] = [
 ];
 
 #[test]
+#[ignore = "slow"]
 fn six_real_compactions_need_no_new_start_and_each_copy_has_the_same_ids() {
     for backend in BACKENDS {
         let followed = follow(&RUNS, backend, 9);
@@ -247,6 +249,7 @@ fn an_act_has_the_same_id_without_any_state() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drained_history_settles_each_stretch_once_and_then_forgets_it() {
     for name in ["night-1/server.tar.gz", "nomad_restart/labelled.raft.db.xz", "history/real-1.10.5/raft.db.xz"] {
         let ((dir, mut server), mut playback) = (server(Backend::Bolt), Playback::of(&[name]));

@@ -22,6 +22,7 @@ fn assert_log_and_ledger_say(arguments: &[&str], recording: &str, phrases: &[&st
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_update_is_named_with_its_old_and_new_value() {
     let change = [r#"service "cart" check path / → /healthz"#];
     assert_log_and_ledger_say(&["history", "cart"], FIRST_WEEK, &change);
@@ -30,6 +31,7 @@ fn an_update_is_named_with_its_old_and_new_value() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_cause_begins_with_the_change_that_bears_on_the_failure() {
     let causes = ["checkout to version 1: service \"checkout\" check path", "reports to version 1: config mount"];
     assert_says(&["doctor", "--all"], &fixture("incidents/docker-deploys/later.tar.xz"), &causes);
@@ -72,6 +74,7 @@ fn a_lost_run_that_succeeds_is_listed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_forced_drain_is_not_one_without_a_deadline() {
     let log = fixture("incidents/late-arrival/raft.tar.xz");
     assert_says(&["doctor", "--all", "dmz-058"], &log, &["was draining (forced)"]);

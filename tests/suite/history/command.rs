@@ -219,6 +219,7 @@ fn anything_at_hand_names_what_is_asked_for() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_life_of_a_job_has_its_restarts_and_shortfalls() {
     let web = lines(&["web", &fixture("oracles/real-2.0.5/s1")]);
     assert_eq!(

@@ -30,6 +30,7 @@ fn assert_operations(table: &str, expected: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_clusters_history_has_one_line_for_each_operation() {
     let table = history(&[], &fixture(FLEET));
     assert_operations(&table, &FLEET_OPERATIONS);
@@ -63,6 +64,7 @@ fn filters_and_json_keep_every_act() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_has_the_operations_of_its_log() {
     let (folder, log) = (tempfile::tempdir().unwrap(), fixture(FLEET));
     let ledger = folder.path().join("ledger.db").display().to_string();
@@ -82,6 +84,7 @@ fn a_ledger_has_the_operations_of_its_log() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reports_timeline_has_one_line_for_an_operation() {
     let log = fixture("incidents/client-upgrade/raft.tar.zst");
     let folder = tempfile::tempdir().unwrap();

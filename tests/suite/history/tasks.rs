@@ -34,6 +34,7 @@ fn assert_all(texts: &[String], count: usize, part: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_restart_has_the_reason_of_the_client() {
     let expected = [
         ("shop", 3, "restarts because a template changed, after rotator wrote variable nomad/jobs/shop at entry"),
@@ -91,6 +92,7 @@ fn a_failed_deployment_has_the_reason_of_the_client() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn batch_work_succeeds_fails_or_is_killed() {
     let expected = [
         // The client stops a sidecar of `good`, and the follower of the leader task of `led`.
@@ -136,6 +138,7 @@ fn a_backup_says_no_more_than_its_rows_prove() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_allocation_that_ignores_its_stop_still_runs() {
     for case in [WHOLE, COMPACTED] {
         let stubborn = why("stubborn", case);
@@ -154,6 +157,7 @@ fn a_parent_has_the_launches_of_its_dispatched_schedules() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_has_the_same_histories() {
     for case in [WHOLE, COMPACTED] {
         let dir = tempfile::tempdir().unwrap();

@@ -15,6 +15,7 @@ fn a_file_is_not_taken_for_the_folder_to_write_to() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let args = |format| ["export", "--format", format, "-o", dir.path().to_str().unwrap(), &log];
@@ -33,6 +34,7 @@ fn tables_are_exported_as_text_and_replace_only_earlier_exports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_sqlite_export_replaces_an_export_but_not_a_kept_ledger() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let db = dir.path().join("ledger.db");

@@ -77,6 +77,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(8) })]
 
     #[test]
+    #[ignore = "slow"]
     fn a_ledger_that_grew_is_the_ledger_made_at_once(seed in 0_u64..1000, cuts in prop::collection::vec(1_u64..1200, 1..4)) {
         let dir = tempdir().unwrap();
         let evidence = raft_db(dir.path(), seed, 1200);

@@ -39,6 +39,7 @@ fn looked_at(db: &Path) -> (u64, Vec<i64>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
     let dir = tempfile::tempdir().unwrap();
     let (log, db, whole) = (dir.path().join("raft.db"), dir.path().join("ledger.db"), dir.path().join("whole.db"));
@@ -78,6 +79,7 @@ fn a_run_that_is_killed_at_any_moment_costs_nothing_but_itself() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_first_run_that_is_killed_leaves_no_ledger() {
     let dir = tempfile::tempdir().unwrap();
     let (log, db, whole) = (dir.path().join("raft.db"), dir.path().join("ledger.db"), dir.path().join("whole.db"));

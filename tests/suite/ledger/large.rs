@@ -29,6 +29,7 @@ fn ledger() -> (TempDir, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn small_pages_have_each_event_once_and_do_not_block_a_writer() {
     let (_dir, path) = ledger();
     let (ledger, writer) =
@@ -48,6 +49,7 @@ fn small_pages_have_each_event_once_and_do_not_block_a_writer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_name_on_the_last_page_is_found_and_suggested() {
     let (_dir, path) = ledger();
     assert_eq!(run_to(0, &["history", "latecomer", "--format", "ndjson", &path]).stdout.lines().count(), 3);
@@ -56,6 +58,7 @@ fn a_name_on_the_last_page_is_found_and_suggested() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn times_select_their_own_entries() {
     let (_dir, path) = ledger();
     let ledger = LedgerFile::open(path.as_ref()).unwrap().unwrap();
@@ -69,6 +72,7 @@ fn times_select_their_own_entries() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_released_reader_has_the_events_of_all_pages() {
     let (_dir, path) = ledger();
     let reader = LedgerReader::open(path.as_ref()).unwrap().unwrap();

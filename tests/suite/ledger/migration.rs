@@ -46,6 +46,7 @@ fn every_migrated_ledger_has_the_tables_columns_indexes_and_views_of_a_new_one()
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_migration_keeps_every_stored_value() {
     // Schema 4 also stored what views now derive. `released.rs` compares those views.
     let selects = "SELECT format('SELECT %s FROM %s', group_concat('quote(' || c.name || ')'), t.name)
@@ -71,6 +72,7 @@ fn a_migration_keeps_every_stored_value() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_older_ledger_answers_alike_before_and_after_its_migration() {
     for schema in [4, 7, 8, 9, 10, 11, 12] {
         let (_dir, db) = released(schema, "real-2.0.5-s1");

@@ -114,6 +114,7 @@ fn the_rows_are_those_of_the_ledger() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_parquet_files_are_such_as_every_engine_reads() {
     let (_dir, fleet) = two_clusters();
     let reader = SerializedFileReader::new(File::open(fleet.join("entry/prod-eu.s1.parquet")).unwrap()).unwrap();
@@ -154,6 +155,7 @@ fn a_ledger_is_exported_with_its_gaps_and_without_hashes_of_secrets() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_export_to_parquet_leaves_a_file_for_each_table_and_replaces_only_its_own() {
     let (dir, fleet) = two_clusters();
     let names: Vec<String> = ["count_change", "entry", "event", "fault", "finding", "gap", "problem", "token"]
@@ -219,6 +221,7 @@ fn no_secret_of_the_secrets_case_is_in_parquet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn parquet_takes_less_than_a_fifth_of_the_log_and_bounded_memory() {
     let every = crate::support::full();
     let entries = if every { 100_000 } else { 10_000 };

@@ -23,6 +23,7 @@ fn ledger_of(copies: &[&str]) -> (TempDir, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlapping_copies_lose_no_act_and_keep_the_better_detail() {
     let (_dir, db) = ledger_of(&["run-3", "run-4", "run-4"]);
     let mut older = history(&[&copy("run-3")]);

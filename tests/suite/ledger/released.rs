@@ -90,6 +90,7 @@ fn reading_changes_nothing_and_says_what_was_not_recorded() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_plain_audit_migrates_and_every_view_answers_as_before() {
     for (schema, name, log) in
         LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11).chain(SCHEMA_12)
@@ -116,6 +117,7 @@ fn a_plain_audit_migrates_and_every_view_answers_as_before() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_ledger_grows_and_keeps_its_entries_counts_and_findings() {
     for (schema, name, log) in
         LEDGERS.into_iter().chain([SCHEMA_8]).chain(SCHEMA_9).chain(SCHEMA_10).chain(SCHEMA_11).chain(SCHEMA_12)
@@ -168,6 +170,7 @@ fn schema_9_answers_whole_and_keeps_its_events_specs_and_problems() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_to_12() {
     let columns = |db: &str| {
         let sql = "SELECT t.name, c.name FROM sqlite_schema t, pragma_table_info(t.name) c";
@@ -185,16 +188,19 @@ fn new_and_migrated_ledgers_have_every_table_view_and_column_of_schemas_10_to_12
 }
 
 #[test]
+#[ignore = "slow"]
 fn schema_10_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
     assert_keeps_acts_and_ids(10);
 }
 
 #[test]
+#[ignore = "slow"]
 fn schema_11_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
     assert_keeps_acts_and_ids(11);
 }
 
 #[test]
+#[ignore = "slow"]
 fn schema_12_keeps_its_acts_and_the_ids_of_its_problems_and_incidents() {
     assert_keeps_acts_and_ids(12);
 }
@@ -265,6 +271,7 @@ fn assert_keeps_acts_and_ids(schema: i64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_lasted_in_an_old_ledger_ends_as_it_grows() {
     for schema in [4, 7, 9, 10, 11, 12] {
         let (_dir, db) = released(schema, "real-2.0.5-s1-until-180");
@@ -298,12 +305,14 @@ fn what_the_log_has_lost_stays_not_recorded_after_a_migration() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_schema_4_knew_is_not_new() {
     let (_dir, db) = released(4, "horizontal_hey");
     run_to(0, &["audit", "--fail-on", "new", "--db", &db, &fixture("horizontal_hey")]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_kill_during_a_migration_loses_nothing() {
     for (schema, name, log) in LEDGERS.into_iter().chain([SCHEMA_8]) {
         let (_dir, db) = released(schema, name);

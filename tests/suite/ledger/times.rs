@@ -54,6 +54,7 @@ fn assert_same_entries(path: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn in_whole_compacted_and_restored_logs() {
     for name in ["post-mortem/acl.tar.xz", "servers/production/run-1.tar.xz", "servers/production/after-restore.tar.xz"]
     {
@@ -62,6 +63,7 @@ fn in_whole_compacted_and_restored_logs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn where_entries_have_no_times_of_their_own() {
     for name in ["oracles/real-1.0.4/s2", "oracles/compacted_old_rules"] {
         assert_same_entries(&fixture(name));

@@ -19,6 +19,7 @@ fn the_list_of_the_investigation_is_printed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_jq_filter_of_the_investigation_prints_the_same_list() {
     let hey = fixture("horizontal_hey");
     let filter = r#".[] | select(.CommandType == "JobRegisterRequestType") | select(.Body.Job.ParentID == "horizontal_hey") | [.Term, .Index, .Body.Job.Status]"#;

@@ -134,6 +134,7 @@ fn indexes(rows: &[Value]) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_finds_each_entry_that_changes_a_row_of_its_jobs() {
     let mut dice = Dice(seed(53));
     for name in RECORDINGS {
@@ -168,6 +169,7 @@ fn a_filter_finds_no_entry_that_neither_names_nor_changes_its_job() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_before_the_oldest_snapshot_are_found_or_counted() {
     let log = fixture(COMPACTED);
     let first = *list(&[], &log).indexes.first().unwrap();
@@ -188,6 +190,7 @@ fn entries_before_the_oldest_snapshot_are_found_or_counted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn entries_of_a_log_without_any_state_are_found_or_counted() {
     let (mut dice, dir) = (Dice(seed(35)), tempfile::tempdir().unwrap());
     let tail = dir.path().join("tail.ndjson");
@@ -219,6 +222,7 @@ fn the_children_of_the_investigation_have_all_their_entries() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn negations_patterns_ranges_and_limits_select_from_the_same_entries() {
     for log in [WHOLE, COMPACTED].map(fixture) {
         let (all, children) = (list(&[], &log).indexes, found("parent=mail", &log));

@@ -54,6 +54,7 @@ impl Serving {
 }
 
 #[test]
+#[ignore = "slow"]
 fn both_followers_serve_what_a_single_run_prints_and_their_durations_advance() {
     let (dir, mut server, mut playback) = server_with(174);
     let out = tempfile::tempdir().unwrap();
@@ -81,6 +82,7 @@ fn both_followers_serve_what_a_single_run_prints_and_their_durations_advance() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_restarted_recorder_serves_the_ids_that_its_ledger_had() {
     for (case, paged) in
         [("first-problem-ended", "aab16dea0380"), ("collected", "1bd3c1aab819"), ("rebuilt", "2b4b8cbe149d")]

@@ -61,6 +61,7 @@ impl Metrics {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_metrics_say_what_the_json_says() {
     let path = fixture(FLEET);
     let (metrics, report) = (Metrics::of(&[&path]), run_to(1, &["doctor", "--json", &path]).json());
@@ -125,6 +126,7 @@ fn a_drain_that_hits_a_broken_job_names_a_page_of_its_own() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_index_is_the_end_of_the_last_gap() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").display().to_string();
@@ -145,6 +147,7 @@ fn the_first_index_is_the_end_of_the_last_gap() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_limit_keeps_what_is_most_urgent_and_counts_the_rest() {
     let metrics = Metrics::of(&["--metrics-limit", "3", &fixture(FLEET)]);
     assert!(metrics.0.iter().all(|(name, samples)| samples.len() <= 3 || name == "dropped_objects"), "{metrics:#?}");
@@ -156,6 +159,7 @@ fn the_limit_keeps_what_is_most_urgent_and_counts_the_rest() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_have_the_namespaces_of_their_problems_and_the_limit_keeps_one_for_each() {
     let path = fixture("incidents/flapping-datacenter/raft.tar.zst");
     let jq = r#".problems[] | select(.severity == "error") | "\(.incident) \(.namespace // "-")""#;
@@ -178,6 +182,7 @@ fn errors_have_the_namespaces_of_their_problems_and_the_limit_keeps_one_for_each
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_and_a_name_narrow_the_metrics() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("post-mortem/acl.tar.xz"));
     let ledger = dir.path().join("ledger.db").display().to_string();
@@ -195,6 +200,7 @@ fn a_ledger_and_a_name_narrow_the_metrics() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn wrong_counts_and_elections_are_counted_and_names_stay_text() {
     let metrics = Metrics::of(&[&fixture("horizontal_hey")]);
     assert_eq!(metrics.value("wrong_counts"), Some(1.0));

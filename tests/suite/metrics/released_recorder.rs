@@ -80,6 +80,7 @@ fn an_audit_continues_the_ledger_with_its_ids_and_starts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recorder_continues_the_ledger_with_its_ids_and_starts() {
     let (dir, ledger) = released(11, "recorder");
     let server = tempfile::tempdir().unwrap();

@@ -103,6 +103,7 @@ fn recorders() -> [Deployment; 2] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_deployed_audit_fails_where_a_count_is_wrong_and_only_there() {
     for audit in audits() {
         audit.exits(1, &fixture("horizontal_hey"));

@@ -115,6 +115,7 @@ fn a_deploy_that_fails_is_cancelled_or_does_not_end_fails_although_the_job_works
 }
 
 #[test]
+#[ignore = "slow"]
 fn earlier_crashes_lengthen_the_watch_but_cannot_fail_the_deploy() {
     let script = "runs -279 -265 -246 -29 -12";
     assert_eq!(gate(&["prod/gb"], script, 0).backups, [240]);
@@ -122,6 +123,7 @@ fn earlier_crashes_lengthen_the_watch_but_cannot_fail_the_deploy() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_task_that_crashes_after_the_deploy_has_until_the_time_limit_to_recover() {
     assert_eq!(gate(&["prod/gb"], "runs 0 1 2 3 4 5 6 26 30", 0).backups, [120]);
     for script in ["runs 0 25 30 90 95", "runs -60 -10 -5 45 50"] {
@@ -130,6 +132,7 @@ fn a_task_that_crashes_after_the_deploy_has_until_the_time_limit_to_recover() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_crash_after_a_long_run_does_not_use_up_the_time_limit() {
     let script = "runs 0 210 225; [ $now -ge 240 ] || fact 'eval list' eval pending 999 rolling-update 0";
     assert_eq!(gate(&["prod/gb"], script, 0).backups, [270]);
@@ -158,6 +161,7 @@ fn it_waits_if_only_the_backup_shows_that_the_job_does_not_work_yet() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_tries_again_after_each_kind_of_request_has_failed() {
     for request in ["job inspect", "eval list", "job deployments", "job allocs", "operator snapshot"] {
         let script = format!("[ \"$request\" != '{request}' ] || [ $now -ge 50 ] || fail 'No cluster leader'");

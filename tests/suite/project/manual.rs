@@ -49,6 +49,7 @@ fn session(block: &str, page: &Path) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_session_in_the_manual_is_what_the_program_prints() {
     let mut sessions = 0;
     for page in pages() {

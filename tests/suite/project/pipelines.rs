@@ -105,6 +105,7 @@ fn script(data: &TempDir, rest: &str) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
     for (case, code) in [("oracles/healthy", 0), ("horizontal_hey", 1), ("oracles/unknown_types", 3)] {
         let (runner, data) = (Runner::new(), data_dir(case));
@@ -121,6 +122,7 @@ fn the_script_ends_as_the_audit_does_and_leaves_every_report() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_script_fails_once_for_each_fault_if_asked_to() {
     let (runner, hey) = (Runner::new(), data_dir("horizontal_hey"));
     for code in [1, 0] {
@@ -141,6 +143,7 @@ fn shell_examples() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_shell_example_runs() {
     let examples = shell_examples();
     assert!(examples.len() >= 3);

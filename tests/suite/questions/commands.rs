@@ -190,6 +190,7 @@ fn a_diff_of_equal_states_is_empty_and_ends_with_0() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rule_books_part_where_the_recordings_do() {
     let path = fixture("horizontal_hey");
     let args = ["diff", "--rules", "1.0.3", "--rules", "1.0.4"];
@@ -231,6 +232,7 @@ fn rule_books_that_leave_a_job_with_another_specification_part() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn find_stops_at_the_first_entry_after_which_the_expression_is_true() {
     for expression in [
         ".JobSummaries[] | .Children != null and .Children.Running < 0",

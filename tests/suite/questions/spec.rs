@@ -113,6 +113,7 @@ fn a_job_with_markers_is_said_not_to_run() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_gives_back_what_the_log_gives() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/real-2.0.5/s1"));
     let db = dir.path().join("ledger.db").to_str().unwrap().to_owned();

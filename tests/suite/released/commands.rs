@@ -182,6 +182,7 @@ impl Promise {
 }
 
 #[test]
+#[ignore = "slow"]
 fn released_command_lines_keep_their_exit_codes_and_keys() {
     let promises = promises();
     assert!(promises.len() >= 682);

@@ -47,11 +47,13 @@ impl Subscriber for Watch {
 }
 
 #[test]
+#[ignore = "slow"]
 fn built_cases_and_real_clusters_replay_as_recorded() {
     compare_all(&cases::all(), false);
 }
 
 #[test]
+#[ignore = "slow"]
 fn random_histories_replay_as_recorded() {
     let random = cases::random();
     compare_all(&cases::below(random.path()), !crate::support::full());

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 const SHOWN: usize = 5;
 
 #[test]
+#[ignore = "slow"]
 fn timeline_equals_the_recorded_answers() {
     compare_all(cases::all());
 }

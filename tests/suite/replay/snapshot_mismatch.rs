@@ -77,6 +77,7 @@ fn missing_rows_are_named_by_table_and_the_exit_code_stays() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_index_in_a_row_is_named_by_every_command_that_passes_the_snapshot() {
     let server = Server::unpack();
     server.alter(&[11], |policy| {

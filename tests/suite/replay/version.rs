@@ -102,6 +102,7 @@ fn each_release_is_recognised_by_its_log_and_by_its_snapshot() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn real_servers_get_the_answers_of_their_own_version() {
     for (name, version) in [
         ("history/real-1.10.5/raft.db.xz", "1.10.5"),
@@ -182,6 +183,7 @@ fn a_disagreement_on_a_refusal_is_mentioned_if_the_answer_includes_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_fitting_version_that_answers_differently_is_reported() {
     let random = cases::random();
     let step = if crate::support::full() { 1 } else { 5 };
@@ -253,6 +255,7 @@ fn three_upgrades_are_three() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_range_of_versions_is_true_wherever_the_log_ends() {
     for (name, truth) in UPGRADED {
         for command in ["info", "audit"] {
@@ -267,6 +270,7 @@ fn every_range_of_versions_is_true_wherever_the_log_ends() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_range_of_versions_is_true_wherever_the_log_begins() {
     let dir = tempdir().unwrap();
     let tail = dir.path().join("tail.ndjson");

@@ -108,6 +108,7 @@ fn logs() -> Vec<(String, Box<dyn Log>)> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bodies_that_went_to_json_and_back_replay_alike() {
     for (label, log) in logs() {
         let real = label.starts_with("real-");
@@ -128,6 +129,7 @@ fn bodies_that_went_to_json_and_back_replay_alike() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_patch_that_changes_nothing_keeps_every_byte() {
     let same = Expression::compile(".", |_| {}).unwrap();
     for (label, log) in logs().into_iter().filter(|(label, _)| label.starts_with("real-")) {

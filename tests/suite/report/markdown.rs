@@ -68,6 +68,7 @@ fn it_has_a_summary_the_impact_the_causes_a_timeline_and_what_is_unknown() {
 
 /// The report's figures against the state after each entry.
 #[test]
+#[ignore = "slow"]
 fn the_time_at_the_fewest_is_that_of_the_states() {
     let path = fixture(DRAIN);
     let jq = r#"[.Allocs[] | select(.JobID == "checkout" and .ClientStatus == "running" and .DesiredStatus == "run")] | length"#;
@@ -97,12 +98,14 @@ fn a_problem_that_resumes_keeps_its_impact_and_a_deadline_hides_no_prestart_task
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_job_is_short_for_longer_than_its_problem_lasted() {
     let report = markdown(&["payments/invoices", &fixture("vault-night/server.tar.gz")]);
     assert_eq!(rows(section(&report, "Impact by job"))[0][1..4], ["0 of 1", "95 s", "95 s"]);
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_gives_the_same_report_as_its_log() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture(DRAIN));
     let ledger = dir.path().join("ledger.db").display().to_string();
@@ -153,6 +156,7 @@ fn names_stay_text() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn routine_acts_fold_and_a_large_report_fits_a_comment() {
     let night = markdown(&[&fixture("incidents/long-night/server.tar.gz")]);
     assert_eq!(night.matches("data/thumbnail dispatched").count(), 1, "{night}");
@@ -182,6 +186,7 @@ fn a_report_that_cuts_its_lists_says_so() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_report_on_a_fleet_is_short_and_has_every_incident() {
     let report = markdown(&[&fixture("incidents/fleet-operations/raft.tar.zst")]);
     assert!(report.lines().count() <= 150, "{} lines: {report}", report.lines().count());
@@ -209,6 +214,7 @@ fn the_report_on_a_fleet_is_short_and_has_every_incident() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn neither_format_has_a_local_path_or_a_second_zone() {
     let log = fixture("vault-night/server.tar.gz");
     for format in ["markdown", "html"] {

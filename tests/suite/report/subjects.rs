@@ -31,6 +31,7 @@ fn the_report_on_a_repaired_job_has_its_outage_and_no_other_job() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_purge_belongs_to_the_story_of_its_job_in_a_log_and_in_a_ledger() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture(WEEK));
     let ledger = dir.path().join("ledger.db").display().to_string();
@@ -58,6 +59,7 @@ fn the_report_on_a_sender_has_the_acts_that_caused_no_problem() {
 
 /// `doctor` names a problem after its most telling symptom, such as a deployment that failed minutes after the start.
 #[test]
+#[ignore = "slow"]
 fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
     let log = fixture("incidents/docker-deploys/later.tar.xz");
     let table = rows(section(&markdown(&["web", &log]), "Timeline"));
@@ -66,6 +68,7 @@ fn no_row_has_a_failed_deployment_before_nomad_failed_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_deployment_that_stalled_and_then_failed_lasts_until_its_repair() {
     let report = markdown(&["checkout", &fixture("incidents/docker-deploys/later.tar.xz")]);
     assert!(

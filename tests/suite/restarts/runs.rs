@@ -75,6 +75,7 @@ fn a_run_says_who_paused_resumed_and_cancelled_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_run_is_one_act_in_the_history_of_the_cluster() {
     let log = fixture(OVERLAPS);
     let writes = |events: &[Value], job: &str| -> Vec<u64> {

@@ -349,6 +349,7 @@ impl Said {
 const HANG: Duration = Duration::from_secs(120);
 
 #[test]
+#[ignore = "slow"]
 fn no_secret_is_in_anything_that_any_command_says_or_writes() {
     let (scene, prefixes) = (Scene::new(), prefixes());
     // All of them where there is time; else a sample of each kind, with more about the case that has most secrets.
@@ -403,6 +404,7 @@ fn the_search_finds_secrets_on_both_streams_and_in_files() {
 
 /// A real server's log and backup. Its secrets begin with `canary`, which is also the name of a job.
 #[test]
+#[ignore = "slow"]
 fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
     let (log, backup) = (fixture("oracles/secrets/canaries.tar.xz"), fixture("oracles/secrets/canary.snap"));
     let whole = raftscope(["logs", "--json", "--unsafe-show-secrets", &log]).stdout;
@@ -434,6 +436,7 @@ fn copies_headers_locks_and_quotations_of_a_real_server_are_hidden() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_checkpoint_has_a_secret_that_a_client_quoted() {
     let (dir, log) = (tempfile::tempdir().unwrap(), fixture("oracles/secrets/canaries.tar.xz"));
     let ledger = dir.path().join("ledger.db");

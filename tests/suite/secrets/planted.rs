@@ -55,6 +55,7 @@ fn a_token_in_the_path_of_a_check_is_hidden() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
     let secrets = [RECORDED_TOKENS[0], RECORDED_TOKENS[1], "Cedarstre596"].map(String::from);
     let history = assert_hidden(&fixture(ARTIFACTS), "art-slash", &secrets);

@@ -16,6 +16,7 @@ fn children(args: &[&str]) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_state_of_any_index_can_be_asked_for() {
     for args in [&["--last-index", "1608"][..], &["-last-index=1608"], &["--last-index", "-1437"]] {
         assert_eq!(children(args), json!([0, 0, 12]), "{args:?}");

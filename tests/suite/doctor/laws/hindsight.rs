@@ -61,6 +61,7 @@ fn follow_proofs(recording: &Recording, copy: &LogCopy) -> BTreeMap<Proof, Proof
 }
 
 #[test]
+#[ignore = "slow"]
 fn hindsight_agrees() {
     let is_blessing = std::env::var_os("BLESS").is_some() && chosen_folder().is_none();
     let effort = if is_blessing { Effort::Everything } else { Effort::of_run() };

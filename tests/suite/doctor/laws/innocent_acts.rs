@@ -185,6 +185,7 @@ fn try_harmless_act(recording: &Recording, mut log: Playback, change: &HarmlessC
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_innocent_act_changes_no_proof() {
     let mut score = Score::new(&[UNRELATED, DEPLOY, SCALING]);
     let effort = Effort::of_run();

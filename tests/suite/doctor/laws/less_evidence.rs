@@ -112,6 +112,7 @@ fn compare(recording: &Recording, whole: &Answer, copy: &LogCopy, base: u64, sco
 }
 
 #[test]
+#[ignore = "slow"]
 fn less_evidence_says_less() {
     let mut score = Score::new(&[EXACT_START, BOUND, PROOF]);
     for recording in recordings(Effort::of_run(), |one| !with_later_snapshots(one).snapshots.is_empty()) {

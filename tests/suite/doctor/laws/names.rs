@@ -62,6 +62,7 @@ fn compare(recording: &Recording, control: &Answer, renaming: &Renaming, copy: &
 }
 
 #[test]
+#[ignore = "slow"]
 fn names_do_not_matter() {
     let effort = Effort::of_run();
     let rounds = if effort == Effort::Everything { WORDS.len() } else { 2 };

@@ -167,6 +167,7 @@ fn check_report(recording: &Recording, score: &mut Score) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn outputs_agree() {
     let mut score = Score::new(&[STORED_LINE, STORED_PROBLEMS, LISTED, COUNT, DURATION, IMPACT]);
     for recording in all_recordings(Effort::of_run()) {

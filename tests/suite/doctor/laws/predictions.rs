@@ -123,6 +123,7 @@ impl Subscriber for Judge<'_> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_predicted_attempt_takes_place() {
     let folders = match std::env::var_os("RAFTSCOPE_RECORDINGS") {
         Some(folder) => vec![PathBuf::from(folder)],

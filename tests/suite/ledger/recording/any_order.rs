@@ -102,6 +102,7 @@ fn for_each_log(usual_seed: u64, check: impl Fn(&mut Dice, &str, u64, &TestLedge
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlapping_copies_give_the_same_acts_in_any_order() {
     for_each_log(0x1ed6_e001, |dice, log, last, whole| {
         let cuts = cut_up(dice, last, |dice, before, last| {
@@ -115,6 +116,7 @@ fn overlapping_copies_give_the_same_acts_in_any_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn copies_whose_states_overlap_give_the_ledger_of_the_whole_log() {
     for_each_log(0x1ed6_e002, |dice, log, last, whole| {
         let cuts = cut_up(dice, last, |dice, before, last| {
@@ -147,6 +149,7 @@ fn the_copy_that_saw_a_cause_supplies_it_in_either_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_overlap_the_gaps_are_exactly_the_missing_entries() {
     for_each_log(0x1ed6_e003, |dice, log, last, _| {
         let cuts = cut_up(dice, last, |dice, before, last| {

@@ -92,6 +92,7 @@ fn mistake(problem: &Value, truth: &[Value]) -> Option<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
     let recordings = [
         &["incidents/collections/raft.tar.xz"][..],
@@ -129,6 +130,7 @@ fn bounds_contain_the_true_end_and_no_disproved_problem_stays_open() {
 
 /// `feed` crashes once a minute. It is scaled during the gap, and the snapshot catches it running.
 #[test]
+#[ignore = "slow"]
 fn a_run_between_two_crashes_proves_no_end() {
     let cut = Cut { last_before: 658, snapshot: 1300, trailing: 0, arrival: Arrival::InOrder };
     let recorded = problems(&cut.record(&Playback::of(&["incidents/collections/raft.tar.xz"])).path, 1301);

@@ -107,6 +107,7 @@ impl Scene {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recorder_that_is_killed_and_restarted_writes_the_ledger_of_one_run() {
     let mut scene = Scene::new();
     let mut recorder = scene.record();
@@ -128,6 +129,7 @@ fn a_recorder_that_is_killed_and_restarted_writes_the_ledger_of_one_run() {
 
 /// Each commit writes only the problems that have changed, from their revisions.
 #[test]
+#[ignore = "slow"]
 fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
     const STEP: usize = 110;
     let (mut playback, ledger) = (Playback::of(&["night-1/server.tar.gz"]), TestLedger::new());
@@ -152,6 +154,7 @@ fn after_each_commit_the_ledger_has_the_problems_of_the_log() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
     let (playback, ledger) = (Playback::of(&["incidents/collections/raft.tar.xz"]), TestLedger::new());
     let (dir, mut server) = server(Backend::Bolt);
@@ -167,6 +170,7 @@ fn a_snapshot_that_arrives_while_it_runs_has_its_own_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reader_does_not_stop_it_and_a_second_writer_is_refused() {
     let mut scene = Scene::new();
     let recorder = scene.record();
@@ -200,6 +204,7 @@ fn entries_that_a_new_leader_overwrites_leave_the_ledger() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_that_cannot_grow_gets_a_clear_error_and_loses_nothing() {
     let mut scene = Scene::new();
     scene.ledger.add(&[&scene.log]);

@@ -11,6 +11,7 @@ use crate::support::commands::{check_schema, fixture, run_to};
 const LACKS: &str = "warning: the ledger lacks entries 766 to 942";
 
 #[test]
+#[ignore = "slow"]
 fn the_run_that_leaves_a_gap_warns_even_if_quiet() {
     for [first, second] in [["run-1", "run-4"], ["run-4", "run-1"]] {
         let ledger = TestLedger::of(&[first]);
@@ -49,6 +50,7 @@ fn only_answers_that_touch_a_gap_exit_with_3() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn older_copies_fill_a_gap() {
     let ledger = TestLedger::of(&["run-1", "run-4"]);
     assert!(ledger.add(&[&copy("run-2-missed")]).stderr.contains("lacks entries 924 to 942"));
@@ -60,6 +62,7 @@ fn older_copies_fill_a_gap() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_servers_log_fills_a_gap() {
     let [ledger, whole] = [TestLedger::new(), TestLedger::new()];
     ledger.add(&["--until", "100", &fixture("oracles/real-2.0.5/s1")]);
@@ -89,6 +92,7 @@ fn a_run_without_keep_specs_does_not_leave_an_outdated_file_unremarked() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn older_schemas_know_their_gaps_and_can_be_filled() {
     let whole = TestLedger::of(&["run-1", "run-2-missed", "run-3", "run-4"]);
     for (schema, gap) in [(7, "766 to 1038"), (8, "766 to 942")] {

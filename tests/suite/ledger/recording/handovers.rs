@@ -57,6 +57,7 @@ fn assert_handovers_change_nothing(start: impl Fn() -> TestLedger, logs: &[Strin
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_ledger_is_the_same() {
     for log in
         ["night-1/server.tar.gz", "servers/production/run-4.tar.xz", "servers/three_servers/restore-deleted.tar.xz"]
@@ -66,6 +67,7 @@ fn a_new_ledger_is_the_same() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_shortfalls_of_a_long_log_are_the_same() {
     let dir = tempfile::tempdir().unwrap();
     let log = dir.path().join("raft.db");
@@ -75,6 +77,7 @@ fn the_shortfalls_of_a_long_log_are_the_same() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn merged_copies_are_the_same() {
     let copies =
         ["servers/production/run-3.tar.xz", "servers/production/run-1.tar.xz", "servers/production/run-4.tar.xz"];

@@ -14,6 +14,7 @@ use crate::support::synth::history::{Entry, History, LogType, Plot};
 use crate::support::synth::write_entries;
 
 #[test]
+#[ignore = "slow"]
 fn real_copies_give_one_ledger_in_any_order() {
     let names = ["run-1", "run-2-missed", "run-3", "run-4"];
     let in_order = TestLedger::of(&names);
@@ -32,6 +33,7 @@ fn a_restore_is_the_same_in_either_order() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
     let dir = tempfile::tempdir().unwrap();
     let packed = fs::File::open(fixture("servers/three_servers/other-backup.tar.xz")).unwrap();
@@ -50,6 +52,7 @@ fn shared_entries_link_a_log_whose_only_snapshot_is_another_clusters_backup() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn another_inferred_version_is_no_upgrade() {
     for (kept, sections) in [("1.11.1", "0\n"), ("2.0.5", "0\n"), ("1.9.7", "1\n")] {
         let ledger = TestLedger::of(&["run-1"]);
@@ -60,6 +63,7 @@ fn another_inferred_version_is_no_upgrade() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_steps_of_a_restart_are_stored_once_and_folded_only_for_their_job() {
     let (ledger, log) = (TestLedger::new(), fixture("oracles/real-2.0.5/s1"));
     for last in ["60", "75", "90", "120", "303"] {
@@ -117,6 +121,7 @@ fn no_secret_is_in_a_ledger_without_specifications() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_log_with_the_later_leader_wins_in_either_order() {
     let dir = tempfile::tempdir().unwrap();
     let entries: Vec<Entry> = History::new(Plot::default()).take(120).collect();

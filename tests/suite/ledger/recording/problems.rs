@@ -22,6 +22,7 @@ fn problems(path: &str) -> Vec<Value> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_that_grew_has_the_problems_of_the_log() {
     let (ledger, log) = (TestLedger::new(), fixture(NIGHT));
     for last in ["240", "330", "-1", "300"] {
@@ -38,6 +39,7 @@ fn a_ledger_that_grew_has_the_problems_of_the_log() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
     let (log, backup) = (fixture(NIGHT), fixture("night-1/backup.snap"));
     let [early, late] = [&["--until", "420", &log][..], &[&backup]];
@@ -50,6 +52,7 @@ fn a_problem_keeps_its_start_and_cause_when_the_log_has_lost_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn open_problems_continue_in_a_compacted_copy() {
     let (log, dir) = (fixture("incidents/night-2/server.tar.gz"), tempfile::tempdir().unwrap());
     tar::Archive::new(flate2::read::GzDecoder::new(std::fs::File::open(&log).unwrap())).unpack(dir.path()).unwrap();

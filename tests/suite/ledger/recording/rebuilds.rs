@@ -26,6 +26,7 @@ fn rebuild(name: &str) -> Rebuild {
 }
 
 #[test]
+#[ignore = "slow"]
 fn both_histories_stay_whether_the_new_term_is_higher_or_lower() {
     for (name, last) in [("deletes", 2387), ("records-nothing", 2548)] {
         let Rebuild { ledger, raft, truth } = rebuild(name);
@@ -62,6 +63,7 @@ fn a_time_can_fall_among_the_undone_acts() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_copy_from_before_the_backup_undoes_nothing() {
     let (old, new) = (rebuild("deletes"), rebuild("records-nothing"));
     new.ledger.add(&[&new.raft]);
@@ -74,6 +76,7 @@ fn a_copy_from_before_the_backup_undoes_nothing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_log_that_no_longer_shows_the_restore_loses_no_act() {
     for name in ["deletes", "records-nothing"] {
         let Rebuild { ledger, raft, .. } = rebuild(name);

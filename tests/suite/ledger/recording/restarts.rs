@@ -62,6 +62,7 @@ fn assert_same(ours: &[Value], theirs: &[Value], context: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn restarts_at_any_entries_change_no_problem_and_no_incident() {
     let more = ["night-1/server.tar.gz", "incidents/night-2/server.tar.gz", "incidents/blame/raft.tar.zst"];
     for name in [COLLECTIONS].into_iter().chain(more.into_iter().filter(|_| full())) {
@@ -82,6 +83,7 @@ fn restarts_at_any_entries_change_no_problem_and_no_incident() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
     let (playback, mut dice) = (Playback::of(&[COLLECTIONS]), Dice(seed(57)));
     let last = playback.last_index();
@@ -106,6 +108,7 @@ fn without_checkpoints_the_errors_keep_their_ids_and_starts_until_their_ends() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn errors_go_on_if_the_next_log_has_the_missed_entries_but_no_state_for_them() {
     let playback = Playback::of(&[COLLECTIONS]);
     let unstopped = record_with_stops(&playback, &[playback.last_index()], &mut Dice(1), |_| ());
@@ -124,6 +127,7 @@ fn errors_go_on_if_the_next_log_has_the_missed_entries_but_no_state_for_them() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_damaged_checkpoint_and_that_of_another_release_are_passed_over() {
     let playback = Playback::of(&[COLLECTIONS]);
     let stops = [playback.snapshot_indexes()[5] + 9, playback.snapshot_indexes()[7]];

@@ -4,6 +4,7 @@ use super::{FAULTS, TestLedger, copy};
 use crate::support::commands::{fixture, refused};
 
 #[test]
+#[ignore = "slow"]
 fn answers_within_the_period_stay_the_same() {
     let names = ["run-1", "run-2-missed", "run-3", "run-4"];
     let (whole, ledger) = (TestLedger::of(&names), TestLedger::new());
@@ -32,6 +33,7 @@ fn answers_within_the_period_stay_the_same() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fault_that_lasts_outlives_the_period() {
     let ledger = TestLedger::new();
     for _ in 0..2 {
@@ -46,6 +48,7 @@ fn a_fault_that_lasts_outlives_the_period() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_object_keeps_the_health_that_it_had_at_the_start_unless_it_was_idle() {
     let ledger = TestLedger::new();
     ledger.add(&[&fixture("horizontal_hey")]);

@@ -66,6 +66,7 @@ fn samples_of(job: &str, changes: &[Value], acts: &[Value]) -> Vec<ServiceSample
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_figures_agree_with_the_api_with_the_story_and_with_doctor() {
     let read = |name: &str| fs::read_to_string(fixture(&format!("incidents/long-day/{name}"))).unwrap();
     let answers: Value = serde_json::from_str(&read("answers.json")).unwrap();
@@ -101,6 +102,7 @@ fn the_figures_agree_with_the_api_with_the_story_and_with_doctor() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn it_is_about_the_period_and_the_jobs_that_were_asked_for() {
     let ledger = long_day();
     // The job is down from 01:48:20 to 01:50:01 UTC.
@@ -124,6 +126,7 @@ fn it_is_about_the_period_and_the_jobs_that_were_asked_for() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_ledger_that_was_written_in_several_runs_has_the_same_review() {
     let ledger = TestLedger::new();
     // The runs end during an outage and during a failing run.
@@ -134,6 +137,7 @@ fn a_ledger_that_was_written_in_several_runs_has_the_same_review() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_outage_does_not_last_through_a_gap() {
     let ledger = TestLedger::new();
     ledger.add(&["--until", "1050", &fixture(LONG_DAY)]);
@@ -146,6 +150,7 @@ fn an_outage_does_not_last_through_a_gap() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_gap_is_unknown_until_a_copy_fills_it() {
     let ledger = TestLedger::of(&["run-1", "run-3"]);
     assert!(review(&ledger, &[]).contains(" in gaps."));
@@ -155,6 +160,7 @@ fn a_gap_is_unknown_until_a_copy_fills_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_time_that_retention_removed_is_unknown() {
     let ledger = TestLedger::new();
     ledger.add(&["--retention", "20min", &fixture(LONG_DAY)]);

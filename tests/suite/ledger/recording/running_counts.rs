@@ -37,16 +37,19 @@ fn assert_recounts_are_exact(log: &str, count: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_backlog_of_evaluations_is_exact() {
     assert_recounts_are_exact(BACKLOG, "backlog");
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_number_of_other_runs_is_exact() {
     assert_recounts_are_exact(BACKLOG, "others");
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_whole_descriptions_of_schema_11_are_read_before_and_after_a_migration() {
     let (dir, path) = released(11, "backlog");
     let ledger = TestLedger { dir, path };

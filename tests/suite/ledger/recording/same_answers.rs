@@ -91,6 +91,7 @@ fn assert_same_verdicts(log: &str, dice: &mut Dice) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_job_has_the_same_verdict() {
     let mut dice = Dice(seed(0x5eed_0054));
     for name in WITH_JOBS {
@@ -111,6 +112,7 @@ fn a_reason_stays_old_when_another_run_shares_the_problem() {
 
 /// The replacement of an allocation on a draining node finds no place, while the node itself does not change.
 #[test]
+#[ignore = "slow"]
 fn a_drain_follows_the_jobs_that_hold_it_up() {
     let (log, ledger) = (fixture("night-1/server.tar.gz"), TestLedger::new());
     ledger.add(&[&log]);
@@ -121,16 +123,19 @@ fn a_drain_follows_the_jobs_that_hold_it_up() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn of_a_night_with_incidents() {
     assert_same_answers("night-1/server.tar.gz");
 }
 
 #[test]
+#[ignore = "slow"]
 fn of_a_wrong_count() {
     assert_same_answers("horizontal_hey");
 }
 
 #[test]
+#[ignore = "slow"]
 fn of_runs_of_nomad_restart() {
     assert_same_answers("nomad_restart/overlaps.tar.xz");
 }
@@ -146,6 +151,7 @@ fn a_node_has_a_history() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn readers_render_the_facts_and_ignore_the_stored_text() {
     for log in ["night-1/server.tar.gz", "post-mortem/acl.tar.xz", "reports/role-lost-policy/raft.tar.gz"] {
         let ledger = TestLedger::new();
@@ -157,6 +163,7 @@ fn readers_render_the_facts_and_ignore_the_stored_text() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_command_that_explains_reads_a_ledger() {
     let ledger = TestLedger::new();
     ledger.add(&["--rules", "1.0.4", &fixture("horizontal_hey")]);

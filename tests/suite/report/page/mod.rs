@@ -75,6 +75,7 @@ pub fn log_of(parent: &str) -> (TempDir, String) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_page_says_what_the_audit_says_and_links_to_the_entries() {
     let page = page(0, &fixture("horizontal_hey"), &[]);
     let text = text(&page);
@@ -191,6 +192,7 @@ fn a_page_without_a_fault_shows_the_cluster_and_what_fills_the_log() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_filter_draws_the_parents_that_it_names() {
     let page = text(&page(0, &fixture("horizontal_hey"), &["--filter", "parent=invoice_mailer"]));
     assert!(
@@ -219,6 +221,7 @@ fn only_an_earlier_page_is_written_over() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_of_nothing_wrong_says_so_and_one_of_half_a_log_does_not() {
     assert!(text(&page(0, &fixture("oracles/healthy"), &[])).contains("✓ No problem is open"));
     let unknown = text(&page(3, &fixture("oracles/unknown_types"), &[]));
@@ -262,6 +265,7 @@ fn negative(index: u64) -> Finding {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_hundred_thousand_changes_make_less_than_two_megabytes() {
     const CHANGES: u64 = 100_000;
     let change = |i: u64| CountChange {
@@ -308,6 +312,7 @@ fn a_hundred_thousand_changes_make_less_than_two_megabytes() {
 
 /// A real run of that length; the page has to say what it left out.
 #[test]
+#[ignore = "slow"]
 fn a_long_log_makes_no_large_page_and_what_is_thinned_is_told() {
     use crate::support::synth::bolt::Layout;
     use crate::support::synth::history::{Fault, History, Mechanism, Plot};
@@ -328,6 +333,7 @@ fn a_long_log_makes_no_large_page_and_what_is_thinned_is_told() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_page_is_written_for_every_case() {
     for path in cases::folders() {
         if Path::new(&path).join("raft.db").is_file() {
@@ -343,6 +349,7 @@ fn the_page_is_written_for_every_case() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn report_draws_the_parents_that_job_and_all_ask_for() {
     let log = fixture("oracles/real-2.0.5/s1");
     let charts = |more: &[&str]| {

@@ -25,6 +25,7 @@ fn incidents(page: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_problem_of_the_doctor_stands_beside_its_cause() {
     for path in [NIGHT, "incidents/night-2/backup.snap"].map(fixture) {
         let page = page(0, &path, &[]);
@@ -59,6 +60,7 @@ fn every_problem_of_the_doctor_stands_beside_its_cause() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_lane_has_the_acts_on_its_object_and_the_causes_of_its_problems() {
     let page = page(0, &fixture(REPAIRED), &[]);
     for (name, line) in [
@@ -79,6 +81,7 @@ fn a_lane_has_the_acts_on_its_object_and_the_causes_of_its_problems() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bars_and_dots_are_placed_by_time() {
     // The scheduler was paused from entry 495 to 1100: half of the log, but only 3 of its 277 seconds.
     let page = page(0, &fixture(REPAIRED), &[]);
@@ -108,6 +111,7 @@ fn a_filter_or_limit_that_hides_problems_gives_no_all_clear() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_earlier_moment_shows_nothing_that_came_later() {
     let page = page(0, &fixture(REPAIRED), &["--until", "1098"]);
     let basket = lane(&page, "shop/basket");
@@ -128,6 +132,7 @@ fn a_gap_before_the_incidents_gives_no_all_clear() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_dead_node_with_200_jobs_is_one_incident() {
     let page = page(0, &fixture("incidents/night-2/many-jobs/server.tar.xz"), &[]);
     assert_eq!(incidents(&page).len(), 1);

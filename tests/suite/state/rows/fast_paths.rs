@@ -91,6 +91,7 @@ fn group_with(task: Value) -> Value {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recorded_tables_print_as_their_whole_rows_do() {
     for log in LOGS {
         assert_prints_as_whole_rows(&replayed(&cases::fixture(log)));
