@@ -193,13 +193,11 @@ fn read_beside(live: &Live) {
 }
 
 #[test]
-#[ignore = "slow"]
 fn every_accepted_read_beside_a_writer_is_whole() {
     read_beside(&Live::start());
 }
 
 #[test]
-#[ignore = "slow"]
 fn every_accepted_read_of_segments_that_come_and_go_is_whole() {
     read_beside(&Live::start_wal());
 }
