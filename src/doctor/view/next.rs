@@ -36,11 +36,11 @@ impl NextCommand {
                 NextCommand::History(Vec::new())
             }
             // Several volumes can have one name, so the history is that of the node which the cause names.
-            (NextCommand::History(_), Some(cause), _)
-                if problem.object_kind == ProblemObject::Volume
-                    && let Some(ChangedObject::Node { id, .. }) = cause.act.as_ref().map(|act| &act.object) =>
-            {
-                NextCommand::History(vec![short(&Id::new(id))])
+            (of_check @ NextCommand::History(_), Some(cause), _) if problem.object_kind == ProblemObject::Volume => {
+                match cause.act.as_ref().map(|act| &act.object) {
+                    Some(ChangedObject::Node { id, .. }) => NextCommand::History(vec![short(&Id::new(id))]),
+                    _ => of_check.clone(),
+                }
             }
             (of_check, ..) => of_check.clone(),
         })
