@@ -218,8 +218,8 @@ fn reading_holds_no_lock() {
         .scan(Index(0)..=Index(u64::MAX), &mut |_| {
             // What a starting server does: it waits for ever where anybody holds even a shared lock.
             let file = fs::File::options().write(true).open(&path).unwrap();
-            file.try_lock().unwrap();
-            file.unlock().unwrap();
+            rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive).unwrap();
+            rustix::fs::flock(&file, rustix::fs::FlockOperation::Unlock).unwrap();
             looked += 1;
             ControlFlow::Continue(())
         })

@@ -215,6 +215,21 @@ impl<F: Fn(&mut Vec<u8>)> Encode for With<F> {
     }
 }
 
+/// Writes a value at once. Unlike a [`Map`], the result borrows no temporary, so Rust 1.88 can bind it with `let`.
+pub fn encoded(value: impl Encode) -> Encoded {
+    let mut bytes = Vec::new();
+    value.encode(&mut bytes);
+    Encoded(bytes)
+}
+
+pub struct Encoded(Vec<u8>);
+
+impl Encode for Encoded {
+    fn encode(&self, out: &mut Vec<u8>) {
+        out.extend_from_slice(&self.0);
+    }
+}
+
 fn map(out: &mut Vec<u8>, count: usize) {
     length(out, count, 0x80, 15, [0xde, 0xdf]);
 }

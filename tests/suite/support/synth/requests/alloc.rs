@@ -1,6 +1,6 @@
 //! Allocations: plans, clients' updates, and the deployments that plans start and end.
 
-use super::super::msgpack::{Encode, List, Map, Nil, Omitting, Time, Unsigned, with};
+use super::super::msgpack::{Encode, List, Map, Nil, Omitting, Time, Unsigned, encoded, with};
 use super::job::{Job, body, resources};
 use super::{Eval, REGION, SECOND, command, kind};
 
@@ -128,7 +128,7 @@ pub fn collect_deployments(ids: &[String]) -> Vec<u8> {
 }
 
 fn deployment(job: &Job, start: &Deployment, out: &mut Vec<u8>) {
-    let state = Map(&[
+    let state = encoded(Map(&[
         ("AutoPromote", &false),
         ("AutoRevert", &false),
         ("DesiredCanaries", &0),
@@ -140,7 +140,7 @@ fn deployment(job: &Job, start: &Deployment, out: &mut Vec<u8>) {
         ("Promoted", &false),
         ("RequireProgressBy", &Time(None)),
         ("UnhealthyAllocs", &0),
-    ]);
+    ]));
     Map(&[
         ("CreateIndex", &Unsigned(0)),
         ("CreateTime", &start.created),
@@ -170,17 +170,17 @@ fn place(job: &Job, alloc: &Alloc, out: &mut Vec<u8>) {
         ("Memory", &Map(&[("MemoryMB", &10), ("MemoryMaxMB", &0)])),
         ("Networks", &Nil),
     ]);
-    let allocated = Map(&[
+    let allocated = encoded(Map(&[
         ("Shared", &Map(&[("DiskMB", &10), ("Networks", &Nil), ("Ports", &Nil)])),
         ("TaskLifecycles", &Map(&[(task, &Nil)])),
         ("Tasks", &Map(&[(task, &used)])),
-    ]);
-    let score = Map(&[
+    ]));
+    let score = encoded(Map(&[
         ("NodeID", &alloc.node),
         ("NormScore", &0.032_279_587_992_188_52),
         ("Scores", &Map(&[("binpack", &0.032_279_587_992_188_52), ("job-anti-affinity", &0.0)])),
-    ]);
-    let metrics = Map(&[
+    ]));
+    let metrics = encoded(Map(&[
         ("AllocationTime", &96_972),
         ("ClassExhausted", &Nil),
         ("ClassFiltered", &Nil),
@@ -197,7 +197,7 @@ fn place(job: &Job, alloc: &Alloc, out: &mut Vec<u8>) {
         ("ResourcesExhausted", &Nil),
         ("ScoreMetaData", &List(&[score])),
         ("Scores", &Nil),
-    ]);
+    ]));
     Omitting(&[
         ("AllocatedResources", &allocated),
         ("ClientStatus", &"pending"),
@@ -243,7 +243,7 @@ fn seen(update: &ClientUpdate, out: &mut Vec<u8>) {
         .chain(dead.then_some(("Terminated", "Exit Code: 0")))
         .map(|(kind, message)| with(move |out| event(kind, message, update.started, out)))
         .collect();
-    let state = Map(&[
+    let state = encoded(Map(&[
         ("Events", &List(&events)),
         ("Failed", &(update.status == "failed")),
         ("FinishedAt", &Time(dead.then_some(update.now))),
@@ -252,7 +252,7 @@ fn seen(update: &ClientUpdate, out: &mut Vec<u8>) {
         ("Restarts", &Unsigned(0)),
         ("StartedAt", &Time(Some(update.started))),
         ("State", &task_state),
-    ]);
+    ]));
     let timestamp = Time(Some(update.now));
     let health: &[(&str, &dyn Encode)] =
         &[("Canary", &false), ("Healthy", &true), ("ModifyIndex", &Unsigned(0)), ("Timestamp", &timestamp)];

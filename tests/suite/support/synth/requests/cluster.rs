@@ -1,6 +1,6 @@
 //! What is not about jobs: clients, namespaces, the servers, a reconcile.
 
-use super::super::msgpack::{Encode, List, Map, Nil, Raw, Unsigned, with};
+use super::super::msgpack::{Encode, List, Map, Nil, Raw, Unsigned, encoded, with};
 use super::{REGION, SECOND, TOKEN, command, kind};
 
 /// ReconcileJobSummaries, as `nomad system reconcile summaries` sends it.
@@ -26,7 +26,7 @@ pub fn reconcile() -> Vec<u8> {
 
 /// NamespaceUpsert of one namespace.
 pub fn namespace(name: &str) -> Vec<u8> {
-    let namespace = Map(&[
+    let namespace = encoded(Map(&[
         ("Capabilities", &Nil),
         ("ConsulConfiguration", &Nil),
         ("CreateIndex", &Unsigned(0)),
@@ -40,7 +40,7 @@ pub fn namespace(name: &str) -> Vec<u8> {
         ("Quota", &""),
         ("RequiredExtraClaims", &Nil),
         ("VaultConfiguration", &Nil),
-    ]);
+    ]));
     command(
         kind::NAMESPACE_UPSERT,
         &Map(&[
@@ -56,7 +56,7 @@ pub fn namespace(name: &str) -> Vec<u8> {
 
 /// NodeRegister of a client.
 pub fn node_register(id: &str, name: &str) -> Vec<u8> {
-    let node = Map(&[
+    let node = encoded(Map(&[
         ("Attributes", &Map(&[("cpu.arch", &"amd64"), ("kernel.name", &"linux"), ("nomad.version", &"2.0.5")])),
         ("CSIControllerPlugins", &Map(&[])),
         ("CSINodePlugins", &Map(&[])),
@@ -86,7 +86,7 @@ pub fn node_register(id: &str, name: &str) -> Vec<u8> {
         ("StatusDescription", &""),
         ("StatusUpdatedAt", &0),
         ("TLSEnabled", &false),
-    ]);
+    ]));
     command(
         kind::NODE_REGISTER,
         &Map(&[

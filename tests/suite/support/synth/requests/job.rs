@@ -1,6 +1,6 @@
 //! Jobs: registers, stops, and the body of a job.
 
-use super::super::msgpack::{Encode, List, Map, Nil, Pairs, Raw, Unsigned, with};
+use super::super::msgpack::{Encode, List, Map, Nil, Pairs, Raw, Unsigned, encoded, with};
 use super::{Eval, REGION, SECOND, TOKEN, command, kind, pending};
 
 /// The accessor of the person who submits jobs.
@@ -140,7 +140,7 @@ pub fn body(job: &Job, out: &mut Vec<u8>) {
     // This is a 12-byte payload in snappy's block format: the length, the tag of a 12-byte literal, and the bytes.
     let payload = dispatched.then_some(Raw(b"\x0c\x2cpayload 0001"));
     let parallel = i64::from(job.sort == Sort::Service);
-    let update = Map(&[
+    let update = encoded(Map(&[
         ("AutoPromote", &false),
         ("AutoRevert", &false),
         ("Canary", &0),
@@ -150,7 +150,7 @@ pub fn body(job: &Job, out: &mut Vec<u8>) {
         ("MinHealthyTime", &0),
         ("ProgressDeadline", &0),
         ("Stagger", &(parallel * 30 * SECOND)),
-    ]);
+    ]));
     Map(&[
         ("Affinities", &Nil),
         ("AllAtOnce", &false),
@@ -211,14 +211,14 @@ fn group(job: &Job, out: &mut Vec<u8>) {
         ("MaxParallel", &1),
         ("MinHealthyTime", &(10 * SECOND)),
     ]));
-    let reschedule = Map(&[
+    let reschedule = encoded(Map(&[
         ("Attempts", &0),
         ("Delay", &(5 * SECOND)),
         ("DelayFunction", &"constant"),
         ("Interval", &(86_400 * SECOND)),
         ("MaxDelay", &0),
         ("Unlimited", &service),
-    ]);
+    ]));
     Map(&[
         ("Affinities", &Nil),
         ("Constraints", &Nil),

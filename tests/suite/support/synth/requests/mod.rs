@@ -9,7 +9,7 @@ pub use alloc::{Alloc, ClientUpdate, Deployment, Plan, client_update, collect_de
 pub use cluster::{configuration, namespace, node_ready, node_register, reconcile};
 pub use job::{Job, Sort, body as job_body, collect_jobs, deregister, register};
 
-use super::msgpack::{Encode, List, Map, Nil, Omitting, Unsigned, with};
+use super::msgpack::{Encode, List, Map, Nil, Omitting, Unsigned, encoded, with};
 
 /// Message types that histories use (storage.md 4.1).
 pub mod kind {
@@ -62,7 +62,7 @@ fn command(kind: u8, body: &dyn Encode) -> Vec<u8> {
 
 /// EvalUpdate of an evaluation that the scheduler has finished.
 pub fn eval_complete(eval: &Eval, group: &str, placed: usize, index: u64, now: i64) -> Vec<u8> {
-    let update = Map(&[
+    let update = encoded(Map(&[
         ("Canary", &Unsigned(0)),
         ("DestructiveUpdate", &Unsigned(0)),
         ("Disconnect", &Unsigned(0)),
@@ -75,8 +75,8 @@ pub fn eval_complete(eval: &Eval, group: &str, placed: usize, index: u64, now: i
         ("RescheduleLater", &Unsigned(0)),
         ("RescheduleNow", &Unsigned(0)),
         ("Stop", &Unsigned(0)),
-    ]);
-    let eval = Omitting(&[
+    ]));
+    let eval = encoded(Omitting(&[
         ("CreateIndex", &Unsigned(eval.create_index)),
         ("CreateTime", &eval.created),
         ("DeploymentID", &eval.deployment),
@@ -93,7 +93,7 @@ pub fn eval_complete(eval: &Eval, group: &str, placed: usize, index: u64, now: i
         ("Status", &"complete"),
         ("TriggeredBy", &eval.triggered_by),
         ("Type", &eval.job_type),
-    ]);
+    ]));
     command(
         kind::EVAL_UPDATE,
         &Map(&[
