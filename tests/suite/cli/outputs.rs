@@ -1,6 +1,6 @@
 //! What each command prints, as snapshots in `snapshots/` that a reviewer can read.
 //!
-//! `INSTA_UPDATE=always cargo test --test suite -- outputs::` rewrites them.
+//! `INSTA_UPDATE=always cargo test --test suite -- --include-ignored outputs::` rewrites them.
 
 use std::fmt::Write;
 use std::process::{Command, Stdio};

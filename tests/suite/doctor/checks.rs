@@ -32,12 +32,12 @@ fn is_open(check: &str, log: &str, At(object, entry): At) -> bool {
 }
 
 macro_rules! checks {
-    ($($check:ident in $log:ident: $sick:literal at $fires:literal until $ends:literal, not $well:literal at $calm:literal,)*) => {
+    ($($(#[$attribute:meta])* $check:ident in $log:ident: $sick:literal at $fires:literal until $ends:literal, not $well:literal at $calm:literal,)*) => {
         const COVERED: &[&str] = &[$(stringify!($check)),*];
 
         $(
             #[test]
-            #[ignore = "slow"]
+            $(#[$attribute])*
             fn $check() {
                 let check = stringify!($check);
                 assert!(is_open(check, $log, At($sick, $fires)), "it does not fire");
@@ -49,55 +49,93 @@ macro_rules! checks {
 }
 
 // The `truth.json` of each recording says what its look-alikes are. Where a recording ends with the problem open, `until`
-// is an entry before it.
+// is an entry before it. A plain `cargo test` runs only the checks whose recordings are short.
 checks! {
+    #[ignore = "slow"]
     unplaceable in NIGHT_2: "status-page" at 199 until 1203, not "node-exporter" at 199,
+    #[ignore = "slow"]
     allocs_lost in NIGHT_2: "redis" at 379 until 1217, not "kiosk" at 463,
+    #[ignore = "slow"]
     preempted in NIGHT_1: "crawler" at 347 until 395, not "fraud-model" at 385,
+    #[ignore = "slow"]
     crash_loop in NIGHT_2: "pricing" at 486 until 1272, not "sessions" at 486,
+    #[ignore = "slow"]
     cannot_start in NIGHT_2: "pdf" at 284 until 1238, not "catalog" at 284,
+    #[ignore = "slow"]
     template_waiting in NIGHT_2: "loyalty" at 308 until 1241, not "shipping" at 308,
+    #[ignore = "slow"]
     reschedules_exhausted in NIGHT_2: "webhooks" at 355 until 1238, not "webhooks" at 330,
+    #[ignore = "slow"]
     task_failed in NIGHT_2: "export-orders" at 284 until 1214, not "seed-data" at 284,
     too_few_running in STALLED: "slow" at 51 until 52, not "prompt" at 36,
+    #[ignore = "slow"]
     deployment_failed in NIGHT_2: "search" at 435 until 1241, not "reviews" at 291,
+    #[ignore = "slow"]
     deployment_reverted in NIGHT_1: "cart" at 224 until 234, not "checkout" at 224,
     deployment_paused in STALLED: "rolling" at 36 until 41, not "rolling" at 35,
+    #[ignore = "slow"]
     awaiting_promotion in NIGHT_2: "wishlist" at 310 until 1232, not "profile" at 310,
+    #[ignore = "slow"]
     runs_failing in NIGHT_2: "settle" at 460 until 1271, not "sitemap" at 460,
+    #[ignore = "slow"]
     launches_blocked in NIGHT_2: "compact" at 460 until 1216, not "compact" at 343,
+    #[ignore = "slow"]
     node_down in NIGHT_2: "cedar" at 376 until 1157, not "fir" at 376,
+    #[ignore = "slow"]
     node_flapping in NIGHT_1: "worker-b" at 279 until 418, not "worker-b" at 237,
+    #[ignore = "slow"]
     node_ineligible in NIGHT_1: "worker-c" at 187 until 297, not "worker-b" at 383,
+    #[ignore = "slow"]
     drain_unfinished in NIGHT_2: "birch" at 464 until 1109, not "fir" at 304,
+    #[ignore = "slow"]
     scheduler_paused in NIGHT_1: "scheduler" at 334 until 339, not "scheduler" at 413,
+    #[ignore = "slow"]
     waiting_for_scheduler in NIGHT_1: "hotfix" at 335 until 345, not "thumbnailer" at 335,
+    #[ignore = "slow"]
     registration_rejected in NIGHT_2: "scheduler" at 1098 until 1099, not "scheduler" at 495,
+    #[ignore = "slow"]
     eval_flood in NIGHT_2: "storefront" at 600 until 1284, not "proxy" at 600,
+    #[ignore = "slow"]
     stale_service in NIGHT_2: "banner-http" at 67 until 1236, not "storefront-http" at 284,
+    #[ignore = "slow"]
     missing_key in NIGHT_2: "config/smtp" at 21 until 1228, not "config/current" at 284,
     missing_volume in CLAIM: "postgres-data" at 37 until 50, not "minio-data" at 37,
     duplicate_name in DUPLICATE: "queue" at 61 until 79, not "queue" at 50,
+    #[ignore = "slow"]
     wrong_count in NIGHT_2: "resize" at 307 until 1259, not "settle" at 460,
     evals_failing in RECONNECT: "till" at 44 until 47, not "till" at 43,
+    #[ignore = "slow"]
     misplaced in POST_MORTEM: "checkout" at 170 until 321, not "cart" at 170,
     frequent_elections in FLAPPING: "servers" at 30 until 22, not "servers" at 28,
+    #[ignore = "slow"]
     claim_stuck in STUCK_CLAIM: "orders-data" at 78 until 55, not "orders-data" at 60,
     volume_unreachable in VOLUMES: "vol-keeps" at 17 until 16, not "vol-drops" at 18,
+    #[ignore = "slow"]
     driver_unhealthy in LONG_NIGHT: "dogwood" at 3432 until 3431, not "ash" at 3432,
+    #[ignore = "slow"]
     token_expired in EARLY: "ci-legacy" at 1196 until 1195, not "ci-deploy" at 1196,
+    #[ignore = "slow"]
     launches_missed in DEPENDENCIES: "tick" at 221 until 223, not "tick" at 100,
+    #[ignore = "slow"]
     plugin_unhealthy in DEPENDENCIES: "mockdisk" at 279 until 112, not "mockdisk" at 130,
+    #[ignore = "slow"]
     frequent_restarts in VAULT_NIGHT: "flag-proxy" at 1600 until 880, not "ratings" at 1600,
+    #[ignore = "slow"]
     frequent_rollbacks in VAULT_NIGHT: "recommend" at 1600 until 1100, not "catalog" at 1600,
+    #[ignore = "slow"]
     voter_lost in VAULT_NIGHT: "servers" at 1479 until 1478, not "servers" at 900,
     run_unfinished in KILLED: "reindex" at 45 until 29, not "export" at 45,
     node_id_shared in CLONED: "f35b44ea" at 87 until 62, not "f35b44ea" at 61,
+    #[ignore = "slow"]
     still_running in VERDICTS: "stubborn" at 339 until 110, not "once-stopped" at 339,
+    #[ignore = "slow"]
     stopped_in_bulk in BULK_STOPS: "restarted" at 160 until 183, not "pair-a" at 177,
+    #[ignore = "slow"]
     schedule_unreadable in VERDICTS: "local-time" at 15 until 285, not "tick" at 100,
+    #[ignore = "slow"]
     tasks_ended in SILENT_OUTAGES: "app-3" at 182 until 280, not "app-1" at 315,
     group_replaced in RENAMED_GROUP: "web" at 31 until 35, not "web" at 15,
+    #[ignore = "slow"]
     interrupted in ORDINARY_DAY: "bi-server" at 3000 until 3700, not "encoder" at 3000,
 }
 
