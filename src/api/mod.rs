@@ -40,7 +40,7 @@ pub mod ui;
 mod variables;
 mod volumes;
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 
 #[doc(hidden)]
@@ -63,8 +63,6 @@ pub struct ReadApi {
     replay: Replay,
     /// Shared by all requests, so that markers can be compared between answers.
     redactor: RefCell<Redactor>,
-    /// The last entry of the state from which the redactor has last learned the variables of jobs.
-    learned_at: Cell<Option<Index>>,
     callers: Callers,
     configurations: RaftConfigurations,
     /// The evidence as the user named it, for the commands that pages suggest.
@@ -72,9 +70,10 @@ pub struct ReadApi {
 }
 
 impl ReadApi {
-    pub fn new(replay: Replay, redactor: Redactor) -> Self {
-        let (learned_at, callers, configurations) = Default::default();
-        ReadApi { replay, redactor: redactor.into(), learned_at, callers, configurations, path: "PATH".into() }
+    pub fn new(replay: Replay, mut redactor: Redactor) -> Self {
+        redactor.learn_variables(|variables| variables.learn_replay(&replay));
+        let (callers, configurations) = Default::default();
+        ReadApi { replay, redactor: redactor.into(), callers, configurations, path: "PATH".into() }
     }
 
     /// Sets the path of the evidence in the commands that pages suggest.
@@ -91,9 +90,6 @@ impl ReadApi {
     /// `state` is the one after entry `index`.
     fn answer(&self, request: &ApiRequest, state: &State, index: Index) -> ApiResult {
         let bodies = LogBodies::of(&self.replay.evidence);
-        if self.learned_at.replace(Some(index)) != Some(index) {
-            self.redactor.borrow_mut().variables().learn_state(state, &bodies);
-        }
         let reply = routes::answer(&ApiCall { api: self, state, index, bodies, request });
         self.callers.remember(request);
         reply

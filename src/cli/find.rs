@@ -90,7 +90,8 @@ impl FindCommand {
         };
         let evidence = Arc::clone(&replay.evidence);
         let bodies = LogBodies::of(&evidence);
-        let finder = Finder::new(&program, &bodies, self.output.redactor(), self.changes).map_err(|name| {
+        let redactor = self.output.redactor_for(&[&replay]);
+        let finder = Finder::new(&program, &bodies, redactor, self.changes).map_err(|name| {
             let hint = suggest::hint(&name, TableName::ALL.iter().map(|table| table.name()));
             Error::Usage(format!("find: the state has no table `{name}`{hint}"))
         })?;

@@ -24,7 +24,6 @@ use raftscope::replay::range::{LogMoment, Range, parse_number};
 use raftscope::replay::rules::RulesName;
 use raftscope::replay::whatif::Alterations;
 use raftscope::replay::{Purpose, Replay, ReplayPlan, ReplaySource};
-use raftscope::rows::LogBodies;
 use raftscope::shell::quote;
 use raftscope::types::Index;
 use raftscope::words::times;
@@ -513,11 +512,11 @@ impl Output {
         if self.show_secrets { Redactor::showing() } else { Redactor::hiding() }
     }
 
-    /// A redactor that also hides the credentials among the variables of the jobs in these replays' current states.
+    /// A redactor that also hides the credentials among the variables that these replays have read so far.
     pub fn redactor_for(&self, replays: &[&Replay]) -> Redactor {
         let mut redactor = self.redactor();
         for replay in replays {
-            redactor.variables().learn_state(replay.state(), &LogBodies::of(&replay.evidence));
+            redactor.learn_variables(|variables| variables.learn_replay(replay));
         }
         redactor
     }

@@ -18,7 +18,7 @@ use raftscope::audit::report::{AuditPlan, AuditReport, FailOn};
 use raftscope::audit::words;
 use raftscope::diagnosis::{ClusterDiagnosis, DiagnosisQuestion, DiagnosisSource, diagnose};
 use raftscope::doctor::DoctorReport;
-use raftscope::entry::redact::Redactor;
+use raftscope::entry::redact::{CredentialVariables, Redactor};
 use raftscope::error::Error;
 use raftscope::filter::{EntryType, Facts, JobFact};
 use raftscope::history::why::{EntryProbe, Explanation};
@@ -295,13 +295,16 @@ impl ReportCommand {
         let evidence = replay.evidence.clone();
         let bodies = LogBodies::of(&evidence);
         let mut entries = Vec::new();
+        let mut variables = CredentialVariables::default();
+        variables.learn_replay(replay);
+        redactor.learn_variables(|known| known.clone_from(&variables));
         replay.rewind()?;
         for index in indexes {
-            let mut probe = EntryProbe::new(index, &bodies);
+            let mut probe = EntryProbe::new(index, &bodies).knowing(variables);
             reporter.run_to(replay, index, &mut [&mut probe, tracks])?;
+            variables = probe.take_variables();
             // An entry that is lost or cannot be decoded has a finding that says so.
             let Some(entry) = &probe.entry else { continue };
-            redactor.variables().learn_state(replay.state(), &bodies);
             let explanation = Explanation::new(entry, &bodies, &self.query.rows.types, &mut redactor, &replay.altered)?;
             let changes: Vec<_> = explanation.changes.iter().filter(|line| !line.is_index_only()).collect();
             entries.push(ExplainedEntry {

@@ -67,6 +67,9 @@ pub fn compare_states(
     if others.is_empty() {
         return Ok(());
     }
+    for server in &starters {
+        redactor.learn_variables(|variables| variables.learn_log(&*server.log.evidence.log, Index(1)..=at));
+    }
     let candidates = match rules {
         Some(rules) => vec![rules],
         None => current_rules(&starters)?,
@@ -187,7 +190,7 @@ fn differing(
     let bodies = sides.map(|(server, _)| LogBodies::of(&server.log.evidence));
     let states = sides.map(|(_, state)| state);
     for (state, bodies) in states.iter().zip(&bodies) {
-        redactor.variables().learn_state(state, bodies);
+        redactor.learn_variables(|variables| variables.learn_state(state, bodies));
     }
     let mut found: BTreeMap<JobKey, JobFields> = BTreeMap::new();
     for table in [TableName::Jobs, TableName::JobSummaries] {

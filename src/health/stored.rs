@@ -20,7 +20,7 @@ use crate::types::Index;
 
 pub struct StoredValues<'b> {
     bodies: &'b dyn Bodies,
-    /// The credentials that are attached to the rows of jobs. Whoever quotes from those rows lets them learn first.
+    /// The credentials that are attached to the rows of jobs. They must be learned before a row is built.
     pub variables: CredentialVariables,
     jobs: Cache<Origin, Option<Rc<Row>>>,
     versions: Cache<(Origin, Index), Option<Rc<Row>>>,
@@ -96,7 +96,7 @@ impl<'b> StoredValues<'b> {
     }
 
     pub fn learn_variables(&mut self, state: &State) {
-        self.variables.learn_state(state, self.bodies);
+        self.variables.follow_state(state, self.bodies);
     }
 
     /// Returns what one allocation of a group asks for.

@@ -10,7 +10,7 @@ use crate::acts::{ActReader, decode};
 use crate::entry::json::write_body;
 use crate::entry::message::Message;
 use crate::entry::message_type::{MessageTypes, short};
-use crate::entry::redact::{RecordSecrets, Redactor, Secrecy, SecretCollector};
+use crate::entry::redact::{CredentialVariables, RecordSecrets, Redactor, Secrecy, SecretCollector};
 use crate::evidence::{LogType, Record};
 use crate::filter::{JobFact, carried};
 use crate::fsm::id::Id;
@@ -71,6 +71,19 @@ impl<'b> EntryProbe<'b> {
     /// For any entry in the log of `replay`, which has not run yet.
     pub fn in_log(at: Index, replay: &Replay, bodies: &'b dyn Bodies) -> Self {
         EntryProbe { at, reader: ActReader::of_log(replay, bodies, Scope::Cluster), entry: None }
+    }
+
+    /// Hides these variables too, whose submissions can be older than the entries that the probe sees.
+    #[doc(hidden)]
+    pub fn knowing(mut self, variables: CredentialVariables) -> Self {
+        self.reader.variables = variables;
+        self
+    }
+
+    /// Returns the variables that the probe knows, for the next probe of the same log.
+    #[doc(hidden)]
+    pub fn take_variables(&mut self) -> CredentialVariables {
+        std::mem::take(&mut self.reader.variables)
     }
 
     /// Earlier entries only supply names and context.
@@ -264,7 +277,7 @@ impl<'e> Explanation<'e> {
                 None => kind.name(),
             },
             time: entry.time,
-            what: entry.events.iter().map(Event::sentence).collect(),
+            what: entry.events.iter().map(|event| redactor.without_variables(&event.sentence())).collect(),
             sender: &entry.sender,
             bytes: data.len(),
             outcome,

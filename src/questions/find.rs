@@ -60,7 +60,7 @@ impl<'f> Finder<'f> {
     pub fn start(&mut self, state: &State) -> Result<(), Error> {
         self.begun = false;
         self.rows.clear();
-        self.redactor.variables().learn_state(state, self.bodies);
+        self.redactor.learn_variables(|variables| variables.follow_state(state, self.bodies));
         if self.by_row {
             return Ok(());
         }
@@ -77,7 +77,7 @@ impl<'f> Finder<'f> {
     pub fn entry(&mut self, entry: &Replayed<'_>, wanted: bool) -> Result<Vec<FoundValue>, Error> {
         let mut changed = Vec::new();
         let mut any = false;
-        self.redactor.variables().learn_entry(entry.record.data);
+        self.redactor.learn_variables(|variables| variables.learn_entry(entry.record.data));
         for touched in rows::touched(&self.tables, entry.step, entry.state) {
             any = true;
             if !self.by_row {

@@ -47,6 +47,7 @@ pub mod rules;
 pub mod snapshots;
 pub mod start;
 mod steps;
+mod submissions;
 mod unreplayed;
 pub mod whatif;
 
@@ -56,6 +57,7 @@ use range::{EntryBounds, Range};
 use rules::{Chosen, RulesFrom, RulesName};
 use snapshots::SnapshotCache;
 use start::Later;
+use submissions::SubmissionTrail;
 use whatif::Altered;
 
 pub use steps::apply;
@@ -223,6 +225,7 @@ impl ReplaySource {
         }
         let (fsm, (index, term)) = start::under(&chosen, &evidence, base, &mut snapshots, &mut notes)?;
         let mut replay = Replay {
+            submissions: SubmissionTrail::at_base(fsm.state(), index),
             fsm,
             reached: Reached { index, term, passed: Vec::from_iter(missing_at_end.clone()), ..Reached::default() },
             evidence: Arc::new(evidence),
@@ -263,6 +266,7 @@ pub struct Replay {
     pub reached: Reached,
     fsm: Fsm,
     snapshots: SnapshotCache,
+    submissions: SubmissionTrail,
     /// Those that [`Replay::warn_of_mismatches`] has not seen yet.
     mismatches: Vec<StateMismatch>,
     warned_up_to: Index,
@@ -321,7 +325,9 @@ impl Replay {
             self.read_up_to_base(to, subscribers)?;
         }
         let mut later = Later::new(at.0, &self.evidence, Cow::Borrowed(&self.chosen), mem::take(&mut self.snapshots));
-        let reached = replay(&*self.evidence.log, &mut self.fsm, at, to, &mut later, subscribers)?;
+        let mut all: Vec<&mut dyn Subscriber> = vec![&mut self.submissions];
+        all.extend(subscribers.iter_mut().map(|subscriber| &mut **subscriber as &mut dyn Subscriber));
+        let reached = replay(&*self.evidence.log, &mut self.fsm, at, to, &mut later, &mut all)?;
         self.snapshots = later.cache;
         self.mismatches.extend(later.mismatches);
         self.fsm.upgrade_to(reached.index);
@@ -395,6 +401,7 @@ impl Replay {
             reached: self.reached.clone(),
             fsm: start::with_state(&self.chosen, self.base, self.state().clone(), self.reached.index),
             snapshots: SnapshotCache::default(),
+            submissions: self.submissions.clone(),
             mismatches: Vec::new(),
             ..*self
         }

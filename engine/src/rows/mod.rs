@@ -26,7 +26,7 @@ mod row;
 mod scaling;
 mod secrets;
 pub(crate) mod shape;
-mod variables;
+pub(crate) mod variables;
 
 use std::borrow::Cow;
 use std::collections::HashSet;

@@ -1,49 +1,94 @@
 //! Reads the credentials among a job's variables from its submissions, and attaches them to the job's row.
 
-use super::{Bodies, Row, other, shape};
+use std::collections::HashSet;
+use std::ops::RangeInclusive;
+
+use super::{Bodies, Row};
 use crate::entry::message::Message;
 use crate::entry::redact::CredentialVariables;
 use crate::entry::split;
-use crate::evidence::msgpack::Reader;
+use crate::evidence::Log;
+use crate::evidence::msgpack::{Reader, Result as Decoded};
+use crate::fsm::row::Origin;
 use crate::fsm::state::State;
 use crate::fsm::table::TableName;
+use crate::types::Index;
 
 const JOB_REGISTER: u8 = 4;
 
+/// Returns the places of the submissions that a state keeps.
+pub(crate) fn submissions_in(state: &State) -> impl Iterator<Item = Origin> {
+    let submissions = state.rows(TableName::JobSubmissions).filter_map(|(_, row)| row.submissions()).flatten();
+    submissions.map(|submission| submission.origin)
+}
+
+/// Returns false for nearly every payload without variables, and does not decode it. Every submission has the keys
+/// `VariableFlags` and `Variables`, so the first byte of their values decides.
+pub(crate) fn may_have_variables(data: &[u8]) -> bool {
+    const NIL: u8 = 0xc0;
+    const EMPTY_MAP: u8 = 0x80;
+    const EMPTY_TEXT: u8 = 0xa0;
+    const STEM: &[u8] = b"Variable";
+    split(data).is_some_and(|command| command.kind == JOB_REGISTER)
+        && memchr::memmem::find_iter(data, STEM).any(|at| {
+            let rest = data.split_at(at + STEM.len()).1;
+            let value = rest.strip_prefix(b"Flags").or(rest.strip_prefix(b"s")).unwrap_or_default();
+            !matches!(value.first(), None | Some(&(NIL | EMPTY_MAP | EMPTY_TEXT)))
+        })
+}
+
+/// The methods that learn skip whatever cannot be read. The command that reads the evidence reports such damage.
 impl CredentialVariables {
     /// The field in which [`CredentialVariables::attach`] puts the values. Nomad's jobs have no such field.
     pub const FIELD: &str = "Submission";
 
-    /// Learns from the submissions that a state keeps. It skips any that cannot be read.
+    /// Learns from the submissions that a state keeps.
     pub fn learn_state(&mut self, state: &State, bodies: &dyn Bodies) {
-        let submissions = state.rows(TableName::JobSubmissions).filter_map(|(_, row)| row.submissions()).flatten();
-        for submission in submissions {
-            if let Ok(row) = other::carried(Some(submission.origin), bodies) {
-                self.learn_submission(&row);
-            }
+        self.learn_submissions(submissions_in(state), bodies);
+    }
+
+    /// Learns from the submissions that were not in the state of the previous call. All states must be from one log.
+    pub fn follow_state(&mut self, state: &State, bodies: &dyn Bodies) {
+        let known = std::mem::replace(&mut self.in_last_state, HashSet::from_iter(submissions_in(state)));
+        self.learn_submissions(submissions_in(state).filter(|origin| !known.contains(origin)), bodies);
+    }
+
+    pub(crate) fn learn_submissions(&mut self, origins: impl Iterator<Item = Origin>, bodies: &dyn Bodies) {
+        for body in origins.filter_map(|origin| bodies.body(origin).ok()) {
+            let _ = self.learn_submission(&mut Reader::at(&body.bytes, body.offset));
+        }
+    }
+
+    /// Learns from the entries of a range, which can be empty or exceed the log.
+    pub fn learn_log(&mut self, log: &dyn Log, range: RangeInclusive<Index>) {
+        let Some((first, last)) = log.bounds() else { return };
+        let range = first.max(*range.start())..=last.min(*range.end());
+        if !range.is_empty() {
+            let _ = log.entries(range, &mut |record| self.learn_entry(record.data));
         }
     }
 
     /// Learns from the payload of a command, if it registers a job with a submission.
     pub fn learn_entry(&mut self, data: &[u8]) {
-        if split(data).is_none_or(|command| command.kind != JOB_REGISTER)
-            || memchr::memmem::rfind(data, b"Variable").is_none()
-        {
-            return;
-        }
-        if let Some(Ok(Message::JobRegister(register))) = Message::read(data)
+        if may_have_variables(data)
+            && let Some(Ok(Message::JobRegister(register))) = Message::read(data)
             && let Some(offset) = register.submission.0.and_then(|offset| usize::try_from(offset).ok())
-            && let Ok(row) = shape::any(&mut Reader::at(data, offset))
         {
-            self.learn_submission(&row);
+            let _ = self.learn_submission(&mut Reader::at(data, offset));
         }
     }
 
-    fn learn_submission(&mut self, submission: &Row) {
-        for (name, value) in submission["VariableFlags"].fields() {
-            self.learn_flag(name, value.as_text().unwrap_or_default());
-        }
-        self.learn_file(submission.text("Variables"));
+    /// Builds no row, because that would copy the job's file.
+    fn learn_submission(&mut self, reader: &mut Reader<'_>) -> Decoded<bool> {
+        reader.fields(|key, reader| match key {
+            b"VariableFlags" => self.learn_flags(reader).map(drop),
+            b"Variables" => reader.text().map(|file| self.learn_file(&file)),
+            _ => reader.skip(),
+        })
+    }
+
+    fn learn_flags(&mut self, reader: &mut Reader<'_>) -> Decoded<bool> {
+        reader.fields(|name, reader| reader.text().map(|value| self.learn_flag(&String::from_utf8_lossy(name), &value)))
     }
 
     /// Adds the values that a job uses to its row, as secrets. Any search for the secrets of that row then finds them.
@@ -72,5 +117,18 @@ impl CredentialVariables {
             Row::Object(fields) => fields.iter().for_each(|(_, field)| self.find_in(field, used)),
             Row::Null | Row::Bool(_) | Row::Number(_) => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_submission_without_variables_is_not_decoded() {
+        assert!(!may_have_variables(b"\x04\x82\xadVariableFlags\xc0\xa9Variables\xa0"));
+        assert!(!may_have_variables(b"\x04\x82\xadVariableFlags\x80\xa9Variables\xa0"));
+        assert!(may_have_variables(b"\x04\x82\xadVariableFlags\x81\xa1a\xa1b\xa9Variables\xa0"));
+        assert!(may_have_variables(b"\x04\x82\xadVariableFlags\xc0\xa9Variables\xa3a=1"));
     }
 }

@@ -75,7 +75,7 @@ pub(crate) struct ActReader<'b> {
     /// The effect of the current entry.
     effect: Effect,
     bodies: &'b dyn Bodies,
-    variables: CredentialVariables,
+    pub variables: CredentialVariables,
     /// Without it, only replayed entries count.
     evidence: Option<Arc<Evidence>>,
     /// The state machine, not the leader, checks the index that a register enforces.
@@ -167,7 +167,7 @@ impl<'b> ActReader<'b> {
             reader.recall = Recall::before(replay.state(), &*replay.evidence.log, unbroken_from..after_base);
             reader.senders.up_to_base(replay);
         }
-        reader.variables.learn_state(replay.state(), bodies);
+        reader.variables.follow_state(replay.state(), bodies);
         reader.learn_names(replay.state());
         reader.learn_links(replay.state());
         reader.first_servers(&replay.evidence);
@@ -194,7 +194,7 @@ impl<'b> ActReader<'b> {
 
     /// The next entries are applied to `state`.
     fn resume(&mut self, state: &State) {
-        self.variables.learn_state(state, self.bodies);
+        self.variables.follow_state(state, self.bodies);
         self.learn_names(state);
         self.learn_links(state);
         self.learn_lost_nodes(state);

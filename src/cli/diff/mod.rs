@@ -123,7 +123,6 @@ impl DiffCommand {
         let wanted = |replay: &Replay| RowChoice { rows: &self.query.rows, replay, since: None }.choose(&tables);
         reporter.run_to(&mut replay, a.min(b), &mut [])?;
         let first = wanted(&replay)?;
-        let mut redactor = self.output.redactor_for(&[&replay]);
         if replay.reached.stopped_by.is_none() && a != b {
             reporter.run_to(&mut replay, a.max(b), &mut [])?;
         }
@@ -134,8 +133,7 @@ impl DiffCommand {
             self.output.text(&format!("from {} to {}\n\n", words(a)?, words(b)?))?;
         }
         let bodies = LogBodies::of(&replay.evidence);
-        redactor.variables().learn_state(replay.state(), &bodies);
-        let changes = diff::changes(&before, &after, &bodies, &mut redactor)?;
+        let changes = diff::changes(&before, &after, &bodies, &mut self.output.redactor_for(&[&replay]))?;
         let are_equal = changes.is_empty();
         self.print_changes(changes, reporter)?;
         let judged = self.query.replay.judge(replay, reporter);

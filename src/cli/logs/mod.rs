@@ -199,6 +199,7 @@ impl<'p> Pass<'p> {
     }
 
     fn scan(&mut self, evidence: &Evidence, from: Index, to: Index) -> Result<(), Error> {
+        self.decoder.learn_before(&*evidence.log, from);
         if from > to || self.is_done() {
             return Ok(());
         }

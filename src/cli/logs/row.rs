@@ -6,7 +6,7 @@ use raftscope::entry::json_text::Object;
 use raftscope::entry::message_type::{MessageTypes, short};
 use raftscope::entry::redact::Redactor;
 use raftscope::evidence::salvage::{Carved, CarvedFrom};
-use raftscope::evidence::{LogType, Record};
+use raftscope::evidence::{Log, LogType, Record};
 use raftscope::filter::{Facts, JobFact, carried};
 use raftscope::questions::info::{is_enterprise_entry, type_label};
 use raftscope::render::{Cell, Field, JsonRow, Tone};
@@ -103,16 +103,30 @@ pub struct RowDecoder {
     redactor: Redactor,
     /// The rows go into a table.
     for_table: bool,
+    /// The redactor knows the variables of the entries up to this one.
+    learned_to: Index,
 }
 
 impl RowDecoder {
     pub fn new(redactor: Redactor, for_table: bool) -> Self {
-        RowDecoder { redactor, for_table }
+        RowDecoder { redactor, for_table, learned_to: Index(0) }
     }
 
-    /// Must see every entry, also one that is not printed, because later entries can repeat the variables of its job.
+    /// Learns the variables of the entries before `from` that the listing skips, because later entries can repeat them.
+    pub fn learn_before(&mut self, log: &dyn Log, from: Index) {
+        let skipped = self.learned_to.next()..=from.prev();
+        if !self.for_table && !skipped.is_empty() {
+            self.redactor.learn_variables(|variables| variables.learn_log(log, skipped));
+            self.learned_to = from.prev();
+        }
+    }
+
+    /// Learns the variables of an entry in the listed range, whether or not it is printed.
     pub fn learn_variables(&mut self, record: &Record<'_>) {
-        self.redactor.variables().learn_entry(record.data);
+        if !self.for_table {
+            self.redactor.learn_variables(|variables| variables.learn_entry(record.data));
+            self.learned_to = self.learned_to.max(record.index);
+        }
     }
 
     /// The row of one entry; `facts` are its facts, where they are known already, and `salvaged` its

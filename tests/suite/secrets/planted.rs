@@ -1,11 +1,13 @@
 //! Credentials in fields that are only searched reach no output and no ledger.
 //!
 //! In the recording `secrets-in-artifact-urls`, a deploy changes the `-var token` in the artifact of the job `art-path`,
-//! and the download then fails. The property test puts random credentials into both versions of that job.
+//! and the download then fails. The property test puts random credentials into both versions of that job. It
+//! plants them in a sample of the searched fields; a test in `engine/src/entry/redact/fields.rs` tries all of them.
 
 use std::fs;
 
 use serde_json::{Value, json};
+use tempfile::NamedTempFile;
 
 use crate::support::commands::{fixture, run, run_to};
 use crate::support::dice::{Dice, seed};
@@ -18,14 +20,31 @@ const RECORDED_TOKENS: [&str; 2] = ["Ravenbwft313", "Ottermapr843"];
 
 const AWKWARD: &[u8] = b"/?#@:%&=+ \"'\\$;,<[!";
 
-/// Asserts that no command prints or stores one of `secrets`, and returns what `history` says about `job`.
-fn assert_hidden(log: &str, job: &str, secrets: &[String]) -> String {
+/// In the recording, these entries deploy the second value and report the failed download.
+const DEPLOY_AND_FAILURE: [u64; 2] = [206, 226];
+
+fn recorded_entries() -> Vec<Value> {
+    run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(ARTIFACTS)]).ndjson()
+}
+
+fn write_log(entries: &[Value]) -> NamedTempFile {
+    let log = NamedTempFile::with_suffix(".ndjson").unwrap();
+    fs::write(&log, String::from_iter(entries.iter().map(|entry| format!("{entry}\n")))).unwrap();
+    log
+}
+
+/// Asserts that no command prints or stores one of `secrets`, and returns what `history` says about `job`. `why`
+/// explains each of `entries`.
+fn assert_hidden(log: &str, job: &str, entries: &[u64], secrets: &[String]) -> String {
     let dir = tempfile::tempdir().unwrap();
     let ledger = dir.path().join("ledger.db").to_str().unwrap().to_owned();
     run_to(0, &["audit", "--exit-zero", "--db", &ledger, log]);
     run_to(0, &["report", "-o", dir.path().join("report.html").to_str().unwrap(), log]);
     let mut texts = Vec::from_iter(readable_files(dir.path()).into_iter().map(|(_, text)| ("a file".to_owned(), text)));
-    for line in [
+    let history = format!("history {job}");
+    let find = format!(r#"find --json --changes .Allocs[]|select(.JobID=="{job}")|[.Job,.TaskStates]"#);
+    let explanations = Vec::from_iter(entries.iter().map(|index| format!("why --json {index}")));
+    let lines = [
         "doctor --all -v --json",
         "doctor --format prometheus",
         "history --all --json",
@@ -33,7 +52,10 @@ fn assert_hidden(log: &str, job: &str, secrets: &[String]) -> String {
         "logs --json",
         "state --json",
         "diff --json 20 -1",
-    ] {
+        &find,
+        &history,
+    ];
+    for line in lines.into_iter().chain(explanations.iter().map(String::as_str)) {
         let output = run(&Vec::from_iter(line.split(' ').chain([log])));
         assert!(output.code < 2 && !output.stdout.is_empty(), "{line}: {}", output.stderr);
         texts.push((line.to_owned(), output.stdout + &output.stderr));
@@ -44,13 +66,13 @@ fn assert_hidden(log: &str, job: &str, secrets: &[String]) -> String {
             panic!("{source} shows a secret: {around}");
         }
     }
-    run_to(0, &["history", job, log]).stdout
+    texts.into_iter().find(|(source, _)| *source == history).unwrap().1
 }
 
 #[test]
 fn a_token_in_the_path_of_a_check_is_hidden() {
     let log = fixture("reports/token-in-check-path/raft.tar.xz");
-    let history = assert_hidden(&log, "api", &["512c17b8ed411fa6", "08e360ddfcfc69e2"].map(String::from));
+    let history = assert_hidden(&log, "api", &[], &["512c17b8ed411fa6", "08e360ddfcfc69e2"].map(String::from));
     assert!(history.contains(r#"check "alive" path changed"#), "{history}");
 }
 
@@ -58,8 +80,39 @@ fn a_token_in_the_path_of_a_check_is_hidden() {
 #[ignore = "slow"]
 fn a_variable_and_the_repeated_part_of_a_login_are_hidden() {
     let secrets = [RECORDED_TOKENS[0], RECORDED_TOKENS[1], "Cedarstre596"].map(String::from);
-    let history = assert_hidden(&fixture(ARTIFACTS), "art-slash", &secrets);
+    let history = assert_hidden(&fixture(ARTIFACTS), "art-slash", &DEPLOY_AND_FAILURE, &secrets);
     assert!(history.contains("invalid port"), "{history}");
+}
+
+#[test]
+fn a_variable_stays_hidden_after_its_job_is_purged() {
+    let mut entries = recorded_entries();
+    let purge = json!({
+        "LogType": "LogCommand", "CommandType": "JobDeregisterRequestType",
+        "Body": {"JobID": "art-path", "Namespace": "default", "Purge": true},
+    });
+    let late_report = entries.iter().find(|entry| entry["Index"] == DEPLOY_AND_FAILURE[1]).unwrap().clone();
+    let last = entries.last().unwrap().clone();
+    let mut index = last["Index"].as_u64().unwrap();
+    for mut entry in [purge, late_report] {
+        index += 1;
+        entry["Index"] = json!(index);
+        entry["Term"] = last["Term"].clone();
+        entry["AppendedAt"] = last["AppendedAt"].clone();
+        entries.push(entry);
+    }
+    let log = write_log(&entries);
+    let history = assert_hidden(log.path().to_str().unwrap(), "art-path", &[index], &RECORDED_TOKENS.map(String::from));
+    assert!(history.contains("purged"), "{history}");
+}
+
+#[test]
+fn logs_hides_a_variable_whose_submission_it_does_not_list() {
+    for options in ["--filter index=226", "--since 207", "--since 207 --filter job=art-path"] {
+        let log = fixture(ARTIFACTS);
+        let shown = run_to(0, &Vec::from_iter(["logs", "--json", &log].into_iter().chain(options.split(' ')))).stdout;
+        assert!(shown.contains("[VariableFlags#") && !shown.contains(RECORDED_TOKENS[1]), "{options}");
+    }
 }
 
 /// The credentials of one version of the job.
@@ -97,9 +150,10 @@ impl Credentials {
     fn error(&self) -> String {
         let port = format!(":{}", self.password.split(['/', '?', '#']).next().unwrap());
         format!(
-            "failed to download artifact {0}: parse {0}: invalid port {1} after host",
+            "failed to download artifact {0} to {2}: parse {0}: invalid port {1} after host",
             json!(self.url()),
-            json!(port)
+            json!(port),
+            json!(format!("local/{}", self.variable))
         )
     }
 
@@ -138,7 +192,7 @@ impl Credentials {
 }
 
 fn assert_planted_credentials_are_hidden(rounds: usize) {
-    let recorded = run_to(0, &["logs", "--unsafe-show-secrets", "--format", "ndjson", &fixture(ARTIFACTS)]).ndjson();
+    let recorded = recorded_entries();
     let mut dice = Dice(seed(72));
     for _ in 0..rounds {
         let (mut entries, mut words) = (recorded.clone(), Vec::new());
@@ -146,11 +200,10 @@ fn assert_planted_credentials_are_hidden(rounds: usize) {
             let credentials = Credentials::random(&mut dice, &mut words);
             entries.iter_mut().for_each(|entry| credentials.plant(entry, token));
         }
-        let text = String::from_iter(entries.iter().map(|entry| format!("{entry}\n")));
+        let log = write_log(&entries);
+        let text = fs::read_to_string(&log).unwrap();
         assert!(words.iter().all(|word| text.contains(word)));
-        let log = tempfile::NamedTempFile::with_suffix(".ndjson").unwrap();
-        fs::write(&log, text).unwrap();
-        let history = assert_hidden(log.path().to_str().unwrap(), "art-path", &words);
+        let history = assert_hidden(log.path().to_str().unwrap(), "art-path", &DEPLOY_AND_FAILURE, &words);
         assert!(history.contains("updated") && history.contains("invalid port"), "{history}");
     }
 }

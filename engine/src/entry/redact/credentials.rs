@@ -77,8 +77,7 @@ pub(super) fn find(search: SearchMode, raw: &[u8]) -> Vec<SecretSpan> {
         SearchMode::Setting | SearchMode::Reference | SearchMode::Prose => in_prose(text, search, &mut found),
         SearchMode::UrlPath => {
             in_prose(text, SearchMode::Setting, &mut found);
-            let path = text.split_once("://").map_or(text, |(_, address)| address);
-            urls::random_words(path).into_iter().for_each(|word| found.add(name, word));
+            urls::random_words(text).into_iter().for_each(|word| found.add(name, word));
         }
     }
     found.spans
@@ -210,14 +209,14 @@ fn is_word_byte(byte: u8) -> bool {
 /// Finds what looks like a credential in a word, URL or tag.
 fn in_unit<'t>(unit: &'t str, search: SearchMode, found: &mut SpanFinder<'t>) {
     let name = search.marker_name();
-    let (is_url, address) = match unit.split_once("://") {
-        Some((scheme, rest)) if !scheme.contains('=') => (true, rest),
-        _ => (false, unit),
+    let (is_url, scheme, address) = match unit.split_once("://") {
+        Some((scheme, rest)) if !scheme.contains('=') => (true, scheme, rest),
+        _ => (false, "", unit),
     };
     // An image has no scheme, and can have a login too.
     let rest = found.add_login(name, address, is_url);
     if search != SearchMode::Reference && (is_url || matches!(search, SearchMode::Address(_))) {
-        let path = rest.split_once('/').map_or("", |(_, path)| path);
+        let path = urls::without_image_tag(scheme, rest.split_once('/').map_or("", |(_, path)| path));
         urls::random_words(path).into_iter().for_each(|word| found.add(name, word));
     }
     let is_query = unit.contains('?');
@@ -263,6 +262,7 @@ pub(super) fn is_token(word: &[u8]) -> bool {
         && has(u8::is_ascii_uppercase)
         && has(u8::is_ascii_lowercase)
         && has(u8::is_ascii_digit)
+        && !std::str::from_utf8(word).is_ok_and(urls::is_name_of_build)
 }
 
 /// Whether a word is the name that a CNI plugin gives an iptables chain: `CNI-` or `CNI-DN-`, and then a hash.

@@ -174,6 +174,47 @@ pub(super) fn find(owners: &[Owner], key: &[u8]) -> Option<(Secrecy, Form)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::entry::redact::Redactor;
+
+    /// Each searched text field, with the name of its key.
+    fn searched_fields() -> impl Iterator<Item = (&'static str, Secrecy)> {
+        let keys = [PROSE, SETTINGS, ADDRESSES, "Rules RulesJSON Selector Filter"].map(str::split_ascii_whitespace);
+        let nested = [("Checks", "Path"), ("Paths", "Path"), ("Attributes", "os.name"), ("Details", "message")];
+        let value = |secrecy: Secrecy, key: &str| secrecy.value(key.as_bytes()).0;
+        let plain = keys.into_iter().flatten().map(move |key| (key, value(Secrecy::ROW, key)));
+        plain.chain(nested.map(|(key, inner)| (key, value(value(Secrecy::ROW, key), inner))))
+    }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            cases: 64,
+            rng_seed: proptest::test_runner::RngSeed::Fixed(72),
+            ..Default::default()
+        })]
+
+        #[test]
+        fn no_searched_field_shows_a_part_of_a_credential(
+            password in r#"[GHJKmnpq]{9}7([/?#@:%&=+$;,<\[!][GHJKmnpq]{9}7){2}"#,
+            variable in r#"[RSTUvwxy]{9}7([/?#@:%&=+ "'\\$;,<\[!][RSTUvwxy]{9}7){2}"#,
+            segment in "[0-9a-f]{32}",
+        ) {
+            let url = format!("https://deploy:{password}@files.test/{segment}/a.txt");
+            for (key, secrecy) in searched_fields() {
+                let mut planted = vec![(format!("uses {variable}"), &variable)];
+                // The strings in ACL rules are names, so only their comments are searched.
+                let url = if secrecy == Secrecy::ACL_RULES { format!("# {url}") } else { url.clone() };
+                planted.extend([(url.clone(), &password), (url, &segment)]);
+                for (text, secret) in planted {
+                    let (mut redactor, mut out) = (Redactor::hiding(), Vec::new());
+                    redactor.learn_variables(|variables| variables.learn_flag("token", &variable));
+                    redactor.write_text(secrecy, text.as_bytes(), &mut out);
+                    let shown = String::from_utf8(out).unwrap();
+                    let mut words = secret.split(|c: char| !c.is_alphanumeric());
+                    assert!(!words.any(|word| shown.contains(word)), "{key}: {text} became {shown}");
+                }
+            }
+        }
+    }
 
     #[test]
     fn no_field_has_two_rules_of_one_owner() {

@@ -7,7 +7,7 @@
 //! `Redactor` assigns the markers. `secrecy` decides from a value's place in a message or row whether it is secret. It
 //! uses the known fields in `fields`, and `name_hints` for unknown ones. `credentials`, `urls`, `acl_rules` and
 //! `task_errors` find secrets inside longer texts. `copies` finds copies of a secret in other fields of its record, and
-//! `variables` finds the credentials that were passed to a job as variables.
+//! `variables` finds the credentials that were passed to a job as variables, which `variable_files` reads from HCL.
 
 mod acl_rules;
 mod copies;
@@ -17,6 +17,7 @@ mod name_hints;
 mod secrecy;
 mod task_errors;
 mod urls;
+mod variable_files;
 mod variables;
 
 use std::borrow::Cow;
@@ -99,10 +100,20 @@ impl Redactor {
         !self.show
     }
 
-    /// The variables whose values it hides in all searched text. Whoever prints jobs or allocations lets them learn first.
+    /// Calls `learn` with the variables whose values are hidden in all searched text. A redactor that shows secrets skips
+    /// the call. Call this before printing jobs or allocations.
     #[doc(hidden)]
-    pub fn variables(&mut self) -> &mut CredentialVariables {
-        &mut self.variables
+    pub fn learn_variables(&mut self, learn: impl FnOnce(&mut CredentialVariables)) {
+        if !self.show {
+            learn(&mut self.variables);
+        }
+    }
+
+    /// Replaces only the values of variables, in a text whose other secrets are already hidden.
+    #[doc(hidden)]
+    pub fn without_variables(&mut self, text: &str) -> String {
+        let spans = self.variables.spans(text.as_bytes()).collect();
+        self.with_markers(text, spans)
     }
 
     /// Hides copies of these secrets in all searched text, until [`Redactor::leave_record`]. Records can be nested.
@@ -197,12 +208,21 @@ impl Redactor {
             return Cow::Borrowed(raw);
         }
         let mut spans = credentials::find(search, raw);
+        let credentials = spans.len();
         if search != SearchMode::Reference {
             self.records.iter().for_each(|record| record.find_copies(raw, &mut spans));
-            let copies = self.variables.find(raw);
-            spans.extend(copies.into_iter().map(|range| SecretSpan { range, name: variables::VARIABLE }));
         }
         self.find_earlier_secrets(search, raw, &mut spans);
+        if spans.len() > credentials
+            && let Ok(text) = std::str::from_utf8(raw)
+        {
+            // A job can use one commit hash both in its image and in a secret, such as a URL or its environment.
+            let copies = spans.split_off(credentials);
+            spans.extend(copies.into_iter().filter(|copy| !is_in_image_tag(text, &copy.range)));
+        }
+        if search != SearchMode::Reference {
+            spans.extend(self.variables.spans(raw));
+        }
         match (spans.first(), std::str::from_utf8(raw)) {
             (None, _) => Cow::Borrowed(raw),
             (Some(_), Ok(text)) => Cow::Owned(self.with_markers(text, spans).into_bytes()),
@@ -265,6 +285,13 @@ impl Redactor {
             lengths >> length & 1 == 1 && text.get(..*length).is_some_and(|t| self.seen.contains_key(t))
         };
         (SHORTEST_COPY..=SHORT).rev().find(is_hidden).unwrap_or(0)
+    }
+}
+
+fn is_in_image_tag(text: &str, range: &Range<usize>) -> bool {
+    match (text.get(..range.start), text.get(range.clone()), text.get(range.end..)) {
+        (Some(before), Some(word), Some(after)) => urls::is_hash_in_image_tag(before, word, after),
+        _ => false,
     }
 }
 

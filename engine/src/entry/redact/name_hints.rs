@@ -46,6 +46,19 @@ pub fn suggests_credential(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential])
 }
 
+/// At the end of a variable's name, these words say what the value is, whatever the other words suggest.
+const PUBLIC_VALUES: &str = "addr address cidr class datacenter dc dir domain endpoint host hostname image ip network \
+                             pool port region registry repo repository server service subnet tag zone";
+
+/// Whether a job's variable with this name is probably a credential. This is stricter than [`suggests_credential`],
+/// because the value of a variable such as `private_dc` would be hidden in every job.
+pub(super) fn suggests_credential_variable(name: &str) -> bool {
+    let words = words(name.as_bytes());
+    let last = words.split_ascii_whitespace().next_back().unwrap_or_default();
+    let is_public = PUBLIC_VALUES.split(' ').any(|word| matches!(last.strip_prefix(word), Some("" | "s" | "es")));
+    !is_public && suggests_credential(name.as_bytes())
+}
+
 /// Whether a field with this name is probably a credential, or can hold one as an environment does.
 pub(super) fn suggests_secret(name: &[u8]) -> bool {
     suggests(name, &[Hint::Credential, Hint::Carrier])

@@ -1,6 +1,7 @@
 //! Finds the secrets in the login and the path of a URL, and the parts of a login that an error repeats.
 
 use super::credentials::{is_token, quoted};
+use super::name_hints;
 
 /// A shorter word of a login could be any word of a message.
 const SHORTEST_REPEATED_WORD: usize = 4;
@@ -8,26 +9,35 @@ const SHORTEST_REPEATED_WORD: usize = 4;
 /// A login has at most this many words that are searched for, which bounds the time for a hostile text.
 const MAX_LOGIN_WORDS: usize = 16;
 
-/// In a path, the segment after one of these words is a digest, an image's tag, or an ID of Nomad or Docker.
-const BEFORE_IDS: &str = "alloc allocation allocations blobs containers deployment evaluation manifests node sha256";
+/// In a path, a UUID after one of these words is an ID of Nomad's.
+const BEFORE_NOMAD_IDS: &str = "alloc allocation allocations allocs deployment evaluation node";
+
+/// A name with one of these parts is that of a build.
+const PLATFORMS: &str = "aarch64 amd64 arm64 darwin linux windows x64 x86";
+
+/// A shorter run of letters and digits is never taken for random.
+const SHORTEST_RANDOM_RUN: usize = 12;
 
 /// Returns the login at the start of a URL without its scheme, or of an image. A password can contain any character,
 /// although a URL with such a password is invalid.
 pub(super) fn login(address: &str) -> Option<&str> {
     let address = address.split_once("@sha256:").map_or(address, |(address, _)| address);
-    let authority = address.split(['/', '?', '#']).next().unwrap_or_default();
-    // In a query, a value such as a mail address can have an `@` too. Such a URL is valid without a login.
-    let (before_at, _) = address.split_once('@')?;
-    let is_in_value = before_at.split_once('?').is_some_and(|(path, query)| path.contains('/') && query.contains('='));
-    if is_in_value && !has_invalid_port(authority) {
-        return None;
-    }
-    address.rsplit_once('@').map(|(login, _)| login)
+    without_query(address).rsplit_once('@').map(|(login, _)| login)
+}
+
+/// Removes the query, in which a value such as a mail address can have an `@` too. A `?` can also be part of a
+/// password, so it counts only between a valid host with its path and a key with its value.
+fn without_query(address: &str) -> &str {
+    let Some((before, query)) = address.split_once('?') else { return address };
+    let host_and_path = before.rsplit('@').next().unwrap_or_default();
+    let has_host = host_and_path.split_once('/').is_some_and(|(authority, _)| !has_invalid_port(authority));
+    let has_value = query.split('@').next().unwrap_or_default().contains('=');
+    if has_host && has_value { before } else { address }
 }
 
 /// Returns true for `user:pass`, which is what remains of an authority if its password contains a delimiter.
 fn has_invalid_port(authority: &str) -> bool {
-    let host = authority.rsplit(['@', ']']).next().unwrap_or_default();
+    let host = authority.rsplit(']').next().unwrap_or_default();
     host.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err() && !port.starts_with("${"))
 }
 
@@ -61,8 +71,9 @@ pub(super) fn repeats_of_login<'t>(login: &str, text: &'t str) -> Vec<&'t str> {
         let Some(at) = rest.find('"') else { break };
         let (quotation, after) = quoted(rest.split_at(at).1);
         let part = quotation.split_once("://").map_or(quotation, |(_, address)| address);
-        if login.contains(part) {
-            repeats.push(part.trim_start_matches(':'));
+        let part = part.trim_start_matches(':');
+        if secret.contains(part) {
+            repeats.push(part);
         }
         rest = after;
     }
@@ -76,12 +87,12 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 /// Returns the words in the segments of a path that look random.
 pub(super) fn random_words(path: &str) -> Vec<&str> {
     let segments = path.split(['?', '#']).next().unwrap_or_default().split('/');
-    let mut previous = "";
+    let mut earlier = ["", ""];
     let mut found = Vec::new();
     for segment in segments {
-        let is_id = BEFORE_IDS.split(' ').any(|word| word == previous);
-        previous = segment;
-        if is_id {
+        let is_public = is_id_or_digest(earlier, segment) || (earlier[1] == "manifests" && path.contains("v2/"));
+        earlier = [earlier[1], segment];
+        if is_public {
             continue;
         }
         let segment = segment.split_once("sha256:").map_or(segment, |(before, _)| before);
@@ -96,6 +107,73 @@ pub(super) fn random_words(path: &str) -> Vec<&str> {
     found
 }
 
+/// Returns true if a segment has both the form and the place of a digest, or of an ID of Nomad or Docker. `earlier` are
+/// the two segments before it.
+fn is_id_or_digest(earlier: [&str; 2], segment: &str) -> bool {
+    match earlier {
+        [_, "blobs" | "containers" | "sha256"] | ["sha256", _] => segment.len() == 64 && is_hex(segment),
+        ["csi" | "fs", _] => is_uuid(segment),
+        [_, previous] => is_uuid(segment) && BEFORE_NOMAD_IDS.split(' ').any(|word| word == previous),
+    }
+}
+
+/// Removes the tag from a path if the scheme is that of an image.
+pub(super) fn without_image_tag<'t>(scheme: &str, path: &'t str) -> &'t str {
+    let is_image = scheme.ends_with("docker") || scheme.ends_with("oci");
+    match path.rsplit_once(':') {
+        Some((name, tag)) if is_image && !tag.contains('/') => name,
+        _ => path,
+    }
+}
+
+/// Returns true if `word` is a hash in the tag of an image, in a text about images. `before` and `after` surround it.
+pub(super) fn is_hash_in_image_tag(before: &str, word: &str, after: &str) -> bool {
+    // Looking back only this far bounds the time for a hostile text.
+    const CONTEXT: usize = 400;
+    if !is_hex(word) || after.starts_with('@') {
+        return false;
+    }
+    let before = (before.len().saturating_sub(CONTEXT)..before.len()).find_map(|at| before.get(at..)).unwrap_or("");
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
+    let before_tag = before.trim_end_matches(is_in_name);
+    let Some(image) = before_tag.strip_suffix(':').or(before_tag.strip_suffix("/manifests/")) else { return false };
+    let name = image.rsplit(|c| !is_in_name(c)).next().unwrap_or_default();
+    let is_about_images = ["pull", "image", "docker://", "oci://"].iter().any(|word| image.contains(word));
+    is_about_images && !name.is_empty() && !name_hints::suggests_credential(name.as_bytes())
+}
+
+fn is_hex(word: &str) -> bool {
+    word.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Returns true for a name such as `OpenJDK17U-jdk_x64_linux`, which has a platform or a time and only short parts.
+pub(super) fn is_name_of_build(word: &str) -> bool {
+    let parts = || word.split(['-', '_']);
+    parts().all(|part| part.len() < SHORTEST_RANDOM_RUN || is_time(part))
+        && parts().any(|part| is_time(part) || PLATFORMS.split(' ').any(|platform| platform == part))
+}
+
+/// Returns true for `20261228T103000Z`, and for a Unix time in microseconds or nanoseconds.
+fn is_time(run: &str) -> bool {
+    let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
+    match run.trim_end_matches('Z').split_once('T') {
+        Some((date, time)) => date.len() == 8 && time.len() == 6 && is_number(date) && is_number(time),
+        None => matches!(run.len(), 16 | 19) && run.starts_with('1') && is_number(run),
+    }
+}
+
+/// Returns true for a run such as `oauth2callback1a`, which is mostly words in lower case that can be pronounced.
+fn is_made_of_words(run: &str) -> bool {
+    let is_vowel = |c: char| "aeiou".contains(c);
+    let is_word = |letters: &&str| {
+        letters.len() >= 4
+            && letters.bytes().all(|byte| byte.is_ascii_lowercase())
+            && letters.split(is_vowel).all(|consonants| consonants.len() <= 3)
+    };
+    let in_words: usize = run.split(|c: char| c.is_ascii_digit()).filter(is_word).map(str::len).sum();
+    in_words * 4 > run.len() * 3 && run.matches(is_vowel).count() * 3 >= in_words && !is_hex(run)
+}
+
 fn is_uuid(word: &str) -> bool {
     word.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && word.bytes().all(|b| b == b'-' || b.is_ascii_hexdigit())
 }
@@ -104,13 +182,13 @@ fn is_uuid(word: &str) -> bool {
 fn is_random(run: &str) -> bool {
     let bytes = run.as_bytes();
     let switches = |kind: fn(&u8) -> bool| bytes.chunk_by(|a, b| kind(a) == kind(b)).count().saturating_sub(1);
-    let is_hex = bytes.iter().all(u8::is_ascii_hexdigit);
     match bytes.len() {
-        0..12 => false,
-        12..16 => switches(u8::is_ascii_digit) >= 4,
+        0..SHORTEST_RANDOM_RUN => false,
+        _ if is_time(run) || is_made_of_words(run) => false,
+        SHORTEST_RANDOM_RUN..16 => switches(u8::is_ascii_digit) >= 4,
         length => {
             let capitals = bytes.iter().filter(|byte| byte.is_ascii_uppercase()).count();
-            is_hex
+            is_hex(run)
                 || switches(u8::is_ascii_digit) >= 2
                 || (capitals * 4 > length && switches(u8::is_ascii_uppercase) >= 4)
         }
@@ -119,7 +197,65 @@ fn is_random(run: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use crate::entry::redact::Redactor;
+    use crate::entry::redact::{Redactor, SearchMode};
+
+    const HASH: &str = "812c17b8ed411fa6812c17b8ed411fa6";
+    const UUID: &str = "b9a5128e-0b1c-2d3e-aaaa-0123456789ab";
+
+    fn hidden(text: &str) -> String {
+        Redactor::hiding().without_credentials(text).into_owned()
+    }
+
+    #[test]
+    fn a_url_in_the_query_of_a_check_does_not_expose_its_path() {
+        let path = format!("/health/{HASH}?next=https://app.test/");
+        let shown = Redactor::hiding().searched(SearchMode::UrlPath, path.as_bytes());
+        assert!(shown.starts_with(b"/health/[Credential#1]?next="));
+    }
+
+    #[test]
+    fn a_token_in_the_place_of_an_id_is_hidden() {
+        for word in ["containers", "node", "allocation", "blobs", "sha256", "manifests", "fs/logs"] {
+            assert_eq!(hidden(&format!("https://h/{word}/{HASH}/a")), format!("https://h/{word}/[Credential#1]/a"));
+        }
+    }
+
+    #[test]
+    fn ids_and_digests_stay_visible_in_their_places() {
+        for text in [
+            format!("docker://registry.test/app:{HASH}"),
+            format!("oci://registry.test:5000/team/app:{HASH}"),
+            format!("https://h/docker/registry/v2/blobs/sha256/81/{HASH}{HASH}/data"),
+            format!("http://docker.sock/containers/{HASH}{HASH}/start"),
+            format!("http://h/v1/client/fs/logs/{UUID}"),
+            format!("unix:///opt/nomad/client/csi/plugins/{UUID}/csi.sock"),
+        ] {
+            assert_eq!(hidden(&text), text);
+        }
+    }
+
+    #[test]
+    fn an_image_tag_stays_visible_although_a_url_has_the_same_hash() {
+        let mut redactor = Redactor::hiding();
+        assert!(!redactor.without_credentials(&format!("https://h/{HASH}/a.zip")).contains(HASH));
+        let error = format!("Failed to pull `app:{HASH}`: manifest for app:v1-{HASH} not found");
+        assert_eq!(redactor.without_credentials(&error), error);
+        for text in [format!("refused me:{HASH}"), format!("cannot pull with token:{HASH}"), format!("pull {HASH}")] {
+            assert!(!redactor.without_credentials(&text).contains(HASH), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_login_ends_before_a_query_with_a_mail_address() {
+        let url = "https://me:pw@files.test/app.zip?ref=ops@example.test";
+        assert_eq!(hidden(url), url.replace("me:pw", "[Credential#1]"));
+    }
+
+    #[test]
+    fn a_quotation_of_the_user_stays_visible() {
+        let error = r#"task "deploy" failed: Get "https://deploy:hunter2@h/a""#;
+        assert_eq!(hidden(error), error.replace("deploy:hunter2", "[Credential#1]"));
+    }
 
     #[test]
     fn random_segments_and_repeated_logins_are_hidden() {
@@ -148,6 +284,10 @@ mod tests {
             "http://h/v1/allocation/b9a5128e-0b1c-2d3e-aaaa-0123456789ab",
             "https://h/v2/app/manifests/512c17b8ed411fa6512c17b8ed411fa6",
             "https://h/v2/app/blobs/sha256:512c17b8ed411fa6512c17b8ed411fa6",
+            "http://h/dl/app-20261228T103000Z.tar.gz",
+            "http://h/backups/1798480167123456789/",
+            "http://h/jdk/OpenJDK17U-jdk_x64_linux/",
+            "http://h/oauth2callback1a",
             "http://h/find?ref=me@example.test",
             "http://h/api/getCurrentUserProfile/20261228103000",
             "pull registry.test/app:512c17b8ed411fa6512c17b8ed411fa6 failed",

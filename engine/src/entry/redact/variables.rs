@@ -9,35 +9,42 @@ use std::ops::{Bound, Range};
 use foldhash::fast::FixedState;
 
 use super::copies::SHORTEST_COPY;
-use super::{credentials, name_hints};
+use super::credentials::SecretSpan;
+use super::{name_hints, variable_files};
+use crate::fsm::row::Origin;
 
 /// The name of the markers for these values, which is that of the field that has most of them.
-pub(super) const VARIABLE: &str = "VariableFlags";
+const VARIABLE: &str = "VariableFlags";
 
 /// At most this many values are compared at one position, which bounds the time for a hostile log.
 const MAX_CANDIDATES: usize = 16;
 
+/// No value is ever forgotten, because an allocation can outlive the submission of its job by any time.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct CredentialVariables {
     values: BTreeSet<Box<[u8]>>,
     /// The first bytes of the values, which rule out nearly every position in a text.
     heads: HashSet<[u8; SHORTEST_COPY], FixedState>,
+    /// The submissions of the last state that [`CredentialVariables::follow_state`] has read.
+    pub(crate) in_last_state: HashSet<Origin, FixedState>,
 }
 
 impl CredentialVariables {
     pub(crate) fn learn_flag(&mut self, name: &str, value: &str) {
-        if name_hints::suggests_credential(name.as_bytes()) {
+        let is_secret = name_hints::suggests_credential_variable(name);
+        if is_secret {
             self.learn_value(value);
+        }
+        // A flag gives a list or a map in HCL.
+        if value.starts_with(['[', '{']) {
+            variable_files::credentials(value, is_secret).iter().for_each(|value| self.learn_value(value));
         }
     }
 
     /// Reads the content of a file of variables, in HCL or JSON.
     pub(crate) fn learn_file(&mut self, text: &str) {
-        for value in credentials::values_of_credentials(text) {
-            let unescaped = serde_json::from_str::<String>(&format!("\"{value}\""));
-            self.learn_value(unescaped.as_deref().unwrap_or(value));
-        }
+        variable_files::credentials(text, false).iter().for_each(|value| self.learn_value(value));
     }
 
     /// An error can escape or cut a value at its punctuation, so its distinctive words count as values too.
@@ -54,6 +61,10 @@ impl CredentialVariables {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.values.is_empty()
+    }
+
+    pub(super) fn spans(&self, text: &[u8]) -> impl Iterator<Item = SecretSpan> + use<> {
+        self.find(text).into_iter().map(|range| SecretSpan { range, name: VARIABLE })
     }
 
     /// Returns the ranges of `text` that are copies of a value.
@@ -79,6 +90,17 @@ impl CredentialVariables {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_last_word_of_a_name_can_rule_out_a_credential() {
+        let mut variables = CredentialVariables::default();
+        for name in ["private_dc", "auth_service", "auth_image", "AuthHosts", "private_addresses"] {
+            variables.learn_flag(name, "frankfurt");
+        }
+        assert!(variables.is_empty());
+        variables.learn_flag("registry_tokens", r#"["opensesame"]"#);
+        assert_eq!(variables.find(b"/opensesame/").len(), 1);
+    }
 
     #[test]
     fn only_variables_named_like_credentials_are_found() {
