@@ -1,7 +1,9 @@
 //! Reads the credentials among a job's variables from its submissions, and attaches them to the job's row.
 
-use std::collections::HashSet;
+use std::hash::BuildHasher;
 use std::ops::RangeInclusive;
+
+use foldhash::fast::FixedState;
 
 use super::{Bodies, Row};
 use crate::entry::message::Message;
@@ -49,8 +51,9 @@ impl CredentialVariables {
 
     /// Learns from the submissions that were not in the state of the previous call. All states must be from one log.
     pub fn follow_state(&mut self, state: &State, bodies: &dyn Bodies) {
-        let known = std::mem::replace(&mut self.in_last_state, HashSet::from_iter(submissions_in(state)));
-        self.learn_submissions(submissions_in(state).filter(|origin| !known.contains(origin)), bodies);
+        let hash = |origin: Origin| FixedState::default().hash_one(origin);
+        let known = std::mem::replace(&mut self.in_last_state, submissions_in(state).map(hash).collect());
+        self.learn_submissions(submissions_in(state).filter(|origin| !known.contains(&hash(*origin))), bodies);
     }
 
     pub(crate) fn learn_submissions(&mut self, origins: impl Iterator<Item = Origin>, bodies: &dyn Bodies) {

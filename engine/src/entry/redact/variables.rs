@@ -11,7 +11,6 @@ use foldhash::fast::FixedState;
 use super::copies::SHORTEST_COPY;
 use super::credentials::SecretSpan;
 use super::{name_hints, variable_files};
-use crate::fsm::row::Origin;
 
 /// The name of the markers for these values, which is that of the field that has most of them.
 const VARIABLE: &str = "VariableFlags";
@@ -26,8 +25,8 @@ pub struct CredentialVariables {
     values: BTreeSet<Box<[u8]>>,
     /// The first bytes of the values, which rule out nearly every position in a text.
     heads: HashSet<[u8; SHORTEST_COPY], FixedState>,
-    /// The submissions of the last state that [`CredentialVariables::follow_state`] has read.
-    pub(crate) in_last_state: HashSet<Origin, FixedState>,
+    /// The hashed places of the submissions in the last state that [`CredentialVariables::follow_state`] has read.
+    pub(crate) in_last_state: HashSet<u64, FixedState>,
 }
 
 impl CredentialVariables {
