@@ -11,7 +11,7 @@ use crate::support::synth::wal::Wal;
 use crate::support::synth::write_entries;
 
 /// Apart from what a state needs, in bytes.
-const BOUND: u64 = 64 << 20;
+const BOUND: u64 = 52 << 20;
 /// More than fits into the bound.
 const ENTRIES: u64 = 1_100;
 const BYTES: usize = 64 << 10;

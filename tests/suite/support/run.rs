@@ -126,7 +126,8 @@ pub fn kill_at_file_size(bytes: u64, arguments: &[&str]) {
 pub struct Cost {
     /// What it gave; what it printed was read as it came.
     pub output: Output,
-    /// The most memory that it used, in bytes; 0 where the system does not tell.
+    /// The most memory that it used, in bytes; 0 where the system does not tell. It leaves out the pages of the program's
+    /// code, whose number depends on the profile and on the page cache.
     pub most_memory: u64,
     /// From its start to its end.
     pub took: Duration,
@@ -147,8 +148,11 @@ pub fn cost(arguments: &[&str], input: Option<&Path>) -> Cost {
     let code = loop {
         // The system keeps the high-water mark; it is lost when the process ends.
         let text = std::fs::read_to_string(&status).unwrap_or_default();
-        let mark = text.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB")?.parse().ok());
-        most_memory = most_memory.max(mark.map_or(0, |kib: u64| kib << 10));
+        let kib = |field: &str| -> u64 {
+            let value = text.lines().find_map(|line| line.strip_prefix(field)?.trim().strip_suffix(" kB"));
+            value.map_or(0, |value| value.parse().unwrap())
+        };
+        most_memory = most_memory.max(kib("VmHWM:").saturating_sub(kib("RssFile:")) << 10);
         match child.try_wait().unwrap() {
             Some(status) => break status.code().unwrap_or(-1),
             None => std::thread::sleep(Duration::from_millis(2)),
