@@ -26,7 +26,8 @@ pub fn request(port: u16, secret: &str, method: &str, path: &str, body: &Value) 
     Ok(Response { index, body: serde_json::from_str(body).unwrap_or_default() })
 }
 
-fn exchange(port: u16, request: &str) -> std::io::Result<String> {
+/// Sends a request to a port on loopback, and returns the whole response.
+pub fn exchange(port: u16, request: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(Duration::from_secs(60)))?;
     stream.write_all(request.as_bytes())?;

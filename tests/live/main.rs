@@ -30,6 +30,7 @@ mod secrets;
 mod seeds;
 #[path = "../suite/support/served_ui.rs"]
 mod served_ui;
+mod serving;
 mod system_jobs;
 #[path = "../suite/support/table_judge.rs"]
 mod table_judge;
